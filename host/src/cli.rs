@@ -15,6 +15,7 @@ mod health;
 mod help;
 mod history;
 mod install;
+mod namespace;
 pub mod package;
 mod permissions;
 mod source;
@@ -27,7 +28,10 @@ pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Que
 pub use eject::Eject;
 pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
+pub(crate) use install::whole_seconds;
 pub use install::{Crds, Install, Manifests, PodSecurityLevel, Uninstall, Upgrade};
+#[doc(hidden)]
+pub use namespace::NamespaceFlag;
 pub use permissions::Permissions;
 pub use source::{AttachFlags, ChartSource, ValueFlags};
 
@@ -299,8 +303,11 @@ pub struct Render {
     /// Set one literal string value (`key=value`), without parsing the value.
     #[arg(long, value_name = "KEY=TEXT")]
     pub set_literal: Vec<String>,
-    /// Namespace of the application or release.
-    #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default")]
+    #[doc(hidden)]
+    #[command(flatten)]
+    pub namespace_flag: NamespaceFlag,
+    /// Namespace of the application or release. Default: $HELM_NAMESPACE, or `default`.
+    #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default", hide_default_value = true)]
     pub namespace: String,
     /// Name of the application or release. Default: the name of the package, or `release-name`.
     #[arg(long)]
@@ -376,9 +383,9 @@ impl Render {
 /// `barbless plan`
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Hooks run, but their operations are not applied, and nothing is written to the cluster.\nThe cluster is the \
-         first of: --kubeconfig or --context, a copy of the one that `barbless dev --data-dir` stores, KUBECONFIG, \
-         an empty cluster."
+    after_help = "Hooks run, but their operations are not applied, and nothing is written to the cluster.\nThe cluster, the \
+         release, its values and its attachments are found as by `barbless upgrade --install --dry-run`. Without a \
+         kubeconfig, the plan is made against an empty cluster."
 )]
 pub struct Plan {
     /// Folder of the package, module or Helm chart; a chart archive (.tgz);
@@ -389,13 +396,16 @@ pub struct Plan {
     /// else `platform` of `dev.yaml`, else one that meets the package's requirements.
     #[arg(long, value_name = "FILE")]
     pub platform: Option<PathBuf>,
-    /// Namespace of the application.
-    #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default")]
+    #[doc(hidden)]
+    #[command(flatten)]
+    pub namespace_flag: NamespaceFlag,
+    /// Namespace of the release. Default: $HELM_NAMESPACE, or that of the context.
+    #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default", hide_default_value = true)]
     pub namespace: String,
-    /// Name of the application. Default: the name of the package.
+    /// Name of the release. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
-    /// Settings of the application, as with --values. Default without any value flag: those of the Application or
+    /// Settings of the application, as with --values. Default without any value flag: those of the release or
     /// ModuleConfig in the cluster, or those in `dev.yaml` for a development cluster.
     #[arg(long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
@@ -407,11 +417,29 @@ pub struct Plan {
     #[arg(long, value_name = "FILE", conflicts_with = "data_dir")]
     pub kubeconfig: Option<PathBuf>,
     /// Kubeconfig context to use.
-    #[arg(long, value_name = "NAME", conflicts_with = "data_dir")]
+    #[arg(long, alias = "kube-context", value_name = "NAME", conflicts_with = "data_dir")]
     pub context: Option<String>,
     /// Plan against a copy of the cluster that `barbless dev --data-dir` keeps in this folder.
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
+    /// Plan against an empty cluster, even if there is a kubeconfig.
+    #[arg(long, conflicts_with_all = ["kubeconfig", "context", "data_dir"])]
+    pub no_cluster: bool,
+    /// Keep the values of the release, and merge the value flags into them. This is the default without value flags.
+    #[arg(long)]
+    pub reuse_values: bool,
+    /// Plan the adoption of the release of this name that Helm or Flux installed, or that was installed without an operator.
+    #[arg(long)]
+    pub take_ownership: bool,
+    /// Plan an installation from the command line, even if the cluster has an operator.
+    #[arg(long)]
+    pub no_operator: bool,
+    /// Without an operator, the Pod Security level that Pods must meet. Default: baseline.
+    #[arg(long, value_enum, value_name = "LEVEL", conflicts_with = "grants")]
+    pub pod_security: Option<PodSecurityLevel>,
+    /// Do not validate the values against `values.schema.json`.
+    #[arg(long)]
+    pub skip_schema_validation: bool,
     /// Omit Helm hooks. The package's own hooks still run, because the values depend on them.
     #[arg(long)]
     pub no_hooks: bool,

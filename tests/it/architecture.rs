@@ -468,3 +468,21 @@ fn only_the_executor_writes_a_release_and_only_the_hook_writer_an_operation() {
     }
     assert_eq!(files, ["executor.rs"]);
 }
+
+#[test]
+fn only_a_role_configures_a_reconciler() {
+    let members = members();
+    let mut findings = Vec::new();
+    for member in &members {
+        let is_launch = |file: &Path| file.ends_with("reconciler/environment/launch.rs");
+        for file in sources(&members, member).iter().filter(|file| !is_test(member, file) && !is_launch(file)) {
+            for (number, line) in code(&read(file)) {
+                let target = line.trim_start().split_once(" = ").map_or("", |(target, _)| target);
+                if line.contains("Instance::new(") || target.starts_with("instance.") {
+                    findings.push(format!("{}:{number}", file.display()));
+                }
+            }
+        }
+    }
+    none(&findings, "an Instance that is not made by `Instance::launch`");
+}

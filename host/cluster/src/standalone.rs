@@ -51,6 +51,13 @@ impl Cluster {
         Self { local_annotations: Some(LocalAnnotations(Arc::new(Mutex::new(annotations)))), ..self.clone() }
     }
 
+    /// Internal. The same connection, for a reconciler that has no Application.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_application(&self) -> Self {
+        Self { local_annotations: Some(LocalAnnotations(Arc::default())), ..self.clone() }
+    }
+
     /// The live Application or Module, if the cluster has one.
     pub(crate) async fn application_object(&self, id: &ApplicationId) -> Result<Option<Value>, Error> {
         if self.local_annotations.is_some() {

@@ -44,6 +44,8 @@ mod output;
 mod removal;
 pub mod rendering;
 #[doc(hidden)]
+pub mod revision;
+#[doc(hidden)]
 pub mod revisions;
 #[doc(hidden)]
 pub mod schema_fields;

@@ -4,7 +4,7 @@
 //!
 //! | Part | Job |
 //! |---|---|
-//! | `environment` | the configuration, the shared services, notices and Events |
+//! | `environment` | the role and its configuration, the shared services, notices and Events |
 //! | `records` | reads release records |
 //! | `gate` | collects what the grant, the policy and approvals decide on |
 //! | `package` | loads the package and its attachments, and computes its values |
@@ -37,7 +37,9 @@ pub use control::test_runner::{HookTestResult, HookTestRunner};
 pub use environment::auto_grant::{AutoGrant, Findings, PermissionSink, Purpose};
 pub use environment::clock::{LoopClock, now};
 pub use environment::instance::{ApprovalSource, DeletionApproval, Grants, Instance, KnownApprovals};
+pub use environment::launch::{DevRole, InstallRole, ModuleRole, OperatorRole, RenderRole, Role, ScheduledModule};
 pub use environment::library::{Compiled, Library, Loan};
+pub use environment::offline::OfflineRelease;
 pub use environment::registrar::Registrar;
 pub use environment::seed::Seed;
 pub use environment::services::Services;
@@ -48,4 +50,5 @@ pub use package::jq::Filters;
 pub use package::settings::latest_settings;
 pub use records::signing_name;
 pub use release::planning::Planned;
-pub use templates::{View, render_offline, render_package};
+pub use templates::offline::OfflineRender;
+pub use templates::{TemplateSource, default_release_name};

@@ -17,7 +17,9 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::requirement::{Platform, parse_version};
 use barbless_engine::bundle::Bundles;
-use barbless_engine::reconciler::{self, Grants, Handle, Instance, LoopClock, Services, cluster_failure};
+use barbless_engine::reconciler::{
+    self, Grants, Handle, Instance, LoopClock, ModuleRole, Role, ScheduledModule, Services, cluster_failure,
+};
 use futures::future::{BoxFuture, join_all, try_join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::{mpsc, watch};
@@ -203,30 +205,38 @@ impl<'a> Conductor<'a> {
 
     fn start_loop(&mut self, module: ModuleId, seen: &SeenModule) {
         let (id, package) = &self.set.packages[&module];
-        let (services, mut instance) = self.instance(id, Arc::clone(&package.source));
         let inputs = self.inputs.clone();
-        instance.uid = Some(seen.uid.clone());
-        instance.scheduler = Some(Box::new(move |signal| drop(inputs.send(Input::Signal(module, signal)))));
+        let scheduled = ScheduledModule {
+            uid: seen.uid.clone(),
+            scheduler: Box::new(move |signal| drop(inputs.send(Input::Signal(module, signal)))),
+        };
+        let (services, instance) = self.instance(id, Arc::clone(&package.source), Some(scheduled));
         self.loops.insert(module, reconciler::start(services, instance));
     }
 
-    fn instance(&self, id: &ApplicationId, source: Arc<PackageSource>) -> (Arc<Services>, Instance) {
+    fn instance(
+        &self,
+        id: &ApplicationId,
+        source: Arc<PackageSource>,
+        scheduled: Option<ScheduledModule>,
+    ) -> (Arc<Services>, Instance) {
         let trust = self.configuration.trust_in_module(id.name());
         // Any module could run a Pod as an account of the namespace that they share.
         let services = self.shared.services.of(&self.shared.config.namespace, &trust, self.platform.subscribe());
         let origin = self.set.origins.get(id.name());
         let downloaded = origin.map(|it| (self.shared.catalogue.clone(), it.repository.clone()));
         let bundle = Bundle { name: id.name().to_owned(), source, origin: downloaded };
-        let mut instance = Instance::new(id.clone(), Arc::new(bundle), Grants::Configured(trust));
-        instance.operator_namespace = Some(self.shared.config.namespace.clone());
-        instance.approval = reconciler::DeletionApproval::Configured(self.shared.fleet.configuration());
-        instance.is_operator = true;
-        instance.auto_grant = self.shared.auto_grant(id.name());
-        instance.module_repository = origin.map(|it| it.repository.clone());
-        instance.registrar = Some(Arc::clone(&self.shared.registrar));
         let backoff = self.modules.policy.backoff;
-        instance.intervals = Intervals { lifecycle: backoff, hooks: backoff, ..self.shared.config.intervals };
-        (services, instance)
+        let role = Role::Module(ModuleRole {
+            scheduled,
+            configuration: self.shared.fleet.configuration(),
+            operator_namespace: self.shared.config.namespace.clone(),
+            repository: origin.map(|it| it.repository.clone()),
+            registrar: Arc::clone(&self.shared.registrar),
+            intervals: Intervals { lifecycle: backoff, hooks: backoff, ..self.shared.config.intervals },
+            auto_grant: self.shared.auto_grant(id.name()),
+        });
+        (services, Instance::launch(role, id.clone(), Arc::new(bundle), Grants::Configured(trust)))
     }
 
     /// The modules stay loaded until the result is dropped.
@@ -376,7 +386,7 @@ impl<'a> Conductor<'a> {
                     // What has no name of a module is not ours.
                     let id = ApplicationId::module(&self.modules.namespace, &name).ok();
                     let purging = id
-                        .map(|id| self.instance(&id, Arc::default()))
+                        .map(|id| self.instance(&id, Arc::default(), None))
                         .map(|(services, instance)| Box::pin(purge(services, instance)));
                     self.send_on_errand(async move { Input::Purged(ticket, try_join_all(purging).await.map(drop)) });
                 }

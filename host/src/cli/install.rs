@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use barbless_cluster::crd::{CrdPolicy, ReleaseSettings};
 use barbless_engine::flags::duration;
 use clap::{Args, ValueEnum};
 
-use super::{AttachFlags, ChartSource, Connection, ValueFlags};
+use super::{AttachFlags, ChartSource, Connection, Plan, ValueFlags};
 
 const WITH_OPERATOR: &str = "With an operator";
 const WITHOUT_OPERATOR: &str = "Without an operator";
@@ -19,7 +20,7 @@ pub struct Install {
     pub name: String,
     /// A folder, a chart archive, oci://HOST/PATH/NAME, a name with --repo, or REPO/NAME of `helm repo add`.
     pub chart: PathBuf,
-    /// Namespace of the release. Default: the namespace of the current context.
+    /// Namespace of the release. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// Create the namespace if it does not exist.
@@ -105,6 +106,66 @@ pub struct Install {
     pub connection: Connection,
 }
 
+impl Install {
+    /// `spec.release` with these flags. A field that no flag names keeps its value.
+    pub(crate) fn release_settings(&self, previous: ReleaseSettings) -> ReleaseSettings {
+        // Without `..`, so that a new field does not compile until it has its flag here.
+        let ReleaseSettings { name, wait, timeout, crds, skip_schema_validation } = previous;
+        ReleaseSettings {
+            name,
+            wait: self.wait.or(wait),
+            timeout: self.timeout.map(whole_seconds).or(timeout),
+            crds: match self.skip_crds.then_some(Crds::Skip).or(self.crds) {
+                None => crds,
+                Some(Crds::Skip) => Some(CrdPolicy::Skip),
+                Some(Crds::Create) => Some(CrdPolicy::Create),
+                Some(Crds::Upgrade) => None,
+                Some(Crds::Replace) => Some(CrdPolicy::Replace),
+            },
+            skip_schema_validation: self.skip_schema_validation.then_some(true).or(skip_schema_validation),
+        }
+    }
+
+    /// The flags of `upgrade --install --dry-run` that those of `plan` stand for.
+    pub(crate) fn of_plan(plan: &Plan, name: String, connection: Connection) -> Self {
+        Self {
+            name,
+            chart: plan.package.clone(),
+            namespace: plan.namespace_flag.given(&plan.namespace).map(str::to_owned),
+            create_namespace: false,
+            yes: false,
+            dry_run: true,
+            output: None,
+            wait: None,
+            wait_for_jobs: false,
+            timeout: None,
+            crds: None,
+            skip_crds: false,
+            skip_schema_validation: plan.skip_schema_validation,
+            hide_notes: false,
+            take_ownership: plan.take_ownership,
+            allow_data_loss: false,
+            annotation: Vec::new(),
+            depends_on: Vec::new(),
+            repository: None,
+            no_operator: plan.no_operator,
+            pod_security: plan.pod_security,
+            grants: plan.grants.clone(),
+            skip_background_hooks: false,
+            no_hooks: plan.no_hooks,
+            source: plan.source.clone(),
+            values: plan.values.after(plan.settings.as_ref()),
+            attachments: plan.attachments.clone(),
+            connection,
+        }
+    }
+}
+
+/// A duration for `spec.release.timeout`.
+pub(crate) fn whole_seconds(duration: Duration) -> String {
+    format!("{}s", duration.as_secs().max(1))
+}
+
 /// `barbless upgrade`
 #[derive(Debug, Args)]
 #[non_exhaustive]
@@ -129,7 +190,7 @@ pub struct Upgrade {
 pub struct Uninstall {
     /// Name of the release.
     pub name: String,
-    /// Namespace of the release. Default: the namespace of the current context.
+    /// Namespace of the release. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// Do not ask for confirmation.

@@ -25,7 +25,7 @@ use barbless_engine::bundle::Folder;
 use barbless_engine::metrics::Metrics;
 use barbless_engine::process::interrupted;
 use barbless_engine::progress::{Notice, Notices};
-use barbless_engine::reconciler::{self, AutoGrant, Grants, Handle, Instance, Services};
+use barbless_engine::reconciler::{self, AutoGrant, DevRole, Grants, Handle, Instance, Role, Services};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::RunLog;
 use barbless_engine::setup;
@@ -335,14 +335,16 @@ fn reconcile(
     dev_grant: &Trust,
     writer: Option<&Arc<ManifestWriter>>,
 ) -> (Handle, AbortOnDropHandle<()>) {
-    let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&args.package)), grants);
-    instance.auto_grant = match writer {
-        Some(writer) => Some(AutoGrant::reporting(&writer.sink(), &manifest.name)),
-        None => auto_grant(&args.package, &instance.grants),
-    };
-    instance.dev_grant = Some(dev_grant.clone());
-    instance.repositories = Some(args.attachments.repositories(&services.cluster));
-    instance.approval = reconciler::DeletionApproval::Warn;
+    let role = Role::Dev(DevRole {
+        http_grant: Some(dev_grant.clone()),
+        repositories: Some(args.attachments.repositories(&services.cluster)),
+        skips_helm_hooks: false,
+        auto_grant: match writer {
+            Some(writer) => Some(AutoGrant::reporting(&writer.sink(), &manifest.name)),
+            None => auto_grant(&args.package, &grants),
+        },
+    });
+    let instance = Instance::launch(role, id.clone(), Arc::new(Folder::new(&args.package)), grants);
     let handle = reconciler::start(Arc::clone(services), instance);
     let observer = observe::observe(services.cluster.clone(), id.clone(), manifest.name.clone(), handle.clone());
     (handle, AbortOnDropHandle::new(tokio::spawn(observer)))

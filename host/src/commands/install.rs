@@ -22,6 +22,7 @@ use crate::{local_package, output};
 mod application;
 mod manifests;
 mod operator;
+pub(super) mod plan;
 mod preview;
 pub(crate) mod release;
 mod repository;
@@ -32,9 +33,19 @@ pub(crate) mod uninstall;
 /// Helm's default.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
+/// What a command does with its request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum RequestPurpose {
+    /// `install` and `upgrade`, also with `--dry-run`.
+    Apply,
+    /// `plan`, which can also show what happens in maintenance mode.
+    Plan,
+}
+
 /// What the user asked for.
 struct Request<'a> {
     args: &'a Install,
+    purpose: RequestPurpose,
     chart: Resolved,
     manifest: Manifest,
     /// Whether it is a chart without `package.yaml`, which declares no permissions.
@@ -53,6 +64,16 @@ impl<'a> Request<'a> {
         release::check_name(&args.name)?;
         let attachments = args.attachments.read()?;
         let chart = Box::pin(source::resolve(&args.chart, &args.source)).await?;
+        Self::of_chart(args, chart, attachments, reuses_values, RequestPurpose::Apply)
+    }
+
+    fn of_chart(
+        args: &'a Install,
+        chart: Resolved,
+        attachments: Option<AttachmentSpec>,
+        reuses_values: bool,
+        purpose: RequestPurpose,
+    ) -> Result<Self, Report> {
         let manifest = local_package::manifest(&chart.path)?;
         local_package::refuse_module(&manifest, "the operator's configuration lists it")?;
         let values = args.values.read_for(&chart.path)?;
@@ -61,7 +82,7 @@ impl<'a> Request<'a> {
         }
         let files = read_package(&chart.path)?;
         let (is_bare, has_hooks) = (files.is_bare_chart(), files.has_components());
-        Ok(Self { args, chart, manifest, is_bare, has_hooks, values, reuses_values, attachments })
+        Ok(Self { args, purpose, chart, manifest, is_bare, has_hooks, values, reuses_values, attachments })
     }
 
     fn timeout(&self) -> Duration {
@@ -100,19 +121,42 @@ async fn run(request: Request<'_>, check: impl Fn(&Release) -> Result<(), Report
     if let Some(format) = args.output {
         return Box::pin(manifests::print(&request, format)).await;
     }
-    let session = Session::open(&args.connection).await?;
-    let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
-    let release = Box::pin(Release::find(&session, namespace, &args.name, args.no_operator)).await?;
-    check(&release).map_err(|report| report.at(release.to_string()))?;
-    let reconciler = release.reconciler(args.no_operator, args.take_ownership)?;
-    check_flags(args, reconciler)?;
-    let draft = Draft::new(&request, &release, reconciler)?;
+    let checks = |release: &Release, reconciler| {
+        check(release).map_err(|report| report.at(release.to_string()))?;
+        check_flags(args, reconciler)
+    };
+    let Target { session, release, reconciler, draft } = Box::pin(Target::resolve(&request, checks)).await?;
     if !args.create_namespace && !args.dry_run {
-        release::require_namespace(&session, namespace).await?;
+        release::require_namespace(&session, release.id.namespace()).await?;
     }
     match reconciler {
         Reconciler::Operator => Box::pin(operator::apply(&session, &request, &release, draft)).await,
         Reconciler::ThisProcess => Box::pin(standalone::apply(&session, &request, &release, draft)).await,
+    }
+}
+
+/// What a request applies to. `install`, `upgrade` and `plan` all find it here.
+struct Target {
+    session: Session,
+    release: Release,
+    reconciler: Reconciler,
+    /// The Application with the values and attachments of the release and of the flags.
+    draft: Draft,
+}
+
+impl Target {
+    async fn resolve(
+        request: &Request<'_>,
+        check: impl Fn(&Release, Reconciler) -> Result<(), Report>,
+    ) -> Result<Self, Report> {
+        let args = request.args;
+        let session = Session::open(&args.connection).await?;
+        let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
+        let release = Box::pin(Release::find(&session, namespace, &args.name, args.no_operator)).await?;
+        let reconciler = release.reconciler(args.no_operator, args.take_ownership)?;
+        check(&release, reconciler)?;
+        let draft = Draft::new(request, &release, reconciler)?;
+        Ok(Self { session, release, reconciler, draft })
     }
 }
 

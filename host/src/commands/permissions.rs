@@ -16,7 +16,7 @@ use barbless_domain::limits::GuestLimits;
 use barbless_domain::package::document::Document;
 use barbless_domain::package::{Manifest, PackageType};
 use barbless_domain::reason::Code;
-use barbless_engine::reconciler::{AutoGrant, Findings, Grants, Instance, Purpose, Services, survey};
+use barbless_engine::reconciler::{AutoGrant, DevRole, Findings, Grants, Instance, Purpose, Role, Services, survey};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, setup};
 
@@ -133,8 +133,9 @@ async fn missing(
         for purpose in [Purpose::SurveyInstall, Purpose::SurveyUpgrade] {
             // The first survey installs the module's CRDs.
             objects.apply(&services.cluster).await;
-            let mut instance = Instance::new(id.clone(), Arc::new(bundle::Folder::new(&args.package)), grants.clone());
-            instance.auto_grant = Some(AutoGrant::new(purpose));
+            let role = Role::Dev(DevRole { auto_grant: Some(AutoGrant::new(purpose)), ..DevRole::default() });
+            let instance =
+                Instance::launch(role, id.clone(), Arc::new(bundle::Folder::new(&args.package)), grants.clone());
             let input = ApplicationInput::of_version(&manifest.version.to_string(), settings.clone());
             let (found, result) = survey(Arc::clone(&services), instance, input).await;
             all.granted.extend(found.granted);

@@ -17,7 +17,7 @@ use barbless_domain::package::{Manifest, Problem};
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::{self, Folder, TESTS_FOLDER};
-use barbless_engine::reconciler::{Grants, HookTestResult, HookTestRunner, Instance, Services};
+use barbless_engine::reconciler::{DevRole, Grants, HookTestResult, HookTestRunner, Instance, Role, Services};
 use barbless_engine::report::{self, Exit, Report, printable};
 use barbless_engine::run_store::shown;
 use barbless_engine::setup;
@@ -189,8 +189,9 @@ impl Bench {
         if let Some(trial) = self.trials.get(&id) {
             return Ok(Arc::clone(trial));
         }
-        let mut instance = Instance::new(id.clone(), Arc::new(Folder::new(&self.package)), self.grants.clone());
-        instance.auto_grant = local_package::auto_grant(&self.package, &self.grants);
+        let auto_grant = local_package::auto_grant(&self.package, &self.grants);
+        let role = Role::Dev(DevRole { auto_grant, ..DevRole::default() });
+        let instance = Instance::launch(role, id.clone(), Arc::new(Folder::new(&self.package)), self.grants.clone());
         let version = self.manifest.version.to_string();
         let trial = Arc::new(HookTestRunner::load(Arc::clone(&self.services), instance, &version).await?);
         self.trials.insert(id, Arc::clone(&trial));

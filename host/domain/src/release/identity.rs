@@ -173,6 +173,14 @@ impl ReleaseIdentity {
 }
 
 impl ReleaseIdentity {
+    /// Internal. Whether only the library charts in `charts/` count if the package has no `Chart.yaml`. Releases with ECDSA
+    /// certificates are those of version 0.1.0, which ignored that folder. Subcharts would add objects to them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn uses_only_library_subcharts(&self) -> bool {
+        self.ecdsa_certificates
+    }
+
     /// Internal. Adds what an operator keeps of a release that the command line installed. The record is not signed, so
     /// nothing that grants anything is among it.
     #[doc(hidden)]

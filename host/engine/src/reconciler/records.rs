@@ -1,7 +1,7 @@
 //! Reads the history of a release, and the identity that follows from it.
 
 use barbless_cluster::{Record, RecordError, SIGN_RECORDS, SuspendedRelease};
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::ApplicationId;
@@ -34,7 +34,7 @@ pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
 /// generated values.
 pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
     let mut history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
-    if intent.input.requests.take_over && !env.instance.is_standalone {
+    if intent.input.requests.take_over && intent.mode == ReconcileMode::Continuous {
         // A preview has no key, and must read these records as the operator does.
         history.iter_mut().for_each(Record::disown_if_standalone);
     }

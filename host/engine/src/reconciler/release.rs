@@ -21,6 +21,7 @@ use super::package::Packages;
 mod adoption;
 mod after_render;
 pub(crate) mod apply;
+pub(crate) mod comparison;
 pub(crate) mod crds;
 mod delete_hooks;
 pub(crate) mod drift;
@@ -32,7 +33,7 @@ mod progress;
 pub(crate) mod remaining;
 pub(crate) mod removal;
 pub(crate) mod rollback;
-mod standalone;
+mod stored;
 pub(crate) mod terminating;
 
 /// The release of one application.

@@ -1,7 +1,8 @@
 //! Renders the templates of a package, with or without a cluster.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use barbless_domain::deckhouse::{crd, ignored, images, overrides};
 use barbless_domain::event::Failure;
@@ -19,45 +20,57 @@ use super::environment::seed::Seed;
 
 pub(crate) mod capabilities;
 pub(crate) mod lookup;
+pub(crate) mod offline;
 
 /// Rendering that takes longer than this is stopped: a template is as untrusted as a hook.
 pub(crate) const RENDER_DEADLINE: Duration = Duration::from_secs(30);
 
 /// What a rendering is made of, beside the package.
 #[derive(Debug, Clone)]
-pub struct View {
+pub(crate) struct View {
     /// The values document.
-    pub values: Value,
+    pub(crate) values: Value,
     /// The effective settings.
-    pub settings: Value,
+    pub(crate) settings: Value,
     /// Namespace of the application.
-    pub namespace: String,
+    pub(crate) namespace: String,
     /// Its name.
-    pub name: String,
+    pub(crate) name: String,
     /// Revision that the release will have.
-    pub revision: i64,
+    pub(crate) revision: i64,
     /// Whether nothing was deployed before.
-    pub is_install: bool,
+    pub(crate) is_install: bool,
     /// Version of Kubernetes.
-    pub kube_version: String,
+    pub(crate) kube_version: String,
     /// The registry that the package is from, as templates see it.
-    pub registry: Option<Value>,
+    pub(crate) registry: Option<Value>,
     /// The platform.
-    pub platform: Platform,
-    /// What the cluster serves: `v1`, `apps/v1`, `apps/v1/Deployment`; empty without a cluster.
-    pub api_versions: BTreeSet<String>,
+    pub(crate) platform: Platform,
+    /// What the cluster serves: `v1`, `apps/v1`, `apps/v1/Deployment`.
+    pub(crate) api_versions: BTreeSet<String>,
     /// The moment that templates see.
-    pub now: Time,
+    pub(crate) now: Time,
     /// Seed of new random values.
-    pub seed: Seed,
-    /// The `.Release.Name` stored with the release. Default: the name that a new release of the package gets.
-    pub release_name: Option<String>,
+    pub(crate) seed: Seed,
+    /// `.Release.Name`.
+    pub(crate) release_name: String,
     /// Key type of generated certificates.
-    pub certificate_keys: template::CertificateKeys,
+    pub(crate) certificate_keys: template::CertificateKeys,
+    /// See [`template::Options::only_library_subcharts`].
+    pub(crate) only_library_subcharts: bool,
+}
+
+/// The files that are rendered.
+#[derive(Debug, Clone, Copy)]
+pub enum TemplateSource<'a> {
+    /// A chart as Helm reads it. Its templates see only what Helm gives them.
+    Chart(&'a template::Files),
+    /// A package, which may be a chart too.
+    Package(&'a Package),
 }
 
 /// `.Release.Name` of a new release of the package.
-pub(crate) fn default_release_name(package: &Package, namespace: &str, name: &str) -> String {
+pub fn default_release_name(package: &Package, namespace: &str, name: &str) -> String {
     if package.manifest.package_type == PackageType::Module || package.uses_instance_name() {
         name.to_owned()
     } else {
@@ -74,18 +87,19 @@ pub(crate) fn render_with_own_crds(
     state: &template::ReleaseState,
 ) -> Result<template::ReleaseRender, Failure> {
     let late = &|| lookup.is_late();
+    let source = TemplateSource::Package(package);
     let skips_crds = spec.crds == Some(CrdPolicy::Skip);
     if view.is_install
         && !skips_crds
         && package.source.iter().any(|(path, _)| path.starts_with("crds/") || path.starts_with("charts/"))
     {
-        let (only_crds, _) = render_with(package, view.clone(), spec, lookup, late, |input, options| {
+        let (only_crds, _) = render_with(source, view.clone(), spec, lookup, late, |input, options| {
             options.skip_templates = true;
             template::render_with(input, options)
         })?;
         view.api_versions.extend(only_crds.crds.iter().flat_map(|it| served_versions(&it.object)));
     }
-    let (mut release, warning) = render_with(package, view, spec, lookup, late, |input, options| {
+    let (mut release, warning) = render_with(source, view, spec, lookup, late, |input, options| {
         options.skip_crd_parsing = skips_crds;
         template::render_release(input, options, state)
     })?;
@@ -105,71 +119,31 @@ fn served_versions(crd: &Value) -> impl Iterator<Item = String> {
     names.flatten()
 }
 
-/// Renders a package without a cluster.
-pub fn render_package(package: &Package, view: View, is_seed_secret: bool) -> Result<template::Rendered, Failure> {
-    let begun = Instant::now();
-    let late = &|| begun.elapsed() >= RENDER_DEADLINE;
-    let (mut rendered, warning) =
-        render_with(package, view, &ReleaseSpec::default(), &template::NoLookup, late, |input, options| {
-            render_offline(input, options, is_seed_secret)
-        })?;
-    rendered.warnings.extend(warning);
-    prune_crds(&mut rendered);
-    Ok(rendered)
-}
-
-/// Renders without a release, and warns about secrets that others can compute.
-pub fn render_offline(
-    input: &template::Input<'_>,
-    options: &template::Options,
-    is_seed_secret: bool,
-) -> Result<template::Rendered, template::Error> {
-    const WARNING: &str = "the output has predictable secrets: anyone who knows the namespace and the name can compute its \
-                           generated passwords and keys; use --random for output that you apply";
-    if is_seed_secret {
-        return template::render_with(input, options);
-    }
-    let (mut rendered, has_secrets) = template::render_detecting_secrets(input, options)?;
-    rendered.warnings.extend(has_secrets.then(|| WARNING.to_owned()));
-    Ok(rendered)
-}
-
-/// Builds the input of the templates for `render`. Returns its result and a warning about the input.
+/// Builds the input of the templates, with or without a cluster. Returns the result of `render` and a warning about the input.
 fn render_with<T>(
-    package: &Package,
+    source: TemplateSource<'_>,
     mut view: View,
     spec: &ReleaseSpec,
     lookup: &dyn template::Lookup,
     late: &dyn Fn() -> bool,
     render: impl FnOnce(&template::Input<'_>, &mut template::Options) -> Result<T, template::Error>,
 ) -> Result<(T, Option<String>), Failure> {
-    let files = files_of(package, "");
-    let manifest = &package.manifest;
-    let examples = overrides::fill_examples(package, &view.platform, &mut view.values);
-    let mut roots = Map::new();
-    let release = view.release_name.unwrap_or_else(|| default_release_name(package, &view.namespace, &view.name));
-    let values = if manifest.package_type == PackageType::Module {
-        let mut values = values::for_module_templates(&view.name, view.values, view.platform.global());
-        let about = images::module_context(package, view.registry, &mut values);
-        roots.insert("Module".to_owned(), json!({"Name": view.name, "Package": about, "Settings": view.settings}));
-        values
-    } else {
-        let about = images::package_context(package, view.registry, &view.platform.global());
-        let instance = json!({"Name": view.name, "Namespace": view.namespace});
-        roots.insert(
-            "Application".to_owned(),
-            json!({"Instance": instance, "Package": about, "Settings": view.settings}),
-        );
-        match package.uses_helm_values() {
-            true => values::helm_overrides(package, &view.settings, &view.values),
-            false => view.values,
+    let (files, context) = match source {
+        TemplateSource::Chart(files) => {
+            (Cow::Borrowed(files), TemplateContext { values: view.values.take(), ..TemplateContext::default() })
         }
+        TemplateSource::Package(package) => (Cow::Owned(files_of(package, "")), package_context(package, &mut view)),
     };
-    roots.insert("Platform".to_owned(), view.platform.for_templates(&view.kube_version));
-    let first = template::Input::first(&files, &release, &view.namespace);
+    let failure = |error: template::Error| match source {
+        TemplateSource::Chart(_) => {
+            Failure { hint: error.hint().map(str::to_owned), ..Failure::new(error.code(), error.to_string()) }
+        }
+        TemplateSource::Package(package) => template_failure(package, &error),
+    };
+    let first = template::Input::first(&files, &view.release_name, &view.namespace);
     let mut input = template::Input {
-        values,
-        roots,
+        values: context.values,
+        roots: context.roots,
         release: template::Release {
             revision: view.revision,
             is_install: view.is_install,
@@ -178,10 +152,7 @@ fn render_with<T>(
         },
         capabilities: template::Capabilities {
             kube_version: view.kube_version,
-            api_versions: match view.api_versions {
-                versions if versions.is_empty() => first.capabilities.api_versions,
-                versions => versions,
-            },
+            api_versions: view.api_versions,
             ..first.capabilities
         },
         now_unix_ms: i64::try_from(view.now.0).unwrap_or(i64::MAX),
@@ -190,31 +161,66 @@ fn render_with<T>(
         deadline: late,
         ..first
     };
-    input.skip_schema_validation = spec.skips_schema_validation
-        || validate_without_hook_keys(package, &view.settings, &mut input)
-            .map_err(|error| template_failure(package, &error))?;
+    input.skip_schema_validation = match source {
+        _ if spec.skips_schema_validation => true,
+        TemplateSource::Chart(_) => false,
+        TemplateSource::Package(package) => {
+            validate_without_hook_keys(package, &view.settings, &mut input).map_err(failure)?
+        }
+    };
     let mut options = template::Options::default();
     options.certificate_keys = view.certificate_keys;
-    // Releases with ECDSA certificates are those of version 0.1.0, which ignored `charts/` without a `Chart.yaml`. Subcharts
-    // would add objects to them.
-    options.only_library_subcharts = view.certificate_keys == template::CertificateKeys::Ecdsa;
-    let rendered = render(&input, &mut options).map_err(|error| template_failure(package, &error))?;
-    let warning = || format!("using x-examples for values that hooks would set: {}", examples.join(", "));
-    Ok((rendered, (!examples.is_empty()).then(warning)))
+    options.only_library_subcharts = view.only_library_subcharts;
+    let rendered = render(&input, &mut options).map_err(failure)?;
+    let warning = || format!("using x-examples for values that hooks would set: {}", context.examples.join(", "));
+    Ok((rendered, (!context.examples.is_empty()).then(warning)))
+}
+
+/// `.Values` and the objects beside it.
+#[derive(Default)]
+struct TemplateContext {
+    values: Value,
+    roots: Map<String, Value>,
+    /// The values that were taken from `x-examples`.
+    examples: Vec<String>,
+}
+
+/// Takes the values and the registry out of the view.
+fn package_context(package: &Package, view: &mut View) -> TemplateContext {
+    let examples = overrides::fill_examples(package, &view.platform, &mut view.values);
+    let mut roots = Map::new();
+    let values = if package.manifest.package_type == PackageType::Module {
+        let mut values = values::for_module_templates(&view.name, view.values.take(), view.platform.global());
+        let about = images::module_context(package, view.registry.take(), &mut values);
+        roots.insert("Module".to_owned(), json!({"Name": view.name, "Package": about, "Settings": view.settings}));
+        values
+    } else {
+        let about = images::package_context(package, view.registry.take(), &view.platform.global());
+        let instance = json!({"Name": view.name, "Namespace": view.namespace});
+        roots.insert(
+            "Application".to_owned(),
+            json!({"Instance": instance, "Package": about, "Settings": view.settings}),
+        );
+        match package.uses_helm_values() {
+            true => values::helm_overrides(package, &view.settings, &view.values),
+            false => view.values.take(),
+        }
+    };
+    roots.insert("Platform".to_owned(), view.platform.for_templates(&view.kube_version));
+    TemplateContext { values, roots, examples }
 }
 
 /// Removes unknown fields from the CRDs that will be applied. The rendered text stays as written.
 pub(crate) fn prune_crds(rendered: &mut template::Rendered) {
     for manifest in rendered.crds.iter_mut().chain(&mut rendered.manifests) {
         let removed = Vec::from_iter(crd::prune_unknown_fields(&mut manifest.object));
-        if !removed.is_empty() {
-            rendered.warnings.push(format!(
-                "{}: unknown CRD fields are dropped: {}",
-                manifest.source,
-                removed.join(", ")
-            ));
-        }
+        rendered.warnings.extend(unknown_crd_fields(&manifest.source, &removed));
     }
+}
+
+/// The warning about these fields of a CRD, if there are any.
+fn unknown_crd_fields(source: &str, fields: &[String]) -> Option<String> {
+    (!fields.is_empty()).then(|| format!("{source}: unknown CRD fields are dropped: {}", fields.join(", ")))
 }
 
 /// Validates the values without the top-level keys that hooks added, which a closed `values.schema.json` would reject. Returns

@@ -15,7 +15,9 @@ use barbless_domain::pipeline::App;
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::{AbsentModules, Platform};
 use barbless_engine::bundle::Bundles;
-use barbless_engine::reconciler::{self, ApprovalSource, Grants, Handle, Instance, Services, SpecObserver};
+use barbless_engine::reconciler::{
+    self, ApprovalSource, Grants, Handle, Instance, OperatorRole, Role, Services, SpecObserver,
+};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -143,23 +145,23 @@ impl Supervisor {
         bundles: Arc<dyn Bundles>,
         turn: Turn,
     ) -> Handle {
-        let approval_source = uses_approvals(&trust).then(|| ApprovalSource {
+        let approvals = uses_approvals(&trust).then(|| ApprovalSource {
             repository: seen.application.spec.package_repository_name.as_deref().unwrap_or(LOCAL).to_owned(),
             approvals: self.shared.approvals.subscribe(),
         });
-        let attachment_limits = trust.of_attachments().limits(self.assignment.services.sandbox.overrides());
-        let mut instance = Instance::new(seen.id.clone(), bundles, Grants::Configured(trust));
-        instance.attachment_limits = Some(attachment_limits);
-        instance.repositories = Some(Arc::new(self.shared.catalogue.clone()));
-        instance.approval_source = approval_source;
-        instance.approval = reconciler::DeletionApproval::Configured(self.shared.fleet.configuration());
-        instance.is_operator = true;
-        instance.auto_grant = self.shared.auto_grant(&seen.application.spec.package_name);
-        instance.uid = Some(seen.uid.clone());
         let config = &self.shared.config;
-        instance.in_operator_namespace = seen.id.namespace() == config.namespace && config.watch_namespace.is_none();
-        instance.absent_modules = self.absent_modules.clone();
-        instance.intervals = self.shared.config.intervals;
+        let role = Role::Operator(OperatorRole {
+            uid: seen.uid.clone(),
+            configuration: self.shared.fleet.configuration(),
+            approvals,
+            repositories: Arc::new(self.shared.catalogue.clone()),
+            attachment_limits: trust.of_attachments().limits(self.assignment.services.sandbox.overrides()),
+            in_operator_namespace: seen.id.namespace() == config.namespace && config.watch_namespace.is_none(),
+            absent_modules: self.absent_modules.clone(),
+            intervals: config.intervals,
+            auto_grant: self.shared.auto_grant(&seen.application.spec.package_name),
+        });
+        let instance = Instance::launch(role, seen.id.clone(), bundles, Grants::Configured(trust));
         let handle = reconciler::start(services, instance);
         let starting = handle.clone();
         tokio::spawn(async move {

@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use barbless_cluster::crd::ReleaseSettings;
 use barbless_cluster::{Record, SeenApplication};
-use barbless_domain::attachment::AttachmentSpec;
+use barbless_domain::attachment::{self, AttachmentSpec};
 use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
 use barbless_domain::request::TAKE_OVER;
 use barbless_engine::report::{Exit, Report};
+use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
-use super::Request;
 use super::release::{Reconciler, Release, parse, skeleton};
-use crate::cli::Crds;
+use super::{Request, RequestPurpose};
+use crate::cli::whole_seconds;
 
 /// An Application that is not written yet. Fields of an existing one that no flag names are kept.
 pub(super) struct Draft {
@@ -63,25 +65,10 @@ impl Draft {
         let attachments =
             request.attachments.clone().or(recorded.map(|it| AttachmentSpec::of_resolved(&it.attachments.all)));
         if let Some((attachments, spec)) = attachments.zip(spec.as_object_mut()) {
-            spec.retain(|key, _| !barbless_domain::attachment::FIELDS.contains(&key.as_str()));
+            spec.retain(|key, _| !attachment::FIELDS.contains(&key.as_str()));
             spec.extend(attachments.fields);
         }
-        // Without an operator, nobody would end the attempt later.
-        let timeout = args.timeout.or((reconciler == Reconciler::ThisProcess).then(|| request.timeout()));
-        let crds = args.skip_crds.then_some(Crds::Skip).or(args.crds);
-        for (field, value) in [
-            ("wait", args.wait.map(Value::from)),
-            ("timeout", timeout.map(|it| format!("{}s", it.as_secs().max(1)).into())),
-            ("crds", crds.map(|it| format!("{it:?}").into())),
-            ("skipSchemaValidation", args.skip_schema_validation.then_some(true.into())),
-        ] {
-            if let Some(value) = value {
-                spec["release"][field] = value;
-            }
-        }
-        if let Some(Value::Object(settings)) = spec.get_mut("release").filter(|_| crds == Some(Crds::Upgrade)) {
-            settings.remove("crds");
-        }
+        set_release_settings(spec, request, reconciler)?;
         if !args.depends_on.is_empty() {
             let dependencies = args.depends_on.iter().map(|it| match it.split_once('/') {
                 Some((namespace, name)) => json!({"namespace": namespace, "name": application_name(name)}),
@@ -110,6 +97,25 @@ impl Draft {
     }
 }
 
+/// Applies the flags to `spec.release`. Fields that only a newer operator knows stay.
+fn set_release_settings(spec: &mut Value, request: &Request<'_>, reconciler: Reconciler) -> Result<(), Report> {
+    let mut fields = spec["release"].as_object().cloned().unwrap_or_default();
+    let previous = ReleaseSettings::deserialize(&fields);
+    let previous = previous.map_err(|error| Report::of(Code::BadApplication.as_str(), &error).at("spec.release"))?;
+    let known = json!(previous);
+    let mut settings = request.args.release_settings(previous);
+    if reconciler == Reconciler::ThisProcess {
+        // Without an operator, nobody would end the attempt later.
+        settings.timeout = Some(whole_seconds(request.timeout()));
+    }
+    fields.retain(|key, _| known.get(key).is_none());
+    fields.extend(json!(settings).as_object().cloned().unwrap_or_default());
+    if !fields.is_empty() || spec["release"].is_object() {
+        spec["release"] = fields.into();
+    }
+    Ok(())
+}
+
 /// As in Helm, a null takes back an earlier value. It has to stay over an adopted one, which would apply again.
 fn remove_nulled(previous: &mut Map<String, Value>, given: &mut Map<String, Value>, adopted: &Value) {
     given.retain(|key, value| match (previous.get_mut(key), value) {
@@ -132,7 +138,7 @@ fn check_change(request: &Request<'_>, live: &Value) -> Result<(), Report> {
             format!("the release is of package {}, not \"{wanted}\"", spec["packageName"]),
             "check its name and the chart",
         )
-    } else if !spec["maintenance"].is_null() {
+    } else if !spec["maintenance"].is_null() && request.purpose == RequestPurpose::Apply {
         refuse("the Application is in maintenance mode".to_owned(), "remove spec.maintenance first")
     } else {
         Ok(())

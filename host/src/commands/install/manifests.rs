@@ -15,6 +15,7 @@ use super::repository::Repository;
 use super::{Request, check_flags, operator};
 use crate::cli::Manifests;
 use crate::commands::debug::Session;
+use crate::connection::namespace_from_environment;
 use crate::local_package::KUBERNETES_VERSION;
 use crate::local_platform::LocalPlatform;
 use crate::{local_cluster, output};
@@ -24,11 +25,12 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     let args = request.args;
     check_flags(args, Reconciler::Operator)?;
     let session = match Session::open(&args.connection).await {
-        Err(report) if args.connection.is_given() => return Err(report),
+        Err(report) if args.connection.names_cluster() => return Err(report),
         session => session.ok(),
     };
     let namespace = args.namespace.as_deref().or(session.as_ref().map(|it| it.config.default_namespace.as_str()));
-    let namespace = namespace.unwrap_or("default");
+    let of_environment = namespace_from_environment()?;
+    let namespace = namespace.or(of_environment.as_deref()).unwrap_or("default");
     let release = match &session {
         Some(session) => Box::pin(Release::find(session, namespace, &args.name, false)).await?,
         None => Release::new(namespace, &args.name)?,
@@ -76,7 +78,7 @@ async fn preview_offline(request: &Request<'_>, draft: &Draft) -> Result<Preview
             grants: Grants::AsAsked,
             purpose: Some(Purpose::SurveyInstall),
             platform: LocalPlatform::of_package(&request.chart.path, None, KUBERNETES_VERSION)?,
-            is_standalone: false,
+            reconciler: Reconciler::Operator,
             cluster: String::new(),
         };
         preview::of(client, request, draft, setup).await

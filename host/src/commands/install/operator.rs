@@ -13,7 +13,6 @@ use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
 use barbless_domain::request::RETRY;
 use barbless_engine::format::{list, text_of};
-use barbless_engine::reconciler::{Grants, Purpose};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::status::Operator;
 use serde_json::{Value, json};
@@ -21,27 +20,19 @@ use tokio::time::Instant;
 
 use super::application::Draft;
 use super::preview::{self, Preview, Setup};
-use super::release::{Release, create_namespace};
+use super::release::{Reconciler, Release, create_namespace};
 use super::repository::Repository;
 use super::{Request, ask, ask_if_allowed, terminal};
 use crate::commands::debug::Session;
-use crate::local_platform::LocalPlatform;
 use crate::output;
 
 pub(super) const POLL: Duration = Duration::from_millis(250);
 /// How long a stalled status must stand. The operator may not have seen an approval or a retry yet.
 const SETTLED: Duration = Duration::from_secs(5);
 
-/// A dry run cannot know the operator's grant, so it assumes that all is granted.
+/// What the operator would do with the draft.
 pub(super) async fn preview(session: &Session, request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
-    let version = ask(session, session.cluster.version()).await?;
-    let setup = Setup {
-        grants: Grants::AsAsked,
-        purpose: Some(Purpose::Preview),
-        platform: LocalPlatform::of_package(&request.chart.path, None, &version)?,
-        is_standalone: false,
-        cluster: terminal::cluster_name(session, "through the operator"),
-    };
+    let setup = Box::pin(Setup::of(session, request, Reconciler::Operator)).await?;
     Box::pin(preview::of(session.cluster.client().clone(), request, draft, setup)).await
 }
 

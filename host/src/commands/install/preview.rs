@@ -13,18 +13,19 @@ use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
-use barbless_domain::release::conflict;
-use barbless_engine::bundle::{Bundles, Folder};
-use barbless_engine::reconciler::{self, ApprovalSource, AutoGrant, DeletionApproval, Grants, Instance, Purpose};
+use barbless_engine::bundle::Folder;
+use barbless_engine::reconciler::{
+    ApprovalSource, AutoGrant, DeletionApproval, Grants, InstallRole, Instance, Purpose, Role,
+};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
-use barbless_engine::setup;
-use barbless_sandbox::Sandbox;
 use tokio::sync::watch;
 
-use super::Request;
 use super::application::Draft;
-use crate::commands::plan::{self, Document, PlanRequest};
+use super::release::Reconciler;
+use super::{Request, ask, standalone, terminal};
+use crate::commands::debug::Session;
+use crate::commands::plan::{self, Document, PlanSettings, Prediction};
 use crate::local_platform::LocalPlatform;
 
 /// What a dry run found.
@@ -54,27 +55,73 @@ pub(super) struct Setup {
     /// Set if a bare chart gets what it needs.
     pub(super) purpose: Option<Purpose>,
     pub(super) platform: LocalPlatform,
-    pub(super) is_standalone: bool,
+    pub(super) reconciler: Reconciler,
     /// The cluster, in words.
     pub(super) cluster: String,
 }
 
-/// An application with these permissions approved, whose loss of data needs approval.
-pub(super) fn instance(
-    (id, package): (&ApplicationId, &str),
-    bundles: Arc<dyn Bundles>,
-    grants: &Grants,
-    permissions: &[Permission],
-) -> Instance {
-    let mut instance = Instance::new(id.clone(), bundles, grants.clone());
-    let request = ApprovalRequest { application: id, repository: LOCAL, package, permissions };
-    instance.approval_source = Some(ApprovalSource::only(&request));
-    instance.approval = DeletionApproval::Configured(watch::channel(Configuration::default()).1);
-    instance
+impl Setup {
+    /// A dry run cannot know the operator's grant, so it assumes that all is granted.
+    pub(super) async fn of(session: &Session, request: &Request<'_>, reconciler: Reconciler) -> Result<Self, Report> {
+        let args = request.args;
+        Ok(match reconciler {
+            Reconciler::Operator => {
+                let version = ask(session, session.cluster.version()).await?;
+                Self {
+                    grants: Grants::AsAsked,
+                    purpose: Some(Purpose::Preview),
+                    platform: LocalPlatform::of_package(&request.chart.path, None, &version)?,
+                    reconciler,
+                    cluster: terminal::cluster_name(session, "through the operator"),
+                }
+            }
+            Reconciler::ThisProcess => Self {
+                grants: standalone::grants(args.grants.as_deref(), args.pod_security)?,
+                purpose: args.grants.is_none().then_some(Purpose::Preview),
+                platform: standalone::platform(session).await?,
+                reconciler,
+                cluster: terminal::cluster_name(session, "without an operator"),
+            },
+        })
+    }
 }
 
-pub(super) fn sandbox(grants: &Grants) -> Result<Sandbox, Report> {
-    Ok(setup::sandbox(setup::default_cache())?.with_overrides(grants.limits(Default::default())))
+/// Approves these permissions and nothing else.
+pub(super) fn approvals(application: &ApplicationId, package: &str, permissions: &[Permission]) -> ApprovalSource {
+    ApprovalSource::only(&ApprovalRequest { application, repository: LOCAL, package, permissions })
+}
+
+/// A loss of data needs the user's confirmation.
+pub(super) fn confirmed_deletion() -> DeletionApproval {
+    DeletionApproval::Configured(watch::channel(Configuration::default()).1)
+}
+
+/// Makes the dry run of a draft.
+pub(super) async fn predict(
+    client: kube::Client,
+    request: &Request<'_>,
+    draft: &Draft,
+    setup: Setup,
+    settings: PlanSettings,
+    deletion: DeletionApproval,
+) -> Result<Prediction, Report> {
+    let Request { args, chart, manifest, .. } = request;
+    let seen = draft.seen()?;
+    let cluster = Cluster::new(harmless(client)).with_local_application(&seen);
+    let role = InstallRole {
+        approvals: approvals(&seen.id, &manifest.name, &manifest.permissions),
+        deletion,
+        repositories: args.attachments.repositories(&cluster),
+        skips_helm_hooks: args.no_hooks,
+        auto_grant: setup.purpose.filter(|_| request.is_bare).map(AutoGrant::new),
+    };
+    let role = match setup.reconciler {
+        Reconciler::Operator => Role::OperatorPreview(role),
+        Reconciler::ThisProcess => Role::Standalone(role),
+    };
+    let instance = Instance::launch(role, seen.id.clone(), Arc::new(Folder::new(&chart.path)), setup.grants);
+    let sandbox = plan::sandbox(&instance.grants, settings.limits.clone())?;
+    Box::pin(plan::predict(&cluster, sandbox, instance, seen.input(), setup.platform, &settings)).await
 }
 
 /// Fails with what would stop the reconciler before its first write. An object that the API server refuses is only shown: it
@@ -85,37 +132,9 @@ pub(super) async fn of(
     draft: &Draft,
     setup: Setup,
 ) -> Result<Preview, Report> {
-    let (Request { args, chart, manifest, .. }, seen) = (request, draft.seen()?);
-    let cluster = Cluster::new(harmless(client)).with_local_application(&seen);
-    let cluster = cluster.with_record_source(seen.input().requests.take_over_from.as_deref());
-    let bundles: Arc<dyn Bundles> = Arc::new(Folder::new(&chart.path));
-    let mut instance = instance((&seen.id, &manifest.name), Arc::clone(&bundles), &setup.grants, &manifest.permissions);
-    instance.auto_grant = setup.purpose.filter(|_| request.is_bare).map(AutoGrant::new);
-    instance.is_standalone = setup.is_standalone;
-    instance.repositories = Some(args.attachments.repositories(&cluster));
-    let mut input = seen.input().for_preview();
-    let sources = input.spec.settings_sources();
-    let settings = Box::pin(reconciler::resolve_settings(&cluster, &instance, &sources, input.settings())).await?;
-    input.spec.settings = Some(settings);
-    let planned = PlanRequest {
-        id: seen.id,
-        package: manifest.name.clone(),
-        version: input.version().to_owned(),
-        bundles,
-        settings: input.settings().clone(),
-        maintenance: false,
-        take_over: input.requests.take_over,
-        resource_requests: input.resource_requests(),
-        rules: conflict::read(&input.requests.field_conflicts)?,
-        skip_helm_hooks: args.no_hooks,
-        show_secrets: false,
-        now: reconciler::now(),
-        cluster: setup.cluster,
-        grants: setup.grants,
-    };
-    let (sandbox, redactor) = (sandbox(&planned.grants)?, Arc::clone(&instance.redactor));
-    let (mut plan, run) =
-        Box::pin(plan::predict(&cluster, sandbox, &planned, (instance, input), setup.platform)).await?;
+    let settings = PlanSettings::new(setup.cluster.clone());
+    let Prediction { document: mut plan, run, secrets } =
+        Box::pin(predict(client, request, draft, setup, settings, confirmed_deletion())).await?;
     plan.problems.retain(|it| it.reason != APPROVAL_REQUIRED || run.pending_deletion.is_none());
     let failure = run.failure.map(|it| it.reason);
     let stops = plan
@@ -126,13 +145,13 @@ pub(super) async fn of(
         let exit = if problem.denied { Exit::Denied } else { Exit::Failed };
         return Err(Report { hint: problem.hint.clone(), ..Report::new(&problem.reason, &problem.message).exit(exit) });
     }
-    let permissions = if request.is_bare { run.granted } else { manifest.permissions.clone() };
+    let permissions = if request.is_bare { run.granted } else { request.manifest.permissions.clone() };
     Ok(Preview {
         plan,
         permissions,
         hooks: run.hooks,
         attachments: run.attachments,
         data_loss: run.pending_deletion,
-        secrets: redactor.secrets(),
+        secrets,
     })
 }

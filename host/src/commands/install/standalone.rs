@@ -16,7 +16,7 @@ use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::Folder;
 use barbless_engine::process::interrupted;
 use barbless_engine::progress::Notice;
-use barbless_engine::reconciler::{self, Grants, Instance, Purpose, Services};
+use barbless_engine::reconciler::{self, Grants, InstallRole, Instance, Role, Services};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
@@ -24,10 +24,11 @@ use tokio::sync::watch;
 
 use super::application::Draft;
 use super::preview::{self, Setup};
-use super::release::{Release, create_namespace, parse};
+use super::release::{Reconciler, Release, create_namespace, parse};
 use super::{Request, ask, terminal};
 use crate::cli::PodSecurityLevel;
 use crate::commands::debug::Session;
+use crate::commands::plan;
 use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
 use crate::{local_package, output};
@@ -45,12 +46,12 @@ pub(super) fn grants(file: Option<&Path>, level: Option<PodSecurityLevel>) -> Re
 }
 
 /// There are no modules without an operator.
-async fn platform(session: &Session) -> Result<LocalPlatform, Report> {
+pub(super) async fn platform(session: &Session) -> Result<LocalPlatform, Report> {
     Ok(LocalPlatform::complete(Some(Platform::default()), true, &[], &ask(session, session.cluster.version()).await?))
 }
 
 /// Names the flag for a failure whose own hint is about an Application or the operator's configuration.
-fn with_flag(report: Report) -> Report {
+pub(super) fn with_flag(report: Report) -> Report {
     let known = report.hint.as_ref().map(|it| format!("{it}\n")).unwrap_or_default();
     match Code::parse(&report.code) {
         Some(Code::PodSecurityNotGranted) => report.hint("to allow it, add --pod-security privileged"),
@@ -70,14 +71,8 @@ pub(super) async fn apply(
     mut draft: Draft,
 ) -> Result<Exit, Report> {
     let Request { args, chart, manifest, .. } = request;
-    let grants = grants(args.grants.as_deref(), args.pod_security)?;
-    let setup = Setup {
-        grants: grants.clone(),
-        purpose: args.grants.is_none().then_some(Purpose::Preview),
-        platform: platform(session).await?,
-        is_standalone: true,
-        cluster: terminal::cluster_name(session, "without an operator"),
-    };
+    let setup = Box::pin(Setup::of(session, request, Reconciler::ThisProcess)).await?;
+    let grants = setup.grants.clone();
     let preview =
         Box::pin(preview::of(session.cluster.client().clone(), request, &draft, setup)).await.map_err(with_flag)?;
     let skipped = background_hooks(&preview.hooks);
@@ -98,9 +93,14 @@ pub(super) async fn apply(
     }
     create_namespace(session, request.args, release).await?;
     let bundles = Arc::new(Folder::new(&chart.path));
-    let mut instance = preview::instance((&release.id, &manifest.name), bundles, &grants, &preview.permissions);
-    instance.skip_helm_hooks = args.no_hooks;
-    instance.repositories = Some(args.attachments.repositories(&session.cluster));
+    let role = Role::Standalone(InstallRole {
+        approvals: preview::approvals(&release.id, &manifest.name, &preview.permissions),
+        deletion: preview::confirmed_deletion(),
+        repositories: args.attachments.repositories(&session.cluster),
+        skips_helm_hooks: args.no_hooks,
+        auto_grant: None,
+    });
+    let instance = Instance::launch(role, release.id.clone(), bundles, grants);
     let input = draft.seen()?.input();
     Box::pin(reconcile(session, instance, draft.object, input, request.timeout(), preview.secrets)).await?;
     terminal::succeeded(session, request, release).await
@@ -111,16 +111,16 @@ pub(super) async fn apply(
 /// `known` are the secrets of the dry run. They only redact the output, so that hooks get the same input as in the plan.
 pub(super) async fn reconcile(
     session: &Session,
-    mut instance: Instance,
+    instance: Instance,
     mut application: Value,
     input: ApplicationInput,
     timeout: Duration,
     known: Arc<Secrets>,
 ) -> Result<(), Report> {
-    instance.is_standalone = true;
     let (id, cluster) = (instance.id.clone(), session.cluster.with_local_application(&parse(&application)?));
     let (_platform, facts) = watch::channel(platform(session).await?.platform);
-    let services = Services::temporary(cluster, preview::sandbox(&instance.grants)?, "barbless", facts);
+    let services =
+        Services::temporary(cluster, plan::sandbox(&instance.grants, Default::default())?, "barbless", facts);
     let (mut notices, mut ui) = (services.notices.subscribe(), Ui::new(false).redacting(Arc::clone(&known)));
     let handle = reconciler::start(Arc::clone(&services), instance);
     handle.send(Event::Input(Box::new(input))).await;

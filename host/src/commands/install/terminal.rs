@@ -83,5 +83,5 @@ pub(super) async fn succeeded(session: &Session, request: &Request<'_>, release:
 
 /// The cluster of a session, and who applies the release.
 pub(super) fn cluster_name(session: &Session, reconciler: &str) -> String {
-    format!("{}, {reconciler}", session.describe(false).cluster)
+    format!("{}, {reconciler}", session.description)
 }

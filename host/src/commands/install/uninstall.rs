@@ -12,6 +12,7 @@ use barbless_domain::release::{HelmHook, HookEvent, data_loss};
 use barbless_domain::request::SKIP_DELETE_HOOKS;
 use barbless_engine::bundle::{Bundles, Folder};
 use barbless_engine::format::{list, text_of};
+use barbless_engine::reconciler::{InstallRole, Instance, Role};
 use barbless_engine::report::{Exit, Report};
 use futures::future::BoxFuture;
 use serde_json::Value;
@@ -154,8 +155,14 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     // A package that was given has to load.
     input.observed.recorded.installed = package.is_some();
     input.observed.recorded.version = package.as_ref().map(|_| version.clone());
-    let mut instance = preview::instance((&release.id, name), bundles, &grants, &permissions);
-    instance.repositories = Some(crate::cli::AttachFlags::default().repositories(&session.cluster));
+    let role = Role::Standalone(InstallRole {
+        approvals: preview::approvals(&release.id, name, &permissions),
+        deletion: preview::confirmed_deletion(),
+        repositories: crate::cli::AttachFlags::default().repositories(&session.cluster),
+        skips_helm_hooks: false,
+        auto_grant: None,
+    });
+    let instance = Instance::launch(role, release.id.clone(), bundles, grants);
     let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default());
     Box::pin(removal).await.map_err(|report| match runs_hooks && report.code != Code::Interrupted {
         true => {

@@ -2,22 +2,22 @@
 
 use barbless_cluster::crd::{self, ModuleConfigSpec};
 use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, SeenModule};
+use barbless_domain::application::{ApplicationInput, Observed};
 use barbless_domain::converge::Provided;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::package::{Manifest, Package};
 use barbless_domain::reason::Code;
-use barbless_domain::release::conflict;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::reconciler::latest_settings;
 use barbless_engine::report::{Exit, Report, failure_of};
 use barbless_sandbox::Sandbox;
 use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::against::TargetCluster;
+use super::target::TargetCluster;
 use crate::cli::Plan;
 use crate::commands::debug;
-use crate::local_package;
+use crate::local_package::{self, Script};
 use crate::local_platform::{self, LocalPlatform};
 
 /// Its identity, unless the cluster has the modules in another namespace.
@@ -33,36 +33,33 @@ pub(super) fn identity(args: &Plan, manifest: &Manifest) -> Result<ApplicationId
     local_package::identity_of(manifest, Some(args.namespace.as_str()).filter(|it| *it != "default"), None)
 }
 
-/// Fills in what the cluster says about the module. Returns its identity there, and its platform.
+/// Returns the identity of the module in the cluster, its input and its platform.
 pub(super) async fn prepare(
     args: &Plan,
     id: ApplicationId,
-    target: &mut TargetCluster,
+    target: &TargetCluster,
+    script: Script,
     sandbox: &Sandbox,
     kube_version: &str,
-) -> Result<(ApplicationId, LocalPlatform), Report> {
+) -> Result<(ApplicationId, ApplicationInput, LocalPlatform), Report> {
     let cluster = Cluster::new(barbless_cluster::harmless(target.client.clone()));
     let package = Package::load(read_package(&args.package)?).map_err(|problems| failure_of(&problems))?;
     let global = read(&cluster, MODULE, ApplicationId::GLOBAL).await?.map(|it| SeenModule::of(&it));
     let own = read(&cluster, MODULE, id.name()).await?;
-    let said = &mut target.said;
-    if let Some(requests) = own.as_ref().map(|it| SeenModule::input_of(it).requests) {
-        said.take_over = requests.take_over;
-        said.rules = conflict::read(&requests.field_conflicts)?;
-    }
+    let mut input = own.as_ref().map(SeenModule::input_of).unwrap_or_default();
+    input.observed = Observed { generation: 1, ..Observed::default() };
+    // The settings of dev.yaml are those of an author, so they do not count in a real cluster.
+    input.spec.settings = (args.has_settings() || target.is_temporary()).then(|| script.settings.into());
     if let Some(config) = read(&cluster, MODULE_CONFIG, id.name()).await? {
         let at = |report: Report| report.at(format!("ModuleConfig {}", id.name()));
         let spec = ModuleConfigSpec::deserialize(&config["spec"])
             .map_err(|it| at(Report::of(Code::BadModuleConfig.as_str(), &it)))?;
-        said.maintenance = spec.maintenance.is_some();
+        input.spec.maintenance = spec.maintenance;
         if !args.has_settings() {
             let converted = latest_settings(sandbox, &package, spec.version, spec.settings.unwrap_or_default()).await;
-            said.settings = converted.map_err(|failure| at(failure.into()))?.1;
+            // Null would mean that the settings were refused.
+            input.spec.settings = Some(converted.map_err(|failure| at(failure.into()))?.1).filter(|it| !it.is_null());
         }
-    }
-    // Null would mean that the settings were refused.
-    if said.settings.is_null() {
-        said.settings = json!({});
     }
     let has_operator = global.is_some() && !target.is_temporary();
     let mut local = if has_operator && args.platform.is_none() {
@@ -92,7 +89,7 @@ pub(super) async fn prepare(
     }
     let namespace = own.as_ref().map(SeenModule::of).or(global).map(|it| it.namespace);
     let id = local_package::identity_of(&package.manifest, Some(namespace.as_deref().unwrap_or(id.namespace())), None)?;
-    Ok((id, local))
+    Ok((id, input, local))
 }
 
 async fn read(cluster: &Cluster, kind: &str, name: &str) -> Result<Option<Value>, Error> {

@@ -1,36 +1,35 @@
-//! `render --attach`. Attachments are hooks, so this is a dry run of an installation on an empty development cluster.
+//! `render --attach`. Attachments are hooks, so a dry run on an empty development cluster surrounds the same render.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, harmless};
-use barbless_domain::attachment::AttachmentSpec;
-use barbless_domain::queue::Time;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
 use barbless_engine::bundle::Folder;
-use barbless_engine::reconciler::{AutoGrant, Grants, Instance, Purpose, Seed, Services, dry_run, now};
+use barbless_engine::progress::Notice;
+use barbless_engine::reconciler::{Grants, Instance, RenderRole, Role, Services, dry_run};
 use barbless_engine::report::Report;
 use barbless_engine::setup;
 use tokio::sync::watch;
 
-use super::{Kind, RELEASE, clock};
+use super::Request;
 use crate::cli::Render;
-use crate::commands::install::release::{parse, skeleton};
-use crate::local_package::{self, KUBERNETES_VERSION};
-use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
-use crate::{local_cluster, output};
+use crate::{local_cluster, local_package, output};
 
 /// The objects as a YAML stream.
-pub(super) async fn render(args: &Render, kind: &Kind, attachments: &AttachmentSpec) -> Result<String, Report> {
-    if args.kube_version.is_some() || !args.api_versions.is_empty() || args.is_upgrade || !args.show_only.is_empty() {
-        let message = "--attach cannot be combined with --kube-version, --api-versions, --is-upgrade or --show-only";
-        return Err(
-            Report::new(Code::BadArguments.as_str(), message).hint("to render against a cluster, use barbless plan")
-        );
+pub(super) async fn render(args: &Render, request: Request) -> Result<String, Report> {
+    if !args.show_only.is_empty() {
+        return Err(Report::new(Code::BadArguments.as_str(), "--attach cannot be combined with --show-only")
+            .hint("an attachment can add objects that belong to no template; filter the output instead"));
     }
+    if request.id.is_module() {
+        args.attachments.refuse_for_modules()?;
+    }
+    local_package::build_hooks(&args.package, &Ui::new(true))?;
     let devcluster = local_cluster::start(None, false).await?;
-    let rendered = Box::pin(objects(args, kind, attachments, local_cluster::client_of(&devcluster))).await;
+    let rendered = Box::pin(objects(args, request, local_cluster::client_of(&devcluster))).await;
     devcluster.stop().await;
     let [objects, definitions] = rendered?;
     let is_shown = |it: &Rendered| match it.object["metadata"]["annotations"]["helm.sh/hook"].as_str() {
@@ -43,54 +42,28 @@ pub(super) async fn render(args: &Render, kind: &Kind, attachments: &AttachmentS
     all.map(|it| Ok(format!("---\n# Source: {}\n{}", it.source, output::yaml(&it.object)?))).collect()
 }
 
-async fn objects(
-    args: &Render,
-    kind: &Kind,
-    attachments: &AttachmentSpec,
-    client: kube::Client,
-) -> Result<[Vec<Rendered>; 2], Report> {
-    let manifest = local_package::manifest(&args.package)?;
-    local_package::refuse_module(&manifest, "it cannot have attachments")?;
-    local_package::build_hooks(&args.package, &Ui::new(true))?;
-    let name = args.name.clone().unwrap_or_else(|| match kind {
-        Kind::Chart => RELEASE.to_owned(),
-        Kind::Package => local_package::default_name(&manifest.name),
-    });
-    let mut application = skeleton(&args.namespace, &name);
-    application["metadata"]["generation"] = 1.into();
-    let spec = &mut application["spec"];
-    (spec["packageName"], spec["packageVersion"]) = (manifest.name.into(), manifest.version.to_string().into());
-    spec["settings"] = args.value_flags().read_for(&args.package)?;
-    spec["release"]["skipSchemaValidation"] = args.skip_schema_validation.into();
-    spec.as_object_mut().into_iter().for_each(|spec| spec.extend(attachments.fields.clone()));
-    let seen = parse(&application)?;
-    Cluster::new(client.clone()).ensure_namespace(&args.namespace).await?;
-    let cluster = Cluster::new(harmless(client)).with_local_application(&seen);
-    let mut instance = Instance::new(seen.id.clone(), Arc::new(Folder::new(&args.package)), Grants::AsAsked);
-    instance.auto_grant = Some(AutoGrant::new(Purpose::SurveyInstall));
-    instance.repositories = Some(args.attachments.repositories(&cluster));
-    instance.keeps_rendered_objects = true;
-    instance.known_seed = (!args.random).then(|| Seed(super::seed(&args.namespace, &name)));
-    instance.moment = Some(if args.random { now() } else { Time(clock()?.try_into().unwrap_or_default()) });
-    let (redactor, platform) = (Arc::clone(&instance.redactor), args.platform.as_deref());
-    let (_platform, facts) =
-        watch::channel(LocalPlatform::of_package(&args.package, platform, KUBERNETES_VERSION)?.platform);
+async fn objects(args: &Render, request: Request, client: kube::Client) -> Result<[Vec<Rendered>; 2], Report> {
+    let Request { id, input, release, platform, .. } = request;
+    Cluster::new(client.clone()).ensure_namespace(&release.namespace).await?;
+    let cluster = Cluster::new(harmless(client)).without_application();
+    let role = Role::Render(RenderRole { release, repositories: args.attachments.repositories(&cluster) });
+    let instance = Instance::launch(role, id, Arc::new(Folder::new(&args.package)), Grants::AsAsked);
+    let redactor = Arc::clone(&instance.redactor);
+    let (_platform, facts) = watch::channel(platform);
     let services = Services::temporary(cluster, setup::sandbox(setup::default_cache())?, "render", facts);
-    let input = seen.input();
+    let mut notices = services.notices.subscribe();
     let run = Box::pin(dry_run(services, instance, input)).await;
-    for mut note in run.waiting() {
-        redactor.redact(&mut note);
-        tracing::warn!("{note}");
+    let progress = std::iter::from_fn(|| notices.try_recv().ok()).filter_map(|(_, notice)| match notice {
+        Notice::Progress { text } => Some(text),
+        _ => None,
+    });
+    for mut warning in BTreeSet::from_iter(progress.chain(run.waiting())) {
+        redactor.redact(&mut warning);
+        tracing::warn!("{warning}");
     }
-    let rendered = run.planned.and_then(|it| it.rendered).ok_or_else(|| {
+    run.planned.and_then(|it| it.rendered).ok_or_else(|| {
         let mut failure = run.failure.unwrap_or_else(|| Code::InternalError.failure("nothing was rendered"));
         redactor.redact_failure(&mut failure);
         Report::from(failure)
-    })?;
-    if !args.random && rendered[0].iter().any(|it| it.object["kind"] == "Secret") {
-        tracing::warn!(
-            "generated passwords and keys in the output are predictable; use --random for output that you apply"
-        );
-    }
-    Ok(rendered)
+    })
 }

@@ -27,7 +27,7 @@ fn chart_at(folder: &Path, files: &[(&str, &str)]) {
 const CHART: (&str, &str) = ("Chart.yaml", "apiVersion: v2\nname: p\nversion: 0.1.0\n");
 
 fn rendered(args: &Render) -> Result<String, Report> {
-    chart(args).map(|rendered| rendered.helm_template(&template::Shown::default()).unwrap())
+    Request::new(args)?.render().map(|rendered| rendered.helm_template(&template::Shown::default()).unwrap())
 }
 
 #[test]

@@ -9,7 +9,7 @@ use barbless_domain::reason::{Code, ExitClass};
 use super::Parts;
 use super::dry_run::dry_run;
 use super::pending_approval::Trial;
-use crate::reconciler::environment::auto_grant::{AutoGrant, Purpose};
+use crate::reconciler::environment::auto_grant::Purpose;
 use crate::reconciler::gate::approvals;
 
 /// The answer to loading or rendering the desired version, with the whole request of a bare chart in place of its denial.
@@ -39,8 +39,7 @@ async fn request(parts: &Parts, intent: &Intent) -> Option<Answer> {
     let manifest = source.manifest().ok()?;
     let request = ApprovalRequest { application: &env.id, repository, package: &manifest.name, permissions: &[] };
     let approved = ApprovalRequest { permissions: &request.widest(&approvals), ..request };
-    let Trial { services, mut instance, input } = Trial::new(parts, intent, &approved.approval())?;
-    instance.auto_grant = Some(AutoGrant::new(Purpose::Request));
+    let Trial { services, instance, input } = Trial::new(parts, intent, &approved.approval(), Some(Purpose::Request))?;
     let needed = Box::pin(dry_run(services, instance, input)).await.granted;
     let permissions = ApprovalRequest { permissions: &needed, ..request }.with_widest(&approvals);
     approvals::check(env, &manifest, &permissions).await.err()

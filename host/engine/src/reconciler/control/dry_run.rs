@@ -95,17 +95,21 @@ pub(super) struct DryRunLoop {
 }
 
 impl DryRunLoop {
-    pub(super) fn new(services: Arc<Services>, mut instance: Instance, input: ApplicationInput, goal: Goal) -> Self {
-        // With an invalid name, the render fails.
-        if let Ok(id) = instance.id.with_release(input.release().name.as_deref()) {
-            instance.id = id;
-        }
-        let ((_, state), moment) = (State::new(App::new(instance.id.clone())), instance.now());
+    pub(super) fn new(services: Arc<Services>, instance: Instance, input: ApplicationInput, goal: Goal) -> Self {
+        let instance = instance.for_release(input.release().name.as_deref());
+        let (_, state) = State::new(instance.initial_state());
         // The scheduler would enable a module.
         let enabled = instance.id.is_module().then(|| Event::Requirements(Vec::new()));
-        let events = [Event::Input(Box::new(input))].into_iter().chain(enabled).collect();
-        let (parts, (result, effects, changed)) = (Parts::without_inbox(services, instance), Default::default());
-        Self { state, performer: DryRunPerformer { parts, result, goal, moment, events, effects, changed } }
+        let performer = DryRunPerformer {
+            moment: instance.now(),
+            parts: Parts::without_inbox(services, instance),
+            result: DryRun::default(),
+            goal,
+            events: [Event::Input(Box::new(input))].into_iter().chain(enabled).collect(),
+            effects: VecDeque::new(),
+            changed: BTreeMap::new(),
+        };
+        Self { state, performer }
     }
 
     /// Runs until nothing is left to do, and returns the first failure.

@@ -19,7 +19,7 @@ use crate::reconciler::gate::clear_approval;
 use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_enabled;
 use crate::reconciler::package::values::configure;
-use crate::reconciler::release::{apply, crds, drift, planning, remaining, removal, rollback, terminating};
+use crate::reconciler::release::{apply, comparison, crds, drift, remaining, removal, rollback, terminating};
 use crate::reconciler::{bindings, hooks, webhooks};
 
 pub(super) fn done(result: Result<(), impl Into<Answer>>) -> Answer {
@@ -65,7 +65,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             answer
         }),
         Effect::Render { maintenance, take_over, .. } => Box::pin(async move {
-            planning::render(release, intent, maintenance, take_over)
+            comparison::render(release, intent, maintenance, take_over)
                 .await
                 .map_or_else(Answer::Failed, Answer::Rendered)
         }),

@@ -153,11 +153,6 @@ impl Performer for LivePerformer {
             () = self.drain.cancelled(), if !state.read(App::would_repeat_hooks) => return None,
             () = tokio::time::sleep(pause) => Event::Tick,
         };
-        if self.parts.env.instance.is_standalone
-            && matches!(event, Event::ScheduleDue { .. } | Event::ObjectsChanged { .. })
-        {
-            event = Event::Tick;
-        }
         if let Some(partial) = partial_input::of(&event) {
             let input =
                 self.stop.run_until_cancelled(Box::pin(partial_input::complete(&self.parts.env, partial))).await?;

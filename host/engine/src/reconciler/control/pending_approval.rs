@@ -14,6 +14,7 @@ use super::Parts;
 use super::dry_run::dry_run;
 use super::handle::Handle;
 use crate::documents::{ApprovalPlan, PlannedObject, PlannedOperation, ReviewedAttachment};
+use crate::reconciler::environment::auto_grant::Purpose;
 use crate::reconciler::environment::instance::{ApprovalSource, Grants, Instance};
 use crate::reconciler::environment::services::Services;
 use crate::reconciler::environment::{Environment, cluster_failure};
@@ -28,19 +29,13 @@ pub(super) struct Trial {
 
 impl Trial {
     /// `None` if the application has no configured grant.
-    pub(super) fn new(parts: &Parts, intent: &Intent, assumed: &Approval) -> Option<Self> {
-        let Environment { id, cluster, services, instance: live, .. } = &*parts.env;
-        let Grants::Configured(trust) = &live.grants else { return None };
-        let grants = Grants::Configured(trust.clone().without_http());
-        let mut instance = Instance::new(id.clone(), Arc::clone(&live.bundles), grants);
+    pub(super) fn new(parts: &Parts, intent: &Intent, assumed: &Approval, purpose: Option<Purpose>) -> Option<Self> {
+        let Environment { cluster, services, instance: live, .. } = &*parts.env;
         // An approval of attachments and one of the package do not stand in for each other.
         let known = live.approval_source.as_ref().and_then(ApprovalSource::known).unwrap_or_default();
         let others = known.iter().filter(|it| it.attachments.is_empty() != assumed.attachments.is_empty());
         let approvals = others.chain([assumed]).cloned().collect();
-        instance.approval_source = Some(ApprovalSource::fixed(&assumed.package_repository_name, approvals));
-        instance.repositories.clone_from(&live.repositories);
-        instance.attachment_limits.clone_from(&live.attachment_limits);
-        instance.redactor = Arc::clone(&live.redactor);
+        let instance = live.for_trial(ApprovalSource::fixed(&assumed.package_repository_name, approvals), purpose)?;
         let cluster = Cluster::new(harmless(cluster.client().clone()));
         let temporary = Services::temporary(cluster, services.sandbox.clone(), "plan", services.platform.clone());
         let services = Arc::new(Services { library: services.library.clone(), ..Services::clone(&temporary) });
@@ -127,7 +122,8 @@ impl Handle {
         }
         let mut assumed = request.approval();
         assumed.attachments.clone_from(&pending.attachments);
-        let Trial { services, instance, input } = Trial::new(&parts, &app.intent(), &assumed).ok_or_else(nothing)?;
+        let Trial { services, instance, input } =
+            Trial::new(&parts, &app.intent(), &assumed, None).ok_or_else(nothing)?;
         let cluster = services.cluster.with_record_source(records::source(&parts.env, &app.intent()));
         let take_over = input.requests.take_over;
         let mut run = Box::pin(dry_run(services, instance, input)).await;

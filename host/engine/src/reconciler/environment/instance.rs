@@ -24,6 +24,7 @@ use tokio::sync::watch;
 
 use super::auto_grant::AutoGrant;
 use super::clock::now;
+use super::launch::Runner;
 use super::registrar::Registrar;
 use super::seed::Seed;
 use crate::bundle::Bundles;
@@ -95,20 +96,14 @@ pub struct Instance {
     pub bundles: Arc<dyn Bundles>,
     /// What its hooks may do.
     pub grants: Grants,
-    /// Internal. The HTTP fields of `grant` in dev.yaml, which add to [`Grants::AsAsked`].
-    #[doc(hidden)]
-    pub dev_grant: Option<Trust>,
-    /// Internal. Where its extensions come from, unless they ship with Barbless.
-    #[doc(hidden)]
-    pub repositories: Option<Arc<dyn Repositories>>,
-    /// Internal. The limits of its attachments, if they differ from its own.
-    #[doc(hidden)]
-    pub attachment_limits: Option<LimitOverrides>,
-    /// Whether this is what the attachments of an application run with.
-    pub(crate) is_for_attachments: bool,
-    /// Internal. Whether a plan keeps the rendered objects, for `render`.
-    #[doc(hidden)]
-    pub keeps_rendered_objects: bool,
+    /// Who runs it.
+    pub(super) runner: Runner,
+    /// The HTTP fields of `grant` in dev.yaml, which add to [`Grants::AsAsked`].
+    pub(super) dev_grant: Option<Trust>,
+    /// Where its extensions come from, unless they ship with Barbless.
+    pub(crate) repositories: Option<Arc<dyn Repositories>>,
+    /// The limits of its attachments, if they differ from its own.
+    pub(super) attachment_limits: Option<LimitOverrides>,
     /// Whether deleting data needs approval.
     pub approval: DeletionApproval,
     /// Set if its grant has `asApproved` or allows attachments. Without it, such an application never loads.
@@ -116,6 +111,7 @@ pub struct Instance {
     /// Set by local commands that grant whatever else the package needs.
     pub auto_grant: Option<AutoGrant>,
     /// Whether the credentials are the operator's, and not a user's. Missing RBAC permissions have another remedy then.
+    #[deprecated(since = "0.1.3", note = "use `barbless::operator::Operator` to run an operator")]
     pub is_operator: bool,
     /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
     pub operator_namespace: Option<String>,
@@ -132,9 +128,6 @@ pub struct Instance {
     pub absent_modules: watch::Receiver<AbsentModules>,
     /// How long it waits.
     pub intervals: Intervals,
-    /// The command line reconciles it once, without an operator. No hook runs on a schedule or an event.
-    #[doc(hidden)]
-    pub is_standalone: bool,
     /// Helm hooks are left out.
     pub skip_helm_hooks: bool,
     /// A fixed seed for new random values, for renders that are never applied.
@@ -161,7 +154,12 @@ impl Instance {
         Self::with_redactor(id, bundles, grants, redactor)
     }
 
-    fn with_redactor(id: ApplicationId, bundles: Arc<dyn Bundles>, grants: Grants, redactor: Arc<Redactor>) -> Self {
+    pub(super) fn with_redactor(
+        id: ApplicationId,
+        bundles: Arc<dyn Bundles>,
+        grants: Grants,
+        redactor: Arc<Redactor>,
+    ) -> Self {
         Self {
             redactor,
             id,
@@ -170,11 +168,11 @@ impl Instance {
             dev_grant: None,
             repositories: None,
             attachment_limits: None,
-            is_for_attachments: false,
-            keeps_rendered_objects: false,
+            runner: Runner::User,
             approval: DeletionApproval::default(),
             approval_source: None,
             auto_grant: None,
+            #[allow(deprecated, reason = "released programs set it")]
             is_operator: false,
             operator_namespace: None,
             in_operator_namespace: false,
@@ -183,26 +181,10 @@ impl Instance {
             uid: None,
             absent_modules: watch::channel(AbsentModules::all_disabled()).1,
             intervals: Intervals::default(),
-            is_standalone: false,
             skip_helm_hooks: false,
             known_seed: None,
             moment: None,
             scheduler: None,
-        }
-    }
-
-    /// What its attachments run with. They get no permission on demand, no HTTP destination and no exception to the policy.
-    pub(crate) fn for_attachments(&self) -> Self {
-        let grants = match &self.grants {
-            Grants::Configured(trust) => Grants::Configured(trust.of_attachments()),
-            Grants::AsAsked | Grants::Fixed(_) => Grants::Fixed(Grant::none()),
-        };
-        Self {
-            is_for_attachments: true,
-            operator_namespace: self.operator_namespace.clone(),
-            uid: self.uid.clone(),
-            moment: self.moment,
-            ..Self::with_redactor(self.id.clone(), Arc::clone(&self.bundles), grants, Arc::clone(&self.redactor))
         }
     }
 
@@ -238,8 +220,10 @@ impl Instance {
 
     /// Whose credentials apply its release.
     pub(crate) fn installer(&self) -> Installer {
+        #[allow(deprecated, reason = "released programs set it")]
+        let is_operator = matches!(self.runner, Runner::Operator) || self.is_operator;
         match &self.grants {
-            _ if !self.is_operator => Installer::User,
+            _ if !is_operator => Installer::User,
             Grants::Configured(trust) if trust.service_account.is_some() => Installer::ServiceAccount,
             _ => Installer::Operator,
         }

@@ -23,7 +23,7 @@ pub(crate) fn require(
     requested: &[Permission],
     missing: &[MissingPermission],
 ) -> Result<(), Failure> {
-    if env.instance.is_for_attachments {
+    if env.instance.runs_attachments() {
         return needs::deny_missing_of_attachment(&env.id, missing);
     }
     if env.purpose().is_none() {

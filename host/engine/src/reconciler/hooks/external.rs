@@ -82,7 +82,7 @@ impl<'a> Granted<'a> {
     }
 
     async fn http(&self, request: &Request, http: &HttpRequest) -> Result<Response, String> {
-        if self.env.instance.is_for_attachments {
+        if self.env.instance.runs_attachments() {
             return Err("an attachment cannot send HTTP requests".to_owned());
         }
         check_request(http, self.dry_run)?;

@@ -7,6 +7,7 @@ use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::release::adoption::{self, Adoption};
 use barbless_domain::release::{Plan, ReleaseStatus, conflict};
 
+use super::progress::MANAGER;
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::records;
 
@@ -20,20 +21,36 @@ pub(crate) fn pending<'a>(intent: &Intent, history: &'a [Record]) -> Option<Adop
     })
 }
 
-/// Tries the plan with dry runs, and lets the adoption judge the result.
-pub(crate) async fn check(
+/// Checks a plan that adopts a release. `may_take_unrecorded` says that it may take over objects that Helm installed although
+/// no record of Helm's was found.
+pub(super) async fn check_plan(
     env: &Environment,
     intent: &Intent,
-    adoption: &Adoption<'_>,
     plan: &Plan,
+    adoption: Option<Adoption<'_>>,
+    may_take_unrecorded: bool,
 ) -> Result<(), Failure> {
+    let checked = match adoption {
+        Some(adoption) => Box::pin(check(env, intent, &adoption, plan)).await,
+        None if may_take_unrecorded => Box::pin(check_unrecorded(&env.cluster, intent, plan)).await,
+        None => Ok(()),
+    };
+    if checked.is_err() {
+        // Its reads and dry runs stop at the first kind that RBAC forbids.
+        Box::pin(env.cluster.check_rbac(plan, env.instance.installer(), MANAGER)).await?;
+    }
+    checked
+}
+
+/// Tries the plan with dry runs, and lets the adoption judge the result.
+async fn check(env: &Environment, intent: &Intent, adoption: &Adoption<'_>, plan: &Plan) -> Result<(), Failure> {
     let rules = conflict::read(&intent.input.requests.field_conflicts)?;
     let dry_run = Cluster::new(harmless(env.cluster.client().clone())).with_record_source(records::source(env, intent));
     adoption.check(plan, &dry_run.foresee_release(plan, &rules, true).await.map_err(cluster_failure)?)
 }
 
 /// Stops a take-over of objects that Helm installed, when no record of Helm's was found.
-pub(crate) async fn check_unrecorded(cluster: &Cluster, intent: &Intent, plan: &Plan) -> Result<(), Failure> {
+async fn check_unrecorded(cluster: &Cluster, intent: &Intent, plan: &Plan) -> Result<(), Failure> {
     let mut marked = Vec::new();
     for target in plan.objects().map(|it| &it.target) {
         let live = match cluster.get(target).await {

@@ -8,14 +8,34 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
+use barbless_domain::release::spec::ReleaseSpec;
 use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history};
+use barbless_domain::values::Patches;
 use jiff::Timestamp;
+use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use super::progress::{MANAGER, reporting_options};
 use super::{Release, executor, lasting};
 use crate::reconciler::package::transition;
 use crate::reconciler::{health, records};
+
+/// What a new revision stores beside its objects, and how they are applied. See [`NewRevision`] for the fields.
+pub(super) struct RevisionContent<'a> {
+    pub(super) action: history::Action,
+    pub(super) package_version: &'a str,
+    pub(super) settings: &'a Value,
+    pub(super) notes: &'a str,
+    pub(super) rollback_of: Option<u32>,
+    pub(super) set_aside: Option<&'a str>,
+    pub(super) seed: Option<&'a str>,
+    pub(super) patches: &'a Patches,
+    pub(super) take_over: bool,
+    /// What the status shows once it is applied.
+    pub(super) outputs: BTreeMap<String, String>,
+    pub(super) identity: Option<ReleaseIdentity>,
+    pub(super) rules: Vec<conflict::Rule>,
+}
 
 /// Applies the plan that was made last.
 pub(crate) async fn apply(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
@@ -29,8 +49,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
     let computed = release.packages.computed();
     let settings = release.packages.documents().settings;
     let patches = release.packages.patches();
-    let revision = NewRevision {
-        plan: &planned.plan,
+    let content = RevisionContent {
         action: match planned.plan.action {
             ReleaseAction::Install => history::Action::Install,
             _ => history::Action::Upgrade,
@@ -38,17 +57,16 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         package_version: &package.package.manifest.version.to_string(),
         settings: &settings,
         notes: &planned.notes,
-        owner: &release.env.services.owner,
-        now: Timestamp::now(),
         rollback_of: None,
         set_aside: None,
         seed: planned.identity.seed.as_deref(),
         patches: &patches,
         take_over: intent.input.requests.take_over,
-        kept_revisions: history::KEPT_REVISIONS,
+        outputs: patches.outputs(),
+        identity: Some(identity),
+        rules: planned.conflict_rules(intent)?,
     };
-    let revision = (revision, patches.outputs());
-    deploy(release, intent, &admitted, revision, Some(identity), planned.conflict_rules(intent)?, token).await?;
+    deploy(release, intent, &admitted, content, token).await?;
     if planned.resumes
         && let Err(error) = release.env.cluster.delete_suspended_release(&release.env.id).await
     {
@@ -66,16 +84,33 @@ pub(super) async fn check_rbac(release: &Release, plan: &Plan, token: &Cancellat
 }
 
 /// Applies a plan as a new revision.
-pub(crate) async fn deploy(
+pub(super) async fn deploy(
     release: &Release,
     intent: &Intent,
     admitted: &AdmittedPlan,
-    (revision, outputs): (NewRevision<'_>, BTreeMap<String, String>),
-    mut identity: Option<ReleaseIdentity>,
-    rules: Vec<conflict::Rule>,
+    content: RevisionContent<'_>,
     token: &CancellationToken,
 ) -> Result<(), Answer> {
     let plan = admitted.plan();
+    // Without `..`, so that a new field of `spec.release` does not compile until it is applied or ignored here.
+    let ReleaseSpec { timeout, name: _, skips_waiting: _, crds: _, skips_schema_validation: _ } =
+        intent.input.release();
+    let revision = NewRevision {
+        plan,
+        action: content.action,
+        package_version: content.package_version,
+        settings: content.settings,
+        notes: content.notes,
+        owner: &release.env.services.owner,
+        now: Timestamp::now(),
+        rollback_of: content.rollback_of,
+        set_aside: content.set_aside,
+        seed: content.seed,
+        patches: content.patches,
+        take_over: content.take_over,
+        kept_revisions: history::KEPT_REVISIONS,
+    };
+    let mut identity = content.identity;
     let redactor = &release.env.instance.redactor;
     // A rollback applies objects and settings that this process has not rendered.
     if let Some(identity) = &mut identity {
@@ -90,16 +125,16 @@ pub(crate) async fn deploy(
     let (is_rollback, holds) = (revision.rollback_of.is_some(), revision.set_aside.is_some());
     let state = transition::applied(redactor, revision.package_version, revision.settings);
     release.cache().lasting = None;
-    let deadline = intent.input.release().timeout.unwrap_or(limits::APPLY_DEADLINE);
+    let deadline = timeout.unwrap_or(limits::APPLY_DEADLINE);
     let (mut options, reported) = reporting_options(release, deadline, token);
-    options.rules = rules;
+    options.rules = content.rules;
     let cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
     let result = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options)).await;
     reported.await;
     result.map_err(deploy_failure)?;
     release.cache().lasting = Some(lasting(plan.inventory()));
     release.packages.data().transition.record(state, is_rollback, holds);
-    release.publish(plan, settings, outputs).await;
+    release.publish(plan, settings, content.outputs).await;
     health::watch(&release.health, intent, &plan.digest, &plan.objects);
     release.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);
     Ok(())

@@ -23,12 +23,14 @@ use super::generated::SecretKeys;
 use super::{Release, after_render};
 use crate::reconciler::environment::auto_grant::Purpose;
 use crate::reconciler::environment::cluster_failure;
+use crate::reconciler::environment::offline::OfflineRelease;
 use crate::reconciler::environment::seed::Seed;
 use crate::reconciler::gate::permissions;
 use crate::reconciler::hooks::after_render::{EditError, RenderInput};
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::templates::lookup::ClusterLookup;
-use crate::reconciler::templates::{RENDER_DEADLINE, View, capabilities, render_with_own_crds};
+use crate::reconciler::templates::offline::OfflineRender;
+use crate::reconciler::templates::{RENDER_DEADLINE, TemplateSource, View, capabilities, render_with_own_crds};
 use crate::redaction::secrets::Secrets;
 
 /// The output of the templates.
@@ -229,6 +231,37 @@ impl ReleaseRenderer<'_> {
         Ok(Ok(made))
     }
 
+    /// The objects that `barbless render` prints without attachments.
+    fn render_offline(
+        &self,
+        offline: &OfflineRelease,
+        values: &Value,
+        settings: &Value,
+        at: &RenderContext,
+    ) -> Result<Manifests, Failure> {
+        let env = &self.release.env;
+        env.instance.redactor.add_found(&Secrets::of([], [values]));
+        let render = OfflineRender {
+            source: TemplateSource::Package(&self.package.package),
+            id: &env.id,
+            input: &self.intent.input,
+            release: offline,
+            platform: env.services.platform.borrow().clone(),
+            values: values.clone(),
+            settings: settings.clone(),
+        };
+        let rendered = render.render()?;
+        let objects = objects_of(rendered.manifests);
+        env.instance.redactor.add_rendered(objects.iter().map(|it| &it.object));
+        Ok(Manifests {
+            objects,
+            definitions: objects_of(rendered.crds),
+            warnings: rendered.warnings,
+            context: Some(at.clone()),
+            ..Manifests::default()
+        })
+    }
+
     async fn render_templates(
         &self,
         (values, settings): &Documents,
@@ -237,6 +270,9 @@ impl ReleaseRenderer<'_> {
         seed: Seed,
     ) -> Result<Result<Manifests, Failure>, Failure> {
         let Self { release, package, identity, .. } = *self;
+        if let Some(offline) = release.env.instance.offline_release() {
+            return Ok(self.render_offline(offline, values, settings, at));
+        }
         let (cluster, id) = (&release.env.cluster, &release.env.id);
         let capabilities = capabilities::discover(cluster, &package.package).await?;
         let kube_version = cluster.version().await.map_err(cluster_failure)?;
@@ -254,7 +290,8 @@ impl ReleaseRenderer<'_> {
             api_versions: capabilities.api_versions(),
             now: Time(at.now_unix_ms),
             seed,
-            release_name: Some(identity.name.clone()),
+            release_name: identity.name.clone(),
+            only_library_subcharts: identity.uses_only_library_subcharts(),
             certificate_keys: match identity.ecdsa_certificates {
                 true => template::CertificateKeys::Ecdsa,
                 false => template::CertificateKeys::Rsa,
@@ -286,9 +323,8 @@ impl ReleaseRenderer<'_> {
         };
         release.env.instance.redactor.add_texts(output.values.secrets());
         let rendered = output.rendered;
-        let [mut objects, definitions] = [rendered.manifests, rendered.crds].map(|all| {
-            Vec::from_iter(all.into_iter().map(|it| release::Rendered { object: it.object, source: it.source }))
-        });
+        let mut objects = objects_of(rendered.manifests);
+        let definitions = objects_of(rendered.crds);
         release.env.instance.redactor.add_rendered(objects.iter().map(|it| &it.object));
         if let Err(failure) = resources::check_scaling(&self.intent.input.resource_requests(), &objects) {
             return Ok(Err(failure));
@@ -310,4 +346,8 @@ impl ReleaseRenderer<'_> {
             changes: Vec::new(),
         }))
     }
+}
+
+fn objects_of(manifests: Vec<template::Manifest>) -> Vec<release::Rendered> {
+    manifests.into_iter().map(|it| release::Rendered { object: it.object, source: it.source }).collect()
 }

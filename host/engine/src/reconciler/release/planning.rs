@@ -1,35 +1,31 @@
-//! Renders the next revision and makes its plan.
+//! Makes the plan of the next revision: `stored` reads the records, `manifests` renders, and the domain's `revision` decides.
 
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::approval::APPROVAL_REQUIRED;
 use barbless_domain::attachment::draft::{Change, with_edits};
 use barbless_domain::event::{Answer, Failure, Released, Rendered};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
+use barbless_domain::hook::Stage;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
-use barbless_domain::release::adoption::{apply_pins, pin_annotations};
+use barbless_domain::release::adoption::pin_annotations;
+use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
-    self, AppliedAttachments, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, conflict, data_loss,
-    history, revisions, schema_fields,
+    self, Plan, PlanInput, ReleaseIdentity, ReleaseStatus, conflict, data_loss, revisions, schema_fields,
 };
-use jiff::Timestamp;
+use barbless_domain::values::orphan_kinds;
+use serde_json::json;
 
 use super::manifests::ReleaseRenderer;
-use super::progress::MANAGER;
-use super::{Release, adoption, after_render, generated, lasting, standalone};
+use super::stored::{self, StoredRelease};
+use super::{Release, adoption, generated, lasting};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal, permissions, propose};
-use crate::reconciler::package::values::follow_helm_values;
-use crate::reconciler::package::{ChartValues, load};
-use crate::reconciler::templates::default_release_name;
-use crate::reconciler::{health, records};
-
-/// Changes by attachments that a release record keeps.
-const RECORDED_CHANGES_MAX: usize = 200;
+use crate::reconciler::package::{ChartValues, LoadedPackage, load};
 
 /// A plan and what it starts from.
 #[derive(Debug)]
@@ -61,7 +57,7 @@ pub struct Planned {
     pub(crate) several_deployed: bool,
     /// What patches and `afterRender` hooks did to the objects.
     pub changes: Vec<Change>,
-    /// The objects and the contents of `crds/` as they were rendered, if the instance keeps them.
+    /// The objects and the contents of `crds/` as they were rendered, for `render`.
     pub rendered: Option<[Vec<release::Rendered>; 2]>,
 }
 
@@ -77,7 +73,7 @@ impl Planned {
     }
 
     /// The identity to store in a record.
-    fn whole_identity(&self) -> ReleaseIdentity {
+    pub(super) fn whole_identity(&self) -> ReleaseIdentity {
         let mut identity = self.identity.clone();
         identity.chart_values = self.chart_values.to_map();
         identity
@@ -136,73 +132,53 @@ pub(crate) async fn planned(
     load::follow_approval(&release.packages).await?;
     let package = release.packages.current()?;
     package.attachments.require_current(intent)?;
-    let cluster = &release.env.cluster;
-    let mut history = records::read(&release.env, intent, take_over).await?;
-    let record = history.last();
-    let action = action(&history);
-    let id = &release.env.id;
-    let suspended = records::suspended(&release.env, intent, &history).await?;
-    let resumes = suspended.is_some();
-    let stored = Record::identity_of(&history).or_else(|| Some(suspended.as_ref()?.identity.clone()));
-    let is_stored = stored.is_some();
-    let mut identity = stored.unwrap_or_else(|| {
-        let name = intent.input.release().name;
-        ReleaseIdentity::new(name.unwrap_or_else(|| default_release_name(&package.package, id.namespace(), id.name())))
-    });
-    follow_helm_values(&release.packages, intent, &identity.helm_values).await?;
+    let env = &release.env;
+    let StoredRelease { mut history, mut identity, state, lineage, resumes } =
+        Box::pin(stored::read(release, intent, &package, take_over)).await?;
+    let action = revision::next_action(&Vec::from_iter(history.iter().map(Record::revision)));
     let adoption = adoption::pending(intent, &history);
-    let state = generated::load(&release.env, intent, &history, suspended, &mut identity).await?;
-    let has_render_hook =
-        after_render::steps(&package, intent).iter().any(|it| matches!(it, after_render::Step::Hook(..)));
-    if has_render_hook && identity.after_render_seed.is_none() {
-        identity.after_render_seed = Some(release.env.instance.seed()?.to_string());
-    }
+
     let renderer =
         ReleaseRenderer { release, intent, package: &package, history: &history, identity: &identity, action };
     let options = renderer.plan_options();
     let mut made = match &adoption {
         // Its own check reports Secrets that would change.
         Some(adoption) => {
-            let (made, reseeded) = (Box::pin(renderer.manifests(&state)).await?, Box::pin(renderer.reseeded()).await?);
+            let made = Box::pin(renderer.manifests(&state)).await?;
+            let reseeded = Box::pin(renderer.reseeded()).await?;
             identity.pinned_annotations = pin_annotations(adoption.objects, &made.objects, &reseeded.objects);
             made
         }
         None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
     };
     for warning in &made.warnings {
-        release.env.progress(format!("templates: {warning}"));
+        env.progress(format!("templates: {warning}"));
     }
     let next_renewal = made.generated.next_renewal_unix_ms().map(|time| Time(time.try_into().unwrap_or_default()));
-    (identity.generated_values, identity.render) = (Some(serde_json::json!(made.generated)), made.context);
-    let rendered =
-        release.env.instance.keeps_rendered_objects.then(|| [made.objects.clone(), made.definitions.clone()]);
-    identity.attachments = AppliedAttachments {
-        all: package.attachments.resolved.to_vec(),
-        have_delete_hooks: package.attachments.have_delete_hooks(),
-        changes: made.changes.iter().take(RECORDED_CHANGES_MAX).cloned().collect(),
-    };
-    apply_pins(&identity.pinned_annotations, &mut made.objects);
-    identity.has_helm_marks |= package.package.uses_helm_values() && (!is_stored || adoption.is_some());
-    if identity.has_helm_marks {
-        release::helm_marks::add(id, &mut made.objects);
-    }
-    identity.package_hooks = Some(package.all_hooks().map(|(_, it)| it.name().to_owned()).collect());
-    identity.hook_object_names = package.object_names;
-    identity.chart_values = serde_json::Map::new();
+    let rendered = env.instance.offline_release().map(|_| [made.objects.clone(), made.definitions.clone()]);
+
+    let source = source_of(release, &package);
+    let result =
+        RenderResult { generated_values: json!(made.generated), context: made.context, changes: &made.changes };
+    let identity = revision::rendered_identity(identity, lineage, &source, result, intent);
+    revision::mark_objects(&env.id, &identity, &mut made.objects);
     let chart_values = release.packages.chart_values(&package.package);
-    let previous = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
+
+    let previous = env.cluster.inventory_of(&history).await.map_err(cluster_failure)?;
     let input = PlanInput {
-        application: &release.env.id,
+        application: &env.id,
         package: &package.package.manifest.name,
         action,
         rendered: made.objects,
         definitions: made.definitions,
         previous: &previous,
         maintenance,
-        skip_hooks: release.env.instance.skip_helm_hooks
+        skip_hooks: env.instance.skip_helm_hooks
             || adoption.as_ref().is_some_and(|it| it.skips_hooks(&package.package)),
     };
-    let unlabelled = (maintenance && record.is_some_and(|it| it.set_aside.is_some())).then(|| PlanInput {
+    let last = history.last();
+    // A rollback holds against the digest that the plan would have outside maintenance.
+    let unlabelled = (maintenance && last.is_some_and(|it| it.set_aside.is_some())).then(|| PlanInput {
         maintenance: false,
         rendered: input.rendered.clone(),
         definitions: input.definitions.clone(),
@@ -212,47 +188,38 @@ pub(crate) async fn planned(
     let proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
     Box::pin(proposal.authorize(&release.gate)).await?;
     let plan = Arc::clone(&proposal.plan);
-    identity.exemptions = Some(release.gate.exemptions());
-    identity.requested_permissions = Some(package.requested.clone());
-    standalone::mark(release, intent, &package, &mut identity);
-    let applied = history.iter().flat_map(|it| &it.objects).chain(plan.objects());
-    identity.claim_templates.extend(applied.flat_map(|it| data_loss::claim_templates(&it.object)));
-    identity.module_repository.clone_from(&release.env.instance.module_repository);
+    let objects = history.iter().flat_map(|it| &it.objects).chain(plan.objects()).map(|it| &it.object);
+    let identity = revision::planned_identity(identity, release.gate.exemptions(), objects);
     let unlabelled = match unlabelled {
         Some(input) => {
-            Box::pin(permissions::checked_plan(&release.env, &package.origin(), input, options, Vec::new()))
-                .await?
-                .digest
+            Box::pin(permissions::checked_plan(env, &package.origin(), input, options, Vec::new())).await?.digest
         }
         None => plan.digest.clone(),
     };
-    let deployed = history.iter().rfind(|record| record.status == ReleaseStatus::Deployed);
-    release::check_release_name(&plan, &identity.name, deployed.map_or(&[], |it| &it.objects), is_stored)?;
-    let adoptable = match adoption {
-        Some(adoption) => Box::pin(adoption::check(&release.env, intent, &adoption, &plan)).await,
-        None if take_over && deployed.is_none() => Box::pin(adoption::check_unrecorded(cluster, intent, &plan)).await,
-        None => Ok(()),
-    };
-    if let Err(failure) = adoptable {
-        // Its reads and dry runs stop at the first kind that RBAC forbids.
-        Box::pin(cluster.check_rbac(&plan, release.env.instance.installer(), MANAGER)).await?;
-        return Err(failure);
-    }
-    let missing = match record {
+
+    let deployed = stored::deployed(&history);
+    let deployed_objects = deployed.map_or(&[][..], |it| &it.objects);
+    release::check_release_name(&plan, &identity.name, deployed_objects, lineage != Lineage::New)?;
+    Box::pin(adoption::check_plan(env, intent, &plan, adoption, take_over && deployed.is_none())).await?;
+    let missing = match last {
         Some(record) if record.status == ReleaseStatus::Deployed => {
-            cluster.missing_items(&release.env.id, &lasting(previous)).await.map_err(cluster_failure)?
+            env.cluster.missing_items(&env.id, &lasting(previous)).await.map_err(cluster_failure)?
         }
         _ => Vec::new(),
     };
     let stored = Vec::from_iter(history.iter().map(Record::stored));
+    let mut released = revisions::released(&stored, &plan, &unlabelled, maintenance);
+    if let (ReconcileMode::Once, Some(last)) = (intent.mode, last) {
+        let settings = release.packages.documents().settings;
+        released = released.map(|it| revision::compared_once(it, &recorded_input(last), &source, &settings));
+    }
     let without_template =
-        record.map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
+        last.map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
     Ok(Planned {
         without_template: without_template.into_iter().flatten().cloned().collect(),
         chart_values,
         restoring_rules: revisions::restoring_rules(&stored, &plan, maintenance),
-        released: revisions::released(&stored, &plan, &unlabelled, maintenance)
-            .map(|it| standalone::outdate(release, &package, history.last(), it)),
+        released,
         several_deployed: history.iter().filter(|it| it.status == ReleaseStatus::Deployed).count() > 1,
         plan,
         proposal,
@@ -267,87 +234,27 @@ pub(crate) async fn planned(
     })
 }
 
-/// Renders with the current values and makes the plan.
-pub(crate) async fn render(
-    release: &Release,
-    intent: &Intent,
-    maintenance: bool,
-    take_over: bool,
-) -> Result<Rendered, Failure> {
-    let mut planned = planned(release, intent, maintenance, take_over).await?;
-    // The plan is kept, and the record is as large as it.
-    let mut last = planned.last.take();
-    if let Some(last) = last.as_ref().filter(|it| planned.several_deployed && it.status == ReleaseStatus::Deployed) {
-        let superseded = release.env.cluster.supersede(last, Timestamp::now()).await;
-        superseded.map_err(|error| Failure::new(error.reason(), error.chain()))?;
-    }
-    let rendered = planned.facts();
-    let unchanged = rendered.missing == 0
-        && rendered.released.as_ref().is_some_and(|last| last.deployed && last.digest == rendered.digest);
-    if unchanged {
-        // Another process may have applied it.
-        health::watch(&release.health, intent, &planned.plan.digest, &planned.plan.objects);
-    }
-    let held = rendered.released.as_ref().is_some_and(|last| last.holds_against(&rendered.digest));
-    if (unchanged || held || maintenance)
-        && let Some(last) = last.as_mut()
-    {
-        if !unchanged && last.status == ReleaseStatus::Deployed {
-            // What is in the cluster is the last release, not what was just rendered.
-            health::watch(&release.health, intent, &last.digest, &last.objects);
-        }
-        let mut identity = (unchanged || held).then(|| planned.whole_identity());
-        // The values belong to the settings and the version of the record. Only missing ones are filled in.
-        let recorded = last.chart_values();
-        if let Some(identity) = identity.as_mut().filter(|_| !unchanged || !recorded.is_empty()) {
-            identity.chart_values = recorded;
-        }
-        if let Some(identity) = identity.as_mut().filter(|_| !unchanged) {
-            // They made the objects of the record, and the gate checks them when those are restored.
-            identity.attachments = last.identity().map(|it| it.attachments).unwrap_or_default();
-        }
-        keep_state(release, last, identity.as_ref()).await;
-    }
-    let settings = release.packages.computed().filter(|_| unchanged).map(|computed| {
-        let mut data = release.packages.data();
-        let settings = data.public_settings(intent, &computed.settings, Some(&planned.identity));
-        // These documents make just the objects that are there: they count as applied.
-        data.applied = Some(computed);
-        settings
-    });
-    if let Some(settings) = settings {
-        let outputs = release.packages.patches().outputs();
-        release.publish(&planned.plan, settings, outputs).await;
-    }
-    let mut data = release.cache();
-    data.lasting = last.map(|last| lasting(last.inventory()));
-    data.next_renewal = planned.next_renewal.filter(|_| !held && !maintenance);
-    data.planned = Some(Arc::new(planned));
-    Ok(rendered)
-}
-
-/// Brings what the last release record says about the values up to date. Where nothing is applied there will be no newer
-/// record, and what hooks have set since would be lost with this process.
-async fn keep_state(release: &Release, last: &mut Record, identity: Option<&ReleaseIdentity>) {
-    let patches = release.packages.patches();
-    let (cluster, now) = (&release.env.cluster, Timestamp::now());
-    let result = match identity {
-        Some(identity) => cluster.update_release_state(last, identity, &patches, now).await,
-        None => cluster.keep_patches(last, &patches, now).await,
-    };
-    if let Err(error) = result {
-        // It is tried again with the next rendering.
-        let error = error.chain();
-        tracing::warn!(application = %release.env.id, error, "values set by hooks are not written to the release record");
+fn source_of<'a>(release: &Release, package: &'a Arc<LoadedPackage>) -> RevisionSource<'a> {
+    let has_hook = |stage| package.all_hooks().any(|(_, it)| it.declaration.order_at(stage).is_some());
+    let has_orphans = || orphan_kinds(&release.packages.documents().values).is_ok_and(|it| !it.is_empty());
+    RevisionSource {
+        version: package.package.manifest.version.to_string(),
+        uses_helm_values: package.package.uses_helm_values(),
+        hooks: package.all_hooks().map(|(_, it)| it.name().to_owned()).collect(),
+        object_names: package.object_names,
+        acts_on_uninstall: has_hook(Stage::BeforeDeleteHelm) || has_hook(Stage::AfterDeleteHelm) || has_orphans(),
+        requested: &package.requested,
+        attachments: &package.attachments.resolved,
+        attachments_have_delete_hooks: package.attachments.have_delete_hooks(),
+        module_repository: release.env.instance.module_repository.clone(),
     }
 }
 
-/// What an apply is.
-fn action(history: &[Record]) -> ReleaseAction {
-    let known: Vec<history::Revision> = history.iter().map(Record::revision).collect();
-    match history::next_action(&known) {
-        history::Action::Install => ReleaseAction::Install,
-        history::Action::Upgrade => ReleaseAction::Upgrade,
-        history::Action::Rollback => ReleaseAction::Rollback,
+fn recorded_input(record: &Record) -> RecordedInput<'_> {
+    RecordedInput {
+        version: &record.package.1,
+        settings: &record.settings,
+        attachments: record.identity().map(|it| it.attachments.all).unwrap_or_default(),
+        is_held_rollback: record.set_aside.is_some(),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::{NewRevision, Record};
+use barbless_cluster::Record;
 use barbless_domain::application::Intent;
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::catalogue::signature::is_unverified;
@@ -16,10 +16,9 @@ use barbless_domain::release::{
 };
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
-use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
-use super::apply::{check_rbac, deploy};
+use super::apply::{RevisionContent, check_rbac, deploy};
 use super::planning::Planned;
 use super::{Release, generated};
 use crate::reconciler::environment::{Environment, cluster_failure};
@@ -222,22 +221,6 @@ async fn apply_rollback(
     let data = Box::pin(gate::data_at_risk(&release.env, intent, plan, &[], DataAtRisk::default())).await?;
     let admitted = Box::pin(proposal.admit(&release.gate, data)).await?;
     check_rbac(release, plan, token).await?;
-    let revision = NewRevision {
-        plan,
-        action: history::Action::Rollback,
-        package_version: &target.package.1,
-        settings: &target.settings,
-        notes: &target.notes,
-        owner: &release.env.services.owner,
-        now: Timestamp::now(),
-        rollback_of: Some(revision),
-        set_aside: revisions::set_aside(&last.stored(), &target.stored(), intent.input.version()),
-        seed: last.seed.as_deref(),
-        // They are those of now, as the plan is that was set aside.
-        patches: &patches,
-        take_over: false,
-        kept_revisions: history::KEPT_REVISIONS,
-    };
     let rules = intent.conflict_rules(
         plan,
         &restoring_rules,
@@ -254,5 +237,20 @@ async fn apply_rollback(
         history.iter().find(|other| Some(other.revision) == it.rollback_of && other.revision < it.revision)
     };
     let outputs = std::iter::successors(Some(target), earlier).last().unwrap_or(target).patches.outputs();
-    deploy(release, intent, &admitted, (revision, outputs), identity, rules, token).await
+    let content = RevisionContent {
+        action: history::Action::Rollback,
+        package_version: &target.package.1,
+        settings: &target.settings,
+        notes: &target.notes,
+        rollback_of: Some(revision),
+        set_aside: revisions::set_aside(&last.stored(), &target.stored(), intent.input.version()),
+        seed: last.seed.as_deref(),
+        // They are those of now, as the plan is that was set aside.
+        patches: &patches,
+        take_over: false,
+        outputs,
+        identity,
+        rules,
+    };
+    deploy(release, intent, &admitted, content, token).await
 }

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use barbless::driver::instance::{Grants, Instance, Services};
 use barbless_cluster::{Cluster, SeenApplication};
 use barbless_domain::configuration::Configuration;
+use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::install::outcome;
 use barbless_domain::requirement::Platform;
+use barbless_engine::reconciler::{ApprovalSource, DeletionApproval, InstallRole, Role};
 use serde_json::json;
 
 use super::checks::GrantRule;
@@ -25,10 +27,17 @@ pub(super) async fn install(cluster: &ModelCluster) {
     let seen = SeenApplication::parse(&application).unwrap();
     let configuration = configuration(GrantRule::Wide, false).to_string();
     let trust = Configuration::parse("config.yaml", &configuration).unwrap().trust("local", "shop", "default");
-    let mut instance = Instance::new(seen.id.clone(), Arc::new(Version(1)), Grants::Configured(trust));
-    instance.is_standalone = true;
     let (_platform, facts) = tokio::sync::watch::channel(Platform::default());
     let client = Cluster::new(cluster.client()).with_local_application(&seen);
+    let request = ApprovalRequest { application: &seen.id, repository: "local", package: "shop", permissions: &[] };
+    let role = Role::Standalone(InstallRole {
+        approvals: ApprovalSource::only(&request),
+        deletion: DeletionApproval::Unattended,
+        repositories: Arc::new(barbless::catalogue::Catalogue::new(client.clone(), Vec::new(), None)),
+        skips_helm_hooks: false,
+        auto_grant: None,
+    });
+    let instance = Instance::launch(role, seen.id.clone(), Arc::new(Version(1)), Grants::Configured(trust));
     let services = Services::temporary(client, cluster.sandbox.clone(), "barbless", facts);
     let handle = barbless::driver::start(services, instance);
     handle.send(seen.event()).await;

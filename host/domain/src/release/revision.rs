@@ -1,0 +1,206 @@
+//! Internal. The decisions about the next revision of a release: what it stores, and what it is compared with.
+//!
+//! The engine reads the records, renders the templates and passes the gate. Each step between those is a function here.
+
+use serde_json::{Map, Value};
+
+use super::adoption::{apply_pins, without_taken_back};
+use super::history::{self, Revision};
+use super::object_names::ObjectNames;
+use super::rendering::RenderContext;
+use super::{AppliedAttachments, ReleaseAction, ReleaseIdentity, Rendered, data_loss, helm_marks};
+use crate::application::{Intent, ReconcileMode};
+use crate::attachment::Resolved;
+use crate::attachment::draft::Change;
+use crate::event::{self, Released};
+use crate::grant::Permission;
+use crate::grant::policy::Exemptions;
+use crate::identity::ApplicationId;
+
+#[cfg(test)]
+mod tests;
+
+/// Changes by attachments that a release record keeps.
+const RECORDED_CHANGES_MAX: usize = 200;
+
+/// What an apply on top of these revisions is.
+#[must_use]
+pub fn next_action(known: &[Revision]) -> ReleaseAction {
+    match history::next_action(known) {
+        history::Action::Install => ReleaseAction::Install,
+        history::Action::Upgrade => ReleaseAction::Upgrade,
+        history::Action::Rollback => ReleaseAction::Rollback,
+    }
+}
+
+/// Where a release comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lineage {
+    /// It has no record and no saved state.
+    New,
+    /// The next revision adopts it from Helm, or from the command line.
+    Adopted,
+    /// It continues its own records.
+    Own,
+}
+
+/// The package and the attachments of a revision.
+#[derive(Debug)]
+pub struct RevisionSource<'a> {
+    /// The version of the package.
+    pub version: String,
+    /// Whether its settings are the values of a chart.
+    pub uses_helm_values: bool,
+    /// The names of all hooks.
+    pub hooks: Vec<String>,
+    /// Whether the objects of those hooks get a name prefix.
+    pub object_names: ObjectNames,
+    /// Whether it has a delete hook or `orphanResources`.
+    pub acts_on_uninstall: bool,
+    /// The permissions that it requests.
+    pub requested: &'a [Permission],
+    /// The attachments, in order.
+    pub attachments: &'a [Resolved],
+    /// Whether one of them has a delete hook.
+    pub attachments_have_delete_hooks: bool,
+    /// The PackageRepository of a module.
+    pub module_repository: Option<String>,
+}
+
+/// What a render leaves for later ones.
+#[derive(Debug)]
+pub struct RenderResult<'a> {
+    /// The generated values, in the format of the template engine.
+    pub generated_values: Value,
+    /// How the manifests were rendered.
+    pub context: Option<RenderContext>,
+    /// What patches and `afterRender` hooks did.
+    pub changes: &'a [Change],
+}
+
+/// The identity of the next revision, as far as it is known before its plan.
+#[must_use]
+pub fn rendered_identity(
+    mut identity: ReleaseIdentity,
+    lineage: Lineage,
+    source: &RevisionSource<'_>,
+    render: RenderResult<'_>,
+    intent: &Intent,
+) -> ReleaseIdentity {
+    identity.generated_values = Some(render.generated_values);
+    identity.render = render.context;
+    identity.attachments = AppliedAttachments {
+        all: source.attachments.to_vec(),
+        have_delete_hooks: source.attachments_have_delete_hooks,
+        changes: render.changes.iter().take(RECORDED_CHANGES_MAX).cloned().collect(),
+    };
+    // Adding the marks to the objects of an existing release would be an upgrade.
+    identity.has_helm_marks |= source.uses_helm_values && lineage != Lineage::Own;
+    identity.package_hooks = Some(source.hooks.clone());
+    identity.hook_object_names = source.object_names;
+    identity.requested_permissions = Some(source.requested.to_vec());
+    identity.module_repository.clone_from(&source.module_repository);
+    // They are large and shared, so they are added only when a record is written.
+    identity.chart_values = Map::new();
+    identity.is_standalone = intent.mode == ReconcileMode::Once;
+    identity.uninstall_needs_package = identity.is_standalone && source.acts_on_uninstall;
+    if identity.is_standalone {
+        identity.helm_values = without_taken_back(&identity.helm_values, intent.input.settings());
+    }
+    identity
+}
+
+/// Adds what the identity of a release asks for to its rendered objects.
+pub fn mark_objects(application: &ApplicationId, identity: &ReleaseIdentity, objects: &mut [Rendered]) {
+    apply_pins(&identity.pinned_annotations, objects);
+    if identity.has_helm_marks {
+        helm_marks::add(application, objects);
+    }
+}
+
+/// Completes the identity with what the gate allowed, and with the objects of this and all stored revisions.
+#[must_use]
+pub fn planned_identity<'a>(
+    mut identity: ReleaseIdentity,
+    exemptions: Exemptions,
+    objects: impl Iterator<Item = &'a Value>,
+) -> ReleaseIdentity {
+    identity.exemptions = Some(exemptions);
+    identity.claim_templates.extend(objects.flat_map(data_loss::claim_templates));
+    identity
+}
+
+/// The input that the last record stores.
+#[derive(Debug)]
+pub struct RecordedInput<'a> {
+    /// The version of its package.
+    pub version: &'a str,
+    /// Its effective settings.
+    pub settings: &'a Value,
+    /// Its attachments.
+    pub attachments: Vec<Resolved>,
+    /// Whether it is a rollback that holds.
+    pub is_held_rollback: bool,
+}
+
+/// The revision that a plan is compared with, in [`ReconcileMode::Once`]. Only the record stores the input then, so another
+/// version, other settings or other attachments need a revision even if the objects stay the same. A rollback ends with the
+/// next command.
+#[must_use]
+pub fn compared_once(
+    released: Released,
+    recorded: &RecordedInput<'_>,
+    source: &RevisionSource<'_>,
+    settings: &Value,
+) -> Released {
+    let is_current = !recorded.is_held_rollback
+        && recorded.version == source.version
+        && recorded.settings == settings
+        && recorded.attachments == source.attachments;
+    if is_current { released } else { Released { digest: String::new(), set_aside: None, ..released } }
+}
+
+/// How a render relates to the objects in the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standing {
+    /// It equals the deployed revision, and no object is missing.
+    Unchanged,
+    /// A rollback has replaced exactly this render, and holds.
+    HeldBack,
+    /// It has to be applied, unless the application is in maintenance.
+    Changed,
+}
+
+impl Standing {
+    /// Compares a render with the last revision.
+    #[must_use]
+    pub fn of(rendered: &event::Rendered) -> Self {
+        match &rendered.released {
+            Some(last) if rendered.missing == 0 && last.deployed && last.digest == rendered.digest => Self::Unchanged,
+            Some(last) if last.holds_against(&rendered.digest) => Self::HeldBack,
+            _ => Self::Changed,
+        }
+    }
+}
+
+/// The identity that the last record gets when no revision follows a render. `None` leaves it as it is.
+#[must_use]
+pub fn kept_identity(
+    standing: Standing,
+    mut planned: ReleaseIdentity,
+    recorded_values: Map<String, Value>,
+    recorded: impl FnOnce() -> Option<ReleaseIdentity>,
+) -> Option<ReleaseIdentity> {
+    match standing {
+        Standing::Changed => return None,
+        // The values belong to the settings and the version of the record. Only missing ones are filled in.
+        Standing::Unchanged if recorded_values.is_empty() => {}
+        Standing::Unchanged => planned.chart_values = recorded_values,
+        Standing::HeldBack => {
+            planned.chart_values = recorded_values;
+            // They made the objects of the record, and the gate checks them when those are restored.
+            planned.attachments = recorded().map(|it| it.attachments).unwrap_or_default();
+        }
+    }
+    Some(planned)
+}

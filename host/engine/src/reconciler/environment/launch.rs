@@ -1,0 +1,252 @@
+//! Turns a [`Role`] into the configuration and the first state of a reconciler.
+//!
+//! No other file of Barbless assigns to an [`Instance`]; `tests/it/architecture.rs` checks that.
+
+use std::sync::Arc;
+
+use barbless_domain::application::ReconcileMode;
+use barbless_domain::configuration::{Configuration, Trust};
+use barbless_domain::effect::Signal;
+use barbless_domain::grant::Grant;
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::limits::LimitOverrides;
+use barbless_domain::pipeline::{App, Intervals};
+use barbless_domain::queue::Time;
+use barbless_domain::requirement::AbsentModules;
+use tokio::sync::watch;
+
+use super::auto_grant::{AutoGrant, Purpose};
+use super::instance::{ApprovalSource, DeletionApproval, Grants, Instance};
+use super::offline::OfflineRelease;
+use super::registrar::Registrar;
+use super::seed::Seed;
+use crate::bundle::Bundles;
+use crate::bundle::extensions::Repositories;
+
+/// Who runs a reconciler, and what they give it.
+pub enum Role {
+    /// The operator reconciles an Application.
+    Operator(OperatorRole),
+    /// The operator reconciles or purges a module.
+    Module(ModuleRole),
+    /// A command applies a release once, or previews that, without an operator.
+    Standalone(InstallRole),
+    /// A command previews what the operator would do.
+    OperatorPreview(InstallRole),
+    /// A command runs a package for its author: `dev`, `test`, `permissions`, and `plan` without a release.
+    Dev(DevRole),
+    /// `render` runs attachments on objects that are rendered without a cluster.
+    Render(RenderRole),
+}
+
+/// See [`Role::Operator`].
+pub struct OperatorRole {
+    /// The UID of the Application.
+    pub uid: String,
+    pub configuration: watch::Receiver<Configuration>,
+    /// Set if its grant has `asApproved` or allows attachments.
+    pub approvals: Option<ApprovalSource>,
+    pub repositories: Arc<dyn Repositories>,
+    pub attachment_limits: LimitOverrides,
+    /// Whether it is in the namespace of an operator that also manages other namespaces.
+    pub in_operator_namespace: bool,
+    pub absent_modules: watch::Receiver<AbsentModules>,
+    pub intervals: Intervals,
+    pub auto_grant: Option<AutoGrant>,
+}
+
+/// See [`Role::Module`].
+pub struct ModuleRole {
+    /// `None` for a purge, which has no loop.
+    pub scheduled: Option<ScheduledModule>,
+    pub configuration: watch::Receiver<Configuration>,
+    pub operator_namespace: String,
+    /// The PackageRepository that it comes from.
+    pub repository: Option<String>,
+    pub registrar: Arc<Registrar>,
+    pub intervals: Intervals,
+    pub auto_grant: Option<AutoGrant>,
+}
+
+/// A module that has a loop.
+pub struct ScheduledModule {
+    /// The UID of its Module.
+    pub uid: String,
+    /// Takes what the module tells the scheduler. It must not block.
+    pub scheduler: Box<dyn Fn(Signal) + Send + Sync>,
+}
+
+/// See [`Role::Standalone`] and [`Role::OperatorPreview`].
+pub struct InstallRole {
+    /// The permissions that the user has confirmed, or is about to see.
+    pub approvals: ApprovalSource,
+    pub deletion: DeletionApproval,
+    pub repositories: Arc<dyn Repositories>,
+    pub skips_helm_hooks: bool,
+    pub auto_grant: Option<AutoGrant>,
+}
+
+/// See [`Role::Dev`].
+#[derive(Default)]
+pub struct DevRole {
+    /// The HTTP fields of `grant` in dev.yaml.
+    pub http_grant: Option<Trust>,
+    pub repositories: Option<Arc<dyn Repositories>>,
+    pub skips_helm_hooks: bool,
+    pub auto_grant: Option<AutoGrant>,
+}
+
+/// See [`Role::Render`].
+pub struct RenderRole {
+    pub release: OfflineRelease,
+    pub repositories: Arc<dyn Repositories>,
+}
+
+/// What a running reconciler still has to know of its role.
+pub(super) enum Runner {
+    /// The credentials are the operator's.
+    Operator,
+    /// The credentials are a user's.
+    User,
+    /// See [`Role::Standalone`].
+    Standalone,
+    /// See [`Role::Render`].
+    Render(Box<OfflineRelease>),
+    /// The attachments of another instance.
+    Attachments,
+}
+
+impl Instance {
+    /// Internal. The configuration for [`start`](crate::reconciler::start), or for a dry run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn launch(role: Role, id: ApplicationId, bundles: Arc<dyn Bundles>, grants: Grants) -> Self {
+        let base = Self::new(id, bundles, grants);
+        match role {
+            Role::Operator(role) => Self {
+                runner: Runner::Operator,
+                uid: Some(role.uid),
+                approval: DeletionApproval::Configured(role.configuration),
+                approval_source: role.approvals,
+                repositories: Some(role.repositories),
+                attachment_limits: Some(role.attachment_limits),
+                in_operator_namespace: role.in_operator_namespace,
+                absent_modules: role.absent_modules,
+                intervals: role.intervals,
+                auto_grant: role.auto_grant,
+                ..base
+            },
+            Role::Module(role) => {
+                let (uid, scheduler) = role.scheduled.map(|it| (it.uid, it.scheduler)).unzip();
+                Self {
+                    runner: Runner::Operator,
+                    uid,
+                    scheduler,
+                    approval: DeletionApproval::Configured(role.configuration),
+                    operator_namespace: Some(role.operator_namespace),
+                    module_repository: role.repository,
+                    registrar: Some(role.registrar),
+                    intervals: role.intervals,
+                    auto_grant: role.auto_grant,
+                    ..base
+                }
+            }
+            Role::Standalone(role) => base.installing(Runner::Standalone, role),
+            Role::OperatorPreview(role) => base.installing(Runner::User, role),
+            Role::Dev(role) => Self {
+                approval: DeletionApproval::Warn,
+                dev_grant: role.http_grant,
+                repositories: role.repositories,
+                skip_helm_hooks: role.skips_helm_hooks,
+                auto_grant: role.auto_grant,
+                ..base
+            },
+            Role::Render(role) => Self {
+                known_seed: Some(role.release.seed),
+                moment: Some(role.release.now),
+                runner: Runner::Render(Box::new(role.release)),
+                repositories: Some(role.repositories),
+                auto_grant: Some(AutoGrant::new(Purpose::SurveyInstall)),
+                ..base
+            },
+        }
+    }
+
+    fn installing(self, runner: Runner, role: InstallRole) -> Self {
+        Self {
+            runner,
+            approval: role.deletion,
+            approval_source: Some(role.approvals),
+            repositories: Some(role.repositories),
+            skip_helm_hooks: role.skips_helm_hooks,
+            auto_grant: role.auto_grant,
+            ..self
+        }
+    }
+
+    /// Internal. For a plan, which is the same for the same input. The release itself gets a seed that nobody knows.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_plan(self, now: Time) -> Self {
+        Self { known_seed: Some(Seed::of(&self.id)), moment: Some(now), ..self }
+    }
+
+    /// With the release that a spec names. An invalid name is left for the render to report.
+    pub(crate) fn for_release(self, name: Option<&str>) -> Self {
+        match self.id.with_release(name) {
+            Ok(id) => Self { id, ..self },
+            Err(_) => self,
+        }
+    }
+
+    /// What its attachments run with. They get no permission on demand, no HTTP destination and no exception to the policy.
+    pub(crate) fn for_attachments(&self) -> Self {
+        let grants = match &self.grants {
+            Grants::Configured(trust) => Grants::Configured(trust.of_attachments()),
+            Grants::AsAsked | Grants::Fixed(_) => Grants::Fixed(Grant::none()),
+        };
+        Self {
+            runner: Runner::Attachments,
+            operator_namespace: self.operator_namespace.clone(),
+            uid: self.uid.clone(),
+            moment: self.moment,
+            ..self.sibling(grants)
+        }
+    }
+
+    /// For a dry run of this application under other approvals. It sends no HTTP request. `None` if the application has no
+    /// configured grant.
+    pub(crate) fn for_trial(&self, approvals: ApprovalSource, purpose: Option<Purpose>) -> Option<Self> {
+        let Grants::Configured(trust) = &self.grants else { return None };
+        Some(Self {
+            approval_source: Some(approvals),
+            repositories: self.repositories.clone(),
+            attachment_limits: self.attachment_limits.clone(),
+            auto_grant: purpose.map(AutoGrant::new),
+            ..self.sibling(Grants::Configured(trust.clone().without_http()))
+        })
+    }
+
+    fn sibling(&self, grants: Grants) -> Self {
+        Self::with_redactor(self.id.clone(), Arc::clone(&self.bundles), grants, Arc::clone(&self.redactor))
+    }
+
+    /// The state with which its loop begins.
+    pub(crate) fn initial_state(&self) -> App {
+        let mode = match self.runner {
+            Runner::Standalone => ReconcileMode::Once,
+            Runner::Operator | Runner::User | Runner::Render(_) | Runner::Attachments => ReconcileMode::Continuous,
+        };
+        App::with_intervals(self.id.clone(), self.intervals).with_mode(mode)
+    }
+
+    /// Whether it runs the attachments of an application, and not its package.
+    pub(crate) fn runs_attachments(&self) -> bool {
+        matches!(self.runner, Runner::Attachments)
+    }
+
+    /// What templates see in place of the cluster, for `render`.
+    pub(crate) fn offline_release(&self) -> Option<&OfflineRelease> {
+        if let Runner::Render(release) = &self.runner { Some(release) } else { None }
+    }
+}

@@ -1,0 +1,85 @@
+//! Performs a render: compares its plan with the release, and updates the last record if no revision follows.
+
+use std::sync::Arc;
+
+use barbless_cluster::Record;
+use barbless_domain::application::Intent;
+use barbless_domain::event::{Failure, Rendered};
+use barbless_domain::release::revision::{self, Standing};
+use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
+use jiff::Timestamp;
+
+use super::planning::{Planned, planned};
+use super::{Release, lasting};
+use crate::reconciler::health;
+
+/// Renders with the current values, and keeps the plan for the apply.
+pub(crate) async fn render(
+    release: &Release,
+    intent: &Intent,
+    maintenance: bool,
+    take_over: bool,
+) -> Result<Rendered, Failure> {
+    let mut planned = planned(release, intent, maintenance, take_over).await?;
+    // The plan is kept, and the record is as large as it.
+    let mut last = planned.last.take();
+    if let Some(last) = last.as_ref().filter(|it| planned.several_deployed && it.status == ReleaseStatus::Deployed) {
+        let superseded = release.env.cluster.supersede(last, Timestamp::now()).await;
+        superseded.map_err(|error| Failure::new(error.reason(), error.chain()))?;
+    }
+    let rendered = planned.facts();
+    let standing = Standing::of(&rendered);
+    if standing == Standing::Unchanged {
+        // Another process may have applied it.
+        health::watch(&release.health, intent, &planned.plan.digest, &planned.plan.objects);
+    }
+    if (standing != Standing::Changed || maintenance)
+        && let Some(last) = last.as_mut()
+    {
+        if standing != Standing::Unchanged && last.status == ReleaseStatus::Deployed {
+            // What is in the cluster is the last release, not what was just rendered.
+            health::watch(&release.health, intent, &last.digest, &last.objects);
+        }
+        let identity =
+            revision::kept_identity(standing, planned.whole_identity(), last.chart_values(), || last.identity());
+        keep_state(release, last, identity.as_ref()).await;
+    }
+    if standing == Standing::Unchanged {
+        count_as_applied(release, intent, &planned).await;
+    }
+    let is_held = rendered.released.as_ref().is_some_and(|last| last.holds_against(&rendered.digest));
+    let mut cache = release.cache();
+    cache.lasting = last.map(|last| lasting(last.inventory()));
+    cache.next_renewal = planned.next_renewal.filter(|_| !is_held && !maintenance);
+    cache.planned = Some(Arc::new(planned));
+    Ok(rendered)
+}
+
+/// The current settings and values give exactly the objects that are in the cluster.
+async fn count_as_applied(release: &Release, intent: &Intent, planned: &Planned) {
+    let Some(computed) = release.packages.computed() else { return };
+    let settings = {
+        let mut data = release.packages.data();
+        let settings = data.public_settings(intent, &computed.settings, Some(&planned.identity));
+        data.applied = Some(computed);
+        settings
+    };
+    let outputs = release.packages.patches().outputs();
+    release.publish(&planned.plan, settings, outputs).await;
+}
+
+/// Brings what the last release record says about the values up to date. Where nothing is applied there will be no newer
+/// record, and what hooks have set since would be lost with this process.
+async fn keep_state(release: &Release, last: &mut Record, identity: Option<&ReleaseIdentity>) {
+    let patches = release.packages.patches();
+    let (cluster, now) = (&release.env.cluster, Timestamp::now());
+    let result = match identity {
+        Some(identity) => cluster.update_release_state(last, identity, &patches, now).await,
+        None => cluster.keep_patches(last, &patches, now).await,
+    };
+    if let Err(error) = result {
+        // It is tried again with the next rendering.
+        let error = error.chain();
+        tracing::warn!(application = %release.env.id, error, "values set by hooks are not written to the release record");
+    }
+}

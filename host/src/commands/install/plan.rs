@@ -1,0 +1,59 @@
+//! `barbless plan` for an application in a cluster: the dry run of `upgrade --install`, with all of its problems shown.
+
+use barbless_domain::reason::Code;
+use barbless_engine::reconciler::{self, DeletionApproval};
+use barbless_engine::report::Report;
+
+use super::preview::{self, Setup};
+use super::release::{self, Reconciler, Release};
+use super::{Request, RequestPurpose, Target};
+use crate::cli::{Connection, Install, Plan};
+use crate::commands::plan::{Document, PlanSettings};
+use crate::local_package;
+use crate::local_platform::LocalPlatform;
+use crate::source::Resolved;
+
+pub(in crate::commands) async fn document(
+    plan: &Plan,
+    chart: Resolved,
+    name: String,
+    connection: Connection,
+) -> Result<Document, Report> {
+    release::check_name(&name).map_err(|report| report.hint("use another --name"))?;
+    let args = Install::of_plan(plan, name, connection);
+    let reuses_values = plan.reuse_values || args.values.is_empty();
+    let request = Request::of_chart(&args, chart, args.attachments.read()?, reuses_values, RequestPurpose::Plan)?;
+    let check = |_: &Release, reconciler| match reconciler {
+        Reconciler::Operator if args.pod_security.is_some() => {
+            Err(Report::new(Code::BadArguments.as_str(), "--pod-security does not apply to a release of the operator")
+                .hint("remove it, or pass the operator's grant with --grants"))
+        }
+        _ => Ok(()),
+    };
+    let Target { session, reconciler, draft, .. } = Box::pin(Target::resolve(&request, check)).await?;
+    let mut setup = Box::pin(Setup::of(&session, &request, reconciler)).await?;
+    if plan.grants.is_some() {
+        setup.grants = local_package::grants(plan.grants.as_deref())?;
+        setup.purpose = None;
+    }
+    if plan.platform.is_some() {
+        let version = super::ask(&session, session.cluster.version()).await?;
+        setup.platform = LocalPlatform::of_package(&request.chart.path, plan.platform.as_deref(), &version)?;
+    }
+    let settings = PlanSettings {
+        show_secrets: plan.show_secrets,
+        now: plan.now.unwrap_or_else(reconciler::now),
+        limits: plan.limits.overrides(),
+        ..PlanSettings::new(setup.cluster.clone())
+    };
+    // Nobody is asked here, so a loss of data is a note.
+    let client = session.cluster.client().clone();
+    let prediction =
+        Box::pin(preview::predict(client, &request, &draft, setup, settings, DeletionApproval::Warn)).await;
+    Ok(prediction
+        .map_err(|report| match reconciler {
+            Reconciler::ThisProcess => super::standalone::with_flag(report),
+            Reconciler::Operator => report,
+        })?
+        .document)
+}

@@ -1,0 +1,376 @@
+//! Describes a dry run as a [`Document`].
+
+use barbless_cluster::{Foreseen, PlannedChange, Record, Role};
+use barbless_domain::event::Failure;
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::operation::{Operation, OperationResult, Subresource};
+use barbless_domain::reason::Code;
+use barbless_domain::release::conflict::Settlement;
+use barbless_domain::release::upgrade_needed;
+use barbless_domain::request::FIELD_CONFLICTS;
+use barbless_engine::reconciler::{DryRun, DryRunHook, Planned, PredictedResult};
+use barbless_engine::redaction::secrets::Secrets;
+use barbless_engine::report::{Exit, Report};
+use barbless_engine::run_store::shown::object_of;
+use serde_json::Value;
+
+use super::document::{
+    Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Revision, Summary,
+};
+use super::steps;
+use crate::difference::{self, Budget, Difference};
+
+/// Lines of the log of one hook.
+pub(super) const LOG_LINES_MAX: usize = 50;
+
+/// What a plan is about.
+pub(super) struct Subject {
+    pub(super) application: String,
+    pub(super) package: String,
+    pub(super) version: String,
+    /// In words.
+    pub(super) cluster: String,
+    pub(super) maintenance: bool,
+}
+
+/// Writes the document: everything goes through the masks first.
+pub(super) struct Writer {
+    secrets: Secrets,
+    budget: Budget,
+}
+
+impl Writer {
+    pub(super) fn new(show_secrets: bool, rehearsal: &DryRun, foreseen: &[Foreseen], known: &Secrets) -> Self {
+        if show_secrets {
+            return Self { secrets: Secrets::shown(), budget: Budget::default() };
+        }
+        let mut objects: Vec<&Value> = Vec::new();
+        objects.extend(foreseen.iter().flat_map(|it| [&it.before, &it.after]).flatten());
+        if let Some(planned) = &rehearsal.planned {
+            let plan = &planned.plan;
+            objects.extend(plan.objects.iter().map(|it| &it.object));
+            objects.extend(plan.hooks.values().flatten().map(|it| &it.object));
+            objects.extend(planned.last.iter().flat_map(|last| &last.objects).map(|it| &it.object));
+        }
+        let mut documents: Vec<&Value> = vec![&rehearsal.values, &rehearsal.settings];
+        for run in &rehearsal.runs {
+            documents.extend([&*run.before, &*run.after]);
+            for (operation, fate) in &run.operations {
+                objects.extend(object_of(operation));
+                if let PredictedResult::Foreseen(foreseen) = fate {
+                    objects.extend([&foreseen.before, &foreseen.after].into_iter().flatten());
+                }
+            }
+        }
+        documents.extend(rehearsal.planned.iter().filter_map(|it| it.last.as_ref()).map(|last| &last.settings));
+        let told = rehearsal.runs.iter().flat_map(|run| &run.told);
+        Self { secrets: Secrets::of(objects, documents).with(told).union(known), budget: Budget::default() }
+    }
+
+    pub(super) fn document(
+        mut self,
+        subject: &Subject,
+        rehearsal: &DryRun,
+        foreseen: &[Foreseen],
+        warnings: &[String],
+    ) -> Document {
+        let planned = rehearsal.planned.as_ref();
+        let last = planned.and_then(|planned| planned.last.as_ref());
+        let applies = rehearsal.applies;
+        let needed = planned.and_then(|Planned { plan, last, missing, .. }| {
+            let last = last.as_ref().map(|last| (last.status, last.digest.as_str()));
+            upgrade_needed(last, &plan.digest, missing)
+        });
+        let reason = match needed {
+            Some(reason) => Some(reason.to_string()).filter(|_| applies),
+            None if last.is_some_and(|it| it.maintenance == subject.maintenance) => {
+                applies.then(|| "the version and values are recorded".to_owned())
+            }
+            None => applies.then(|| "the maintenance mode changes".to_owned()),
+        };
+        let from = last.map(|last| last.revision);
+        let to = applies.then(|| from.map_or(1, |from| from.saturating_add(1)));
+        let settings = match last {
+            Some(last) => self.documents(Some(&last.settings), Some(&rehearsal.settings)),
+            None => Difference::default(),
+        };
+        let hooks: Vec<HookPart> = rehearsal.runs.iter().map(|run| self.run(run)).collect();
+        let later = |hook: &String| HookLater { hook: hook.clone(), trigger: "afterHelm".to_owned() };
+        let mut objects: Vec<ObjectPart> = foreseen
+            .iter()
+            // Hooks run, and dropped objects go, only with an apply.
+            .filter(|one| applies || matches!(one.role, Role::Definition | Role::Object))
+            .map(|one| self.object(one, last, applies))
+            .collect();
+        let plan = planned.map(|planned| &*planned.plan).filter(|_| applies);
+        let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
+        notes.extend(planned.into_iter().flat_map(|it| &it.plan.notes).map(|note| self.secrets.mask_text(note)));
+        let mut problems = self.problems(rehearsal, &objects);
+        for change in planned.iter().flat_map(|it| &it.changes) {
+            let text = self.secrets.mask_text(&change.to_string());
+            match objects.iter_mut().find(|it| it.target.gvk.kind == change.kind && it.target.name == change.name) {
+                Some(object) if object.change == Change::Unchanged => {}
+                Some(object) => object.notes.push(text),
+                None => notes.extend(applies.then(|| format!("{} {}: {text}", change.kind, change.name))),
+            }
+        }
+        if let Some(failure) = &rehearsal.failure {
+            let problem = self.problem(failure);
+            if !problems.contains(&problem) {
+                problems.push(problem);
+            }
+        }
+        let mut document = Document {
+            application: subject.application.clone(),
+            package: subject.package.clone(),
+            version: subject.version.clone(),
+            cluster: subject.cluster.clone(),
+            action: plan.map_or("none", |plan| plan.action.as_str()).to_owned(),
+            revision: Revision { from, to: to.filter(|_| plan.is_some()) },
+            reason,
+            settings,
+            hooks,
+            hooks_later: plan.map(|_| rehearsal.after.iter().map(later).collect()).unwrap_or_default(),
+            steps: plan.map(steps::steps).unwrap_or_default(),
+            stages: plan.map(steps::stages).unwrap_or_default(),
+            objects,
+            notes,
+            problems,
+            summary: Summary::default(),
+        };
+        document.summary = document.count();
+        document
+    }
+
+    fn documents(&mut self, before: Option<&Value>, after: Option<&Value>) -> Difference {
+        let (before, after) = self.secrets.mask_settings(before, after);
+        difference::of(before.as_ref(), after.as_ref(), &mut self.budget)
+    }
+
+    fn objects(&mut self, before: Option<&Value>, after: Option<&Value>) -> Difference {
+        let (before, after) = self.secrets.mask_objects(before, after);
+        difference::of(before.as_ref(), after.as_ref(), &mut self.budget)
+    }
+
+    fn problem(&self, failure: &Failure) -> ProblemPart {
+        let exit = Report::from(failure.clone()).exit;
+        ProblemPart {
+            reason: failure.reason.clone(),
+            message: self.secrets.mask_text(&failure.message),
+            hint: failure.hint.as_deref().map(|hint| self.secrets.mask_text(hint)),
+            denied: exit == Exit::Denied,
+        }
+    }
+
+    /// Everything that would stop the host, in the order in which it would meet it.
+    fn problems(&self, rehearsal: &DryRun, objects: &[ObjectPart]) -> Vec<ProblemPart> {
+        let mut problems = Vec::new();
+        for run in &rehearsal.runs {
+            problems.extend(run.failure.iter().map(|failure| self.problem(failure)));
+            for (operation, fate) in &run.operations {
+                let at = |message: &str| format!("hook '{}': {message}", run.hook);
+                match fate {
+                    PredictedResult::Denied(failure) => {
+                        let problem = self.problem(failure);
+                        problems.push(ProblemPart { message: at(&problem.message), ..problem });
+                    }
+                    PredictedResult::Foreseen(foreseen) => {
+                        if let OperationResult::Failed { reason, message } = &foreseen.result {
+                            let failure = Failure::new(reason, at(&format!("{operation}: {message}")));
+                            problems.push(self.problem(&failure));
+                        }
+                    }
+                    PredictedResult::AfterAnother => {}
+                }
+            }
+        }
+        for object in objects {
+            match object.change {
+                // The hook may be waiting to replace this object, as `resize-volumes` does.
+                Change::Refused if rehearsal.waiting().next().is_some() => {}
+                Change::Refused => {
+                    let message = object.notes.join(": ");
+                    let reason = object.reason.clone().unwrap_or_default();
+                    problems.push(ProblemPart { reason, message, hint: None, denied: false });
+                }
+                Change::Conflict => {
+                    let fields: Vec<String> = object
+                        .fields
+                        .iter()
+                        .filter(|field| field.settlement == "open")
+                        .map(|it| format!("field {} belongs to manager {:?}", it.field, it.manager))
+                        .collect();
+                    problems.push(ProblemPart {
+                        reason: Code::FieldConflict.as_str().to_owned(),
+                        message: format!("{}: {}", object.target, fields.join(", ")),
+                        hint: Some(format!(
+                            "leave the fields to it with annotation {} on the object, or take them with annotation {} \
+                             on the Application",
+                            barbless_domain::release::YIELD_ANNOTATION,
+                            FIELD_CONFLICTS
+                        )),
+                        denied: false,
+                    });
+                }
+                _ => {}
+            }
+        }
+        problems
+    }
+
+    fn run(&mut self, run: &DryRunHook) -> HookPart {
+        let DryRunHook { hook, trigger, failure, log, before, after, operations, waiting: _, told: _ } = run;
+        let mut lines: Vec<String> =
+            log.iter().take(LOG_LINES_MAX).map(|line| self.secrets.mask_text(&line.to_string())).collect();
+        if log.len() > LOG_LINES_MAX {
+            lines.push(format!("… {} more lines", log.len() - LOG_LINES_MAX));
+        }
+        HookPart {
+            hook: hook.clone(),
+            trigger: trigger.as_str().to_owned(),
+            failure: failure.as_ref().map(|failure| self.problem(failure)),
+            log: lines,
+            values: self.documents(Some(before), Some(after)),
+            operations: operations.iter().map(|(operation, fate)| self.operation(operation, fate)).collect(),
+        }
+    }
+
+    fn operation(&mut self, operation: &Operation, fate: &PredictedResult) -> OperationPart {
+        let mut object = ObjectPart {
+            target: operation.target.clone(),
+            change: Change::Refused,
+            source: String::new(),
+            events: Vec::new(),
+            reason: None,
+            notes: Vec::new(),
+            fields: Vec::new(),
+            difference: Difference::default(),
+        };
+        let mut denied = None;
+        match fate {
+            PredictedResult::Denied(failure) => denied = Some(self.problem(failure)),
+            PredictedResult::AfterAnother => {
+                object.change = Change::Unknown;
+                object.notes.push("an earlier operation changes the same object".to_owned());
+            }
+            PredictedResult::Foreseen(foreseen) => match &foreseen.result {
+                OperationResult::Failed { reason, message } => {
+                    object.reason = Some(reason.clone());
+                    object.notes.push(self.secrets.mask_text(message));
+                }
+                OperationResult::Done | OperationResult::Unchanged | OperationResult::Skipped => {
+                    let of = |object: &Option<Value>| object.as_ref().map(|it| part_of(operation, it));
+                    let (before, after) = (of(&foreseen.before), of(&foreseen.after));
+                    object.change = match (&before, &after) {
+                        (None, None) => Change::Unchanged,
+                        (None, Some(_)) => Change::Create,
+                        (Some(_), None) => Change::Delete,
+                        (Some(before), Some(after)) if before == after => Change::Unchanged,
+                        (Some(_), Some(_)) => Change::Change,
+                    };
+                    if object.change != Change::Delete {
+                        object.difference = self.objects(before.as_ref(), after.as_ref());
+                    }
+                }
+            },
+        }
+        OperationPart { operation: operation.to_string(), denied, object }
+    }
+
+    fn object(&mut self, foreseen: &Foreseen, last: Option<&Record>, applies: bool) -> ObjectPart {
+        let Foreseen { target, role, source, before, after, outlook, fields } = foreseen;
+        let (mut reason, mut notes) = (None, Vec::new());
+        let clean = |object: &Option<Value>| object.as_ref().map(difference::without_traces);
+        let (mut before, after) = (clean(before), clean(after));
+        let mut shown = true;
+        let change = match outlook {
+            PlannedChange::Created => Change::Create,
+            PlannedChange::Applied if before == after => Change::Unchanged,
+            PlannedChange::Applied => Change::Change,
+            PlannedChange::Recreated(why) => {
+                notes.push(why.clone());
+                // The API server will not say what it makes of it: what was rendered last is compared.
+                before = last.and_then(|last| rendered_last(last, target)).map(difference::without_traces);
+                shown = before.is_some();
+                Change::Recreate
+            }
+            PlannedChange::Deleted => Change::Delete,
+            PlannedChange::Left(why) => {
+                notes.push(why.clone());
+                shown = false;
+                if *role == Role::Kept { Change::Keep } else { Change::Left }
+            }
+            PlannedChange::Conflict => {
+                shown = false;
+                Change::Conflict
+            }
+            PlannedChange::Refused { reason: code, message } => {
+                reason = Some(code.clone());
+                notes.push(self.secrets.mask_text(message));
+                shown = false;
+                Change::Refused
+            }
+            PlannedChange::Untried(why) => {
+                notes.push(why.clone());
+                Change::Create
+            }
+        };
+        let change = match change {
+            Change::Create if !applies => {
+                notes = vec!["it is missing and would not be recreated".to_owned()];
+                shown = false;
+                Change::Left
+            }
+            Change::Change | Change::Recreate | Change::Conflict | Change::Refused if !applies => {
+                notes = vec![
+                    "it was modified in the cluster; nothing is applied while the manifests stay the same".to_owned(),
+                ];
+                Change::Left
+            }
+            change => change,
+        };
+        let settled = |settlement: Option<Settlement>| match settlement {
+            Some(Settlement::Take) => "taken",
+            Some(Settlement::Yield) => "left",
+            None => "open",
+        };
+        let difference = match change {
+            Change::Delete | Change::Unchanged | Change::Keep => Difference::default(),
+            _ if shown => self.objects(before.as_ref(), after.as_ref()),
+            _ => Difference::default(),
+        };
+        ObjectPart {
+            target: target.clone(),
+            change,
+            source: source.clone(),
+            events: match role {
+                Role::Hook(events) => events.clone(),
+                _ => Vec::new(),
+            },
+            reason,
+            notes,
+            fields: fields
+                .iter()
+                .map(|it| FieldPart {
+                    field: it.field.clone(),
+                    manager: it.manager.clone(),
+                    settlement: settled(it.settlement),
+                })
+                .collect(),
+            difference,
+        }
+    }
+}
+
+/// What the last revision rendered of an object.
+fn rendered_last<'a>(last: &'a Record, target: &ObjectRef) -> Option<&'a Value> {
+    last.objects.iter().find(|it| it.target == *target).map(|it| &it.object)
+}
+
+/// The part of an object that an operation is about.
+fn part_of(operation: &Operation, object: &Value) -> Value {
+    match operation.subresource {
+        Some(Subresource::Status) => object.get("status").cloned().unwrap_or_default(),
+        Some(Subresource::Scale | Subresource::Eviction) | None => difference::without_traces(object),
+    }
+}
