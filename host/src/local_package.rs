@@ -30,6 +30,9 @@ pub(crate) const DOWNLOAD_PREFIX: &str = "barbless-download-";
 pub(crate) struct Script {
     /// Settings of the application.
     pub(crate) settings: Map<String, Value>,
+    /// `spec.integerSettings`, if value flags gave the settings.
+    #[serde(skip)]
+    pub(crate) integers: Vec<String>,
     /// Objects that are there before it.
     pub(crate) objects: Vec<Value>,
     /// What `--once` does once it is installed.
@@ -150,10 +153,10 @@ pub(crate) fn script(package: &Path, values: &ValueFlags) -> Result<Script, Repo
         refuse_dev_yml(package)?;
         Script::default()
     };
-    if !values.is_empty()
-        && let Value::Object(settings) = values.read_for(package)?
-    {
-        script.settings = settings;
+    if !values.is_empty() {
+        let given = values.read_for(package)?;
+        script.settings = given.settings;
+        script.integers = given.integers.into_iter().collect();
     }
     Ok(script)
 }

@@ -5,6 +5,7 @@ use std::io::Read as _;
 use std::path::Path;
 
 use barbless_domain::reason::Code;
+use barbless_domain::values::integers::{self, Integers};
 use barbless_engine::bundle;
 use barbless_engine::report::{Exit, Report};
 use barbless_template::{self as template, Assigned};
@@ -15,21 +16,29 @@ use crate::cli::ValueFlags;
 /// Bytes of one file of values.
 const FILE_BYTES: u64 = 4 * 1024 * 1024;
 
-impl ValueFlags {
-    /// The values of a chart, merged as Helm merges them, for `spec.settings`. Nulls are kept.
-    pub(crate) fn read(&self) -> Result<Value, Report> {
-        let mut values = Value::Object(self.chart_values()?);
-        restore_integers(&mut values);
-        Ok(values)
-    }
+/// The merged value flags.
+#[derive(Debug)]
+pub(crate) struct GivenValues {
+    /// For `spec.settings`. Nulls are kept.
+    pub(crate) settings: Map<String, Value>,
+    /// For `spec.integerSettings`: the whole numbers of `--set`.
+    pub(crate) integers: Integers,
+}
 
-    /// `spec.settings` for the chart or package at this path.
-    pub(crate) fn read_for(&self, package: &Path) -> Result<Value, Report> {
-        if bundle::chart::is_chart(package) { self.read() } else { self.package_settings().map(Value::Object) }
+impl ValueFlags {
+    /// The values for the chart or package at this path.
+    pub(crate) fn read_for(&self, package: &Path) -> Result<GivenValues, Report> {
+        let mut settings =
+            if bundle::chart::is_chart(package) { self.chart_values()? } else { self.package_settings()? };
+        settings.values_mut().for_each(restore_integers);
+        let mut assigned = Map::new();
+        assign(&Self { set: self.set.clone(), ..Self::default() }, &mut assigned)?;
+        let integers = integers::remaining(&assigned.into(), &settings.clone().into());
+        Ok(GivenValues { settings, integers })
     }
 
     /// Values with Helm's types: numbers are floats, except the whole numbers of `--set`.
-    pub(crate) fn chart_values(&self) -> Result<Map<String, Value>, Report> {
+    fn chart_values(&self) -> Result<Map<String, Value>, Report> {
         let mut given = Map::new();
         for path in &self.values {
             let more =
@@ -45,7 +54,7 @@ impl ValueFlags {
     }
 
     /// Settings of a package: YAML as Kubernetes reads it.
-    pub(crate) fn package_settings(&self) -> Result<Map<String, Value>, Report> {
+    fn package_settings(&self) -> Result<Map<String, Value>, Report> {
         let mut given = Map::new();
         for path in &self.values {
             let bad = |code: &str, why: &str| Report::new(code, why).at(path.display().to_string());
@@ -57,8 +66,6 @@ impl ValueFlags {
             }
         }
         assign(self, &mut given)?;
-        // `--set-json` gives floats.
-        given.values_mut().for_each(restore_integers);
         Ok(given)
     }
 }

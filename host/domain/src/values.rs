@@ -12,6 +12,8 @@
 //! changes it, and it is not among the changes that are stored.
 
 mod helm;
+#[doc(hidden)]
+pub mod integers;
 mod outputs;
 mod overrides;
 

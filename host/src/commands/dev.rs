@@ -304,6 +304,7 @@ async fn start(
         package_name: manifest.name.clone(),
         package_version: manifest.version.to_string(),
         settings: Some(script.settings.clone().into()),
+        integer_settings: script.integers.clone(),
         ..ApplicationSpec::default()
     };
     args.attachments.read()?.unwrap_or_default().write(&mut spec);

@@ -9,7 +9,6 @@ use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::errors::refusal;
-use serde_json::Value;
 
 use self::application::Draft;
 use self::release::{Reconciler, Release};
@@ -17,6 +16,7 @@ use super::debug::Session;
 use crate::cli::{Install, Upgrade};
 use crate::source::{self, Resolved};
 use crate::ui::Ui;
+use crate::value_flags::GivenValues;
 use crate::{local_package, output};
 
 mod application;
@@ -52,7 +52,7 @@ struct Request<'a> {
     is_bare: bool,
     has_hooks: bool,
     /// The merged value flags.
-    values: Value,
+    values: GivenValues,
     /// Whether they are merged into the values of the release.
     reuses_values: bool,
     /// `None` keeps those of the release.

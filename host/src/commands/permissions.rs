@@ -136,7 +136,8 @@ async fn missing(
             let role = Role::Dev(DevRole { auto_grant: Some(AutoGrant::new(purpose)), ..DevRole::default() });
             let instance =
                 Instance::launch(role, id.clone(), Arc::new(bundle::Folder::new(&args.package)), grants.clone());
-            let input = ApplicationInput::of_version(&manifest.version.to_string(), settings.clone());
+            let mut input = ApplicationInput::of_version(&manifest.version.to_string(), settings.clone());
+            input.spec.integer_settings.clone_from(&script.integers);
             let (found, result) = survey(Arc::clone(&services), instance, input).await;
             all.granted.extend(found.granted);
             all.warnings.extend(found.warnings);

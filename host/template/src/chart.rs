@@ -93,6 +93,7 @@ pub(crate) struct Prepared {
 /// The templates of a chart with their data. `prepared` is empty, or was filled with the same files and values.
 pub(crate) fn plan(
     input: &Input<'_>,
+    root_number: fn(&serde_json::Number) -> Value,
     prepared: &OnceCell<Prepared>,
     warnings: &mut Vec<String>,
 ) -> Result<Plan, Error> {
@@ -102,7 +103,7 @@ pub(crate) fn plan(
     };
     warnings.extend_from_slice(earlier);
     let mut plan = Plan { name: root.name().to_string(), templates: Vec::new(), crds: Vec::new() };
-    collect(root, root.name(), true, &render::values(values, Value::typed), &Roots::new(input), &mut plan);
+    collect(root, root.name(), true, &render::values(values, Value::typed), &Roots::new(input, root_number), &mut plan);
     definitions(root, root.name(), &mut plan.crds);
     Ok(plan)
 }
@@ -162,8 +163,8 @@ pub(crate) fn add_package_subcharts(
     if !input.skip_schema_validation {
         schema::check(&root, &values, &input.limits)?;
     }
-    let values = render::values(&Json::Object(values), Value::float64);
-    let mut roots = Roots::new(input);
+    let values = render::values(&Json::Object(values), render::number_reader(options));
+    let mut roots = Roots::new(input, render::number_reader(options));
     roots.extra.retain(|(name, _)| name != "Chart");
     dot.set("Subcharts", collect_children(&root, root.name(), &values, &roots, plan));
     dot.set("Values", values);
@@ -191,11 +192,15 @@ struct Roots {
 }
 
 impl Roots {
-    fn new(input: &Input<'_>) -> Self {
+    fn new(input: &Input<'_>, number: fn(&serde_json::Number) -> Value) -> Self {
         Self {
             release: render::release(input),
             capabilities: render::capabilities(input),
-            extra: input.roots.iter().map(|(name, value)| (name.clone(), Value::from_json(value))).collect(),
+            extra: input
+                .roots
+                .iter()
+                .map(|(name, value)| (name.clone(), Value::from_json_with(value, number)))
+                .collect(),
         }
     }
 }

@@ -380,7 +380,7 @@ fn plan(
     warnings: &mut Vec<String>,
 ) -> Result<Plan, Error> {
     if input.files.0.contains_key("Chart.yaml") {
-        chart::plan(input, chart, warnings)
+        chart::plan(input, number_reader(options), chart, warnings)
     } else {
         package(input, options, warnings)
     }
@@ -550,6 +550,10 @@ pub(crate) fn capabilities(input: &Input<'_>) -> Value {
     })
 }
 
+pub(crate) fn number_reader(options: &Options) -> fn(&serde_json::Number) -> Value {
+    if options.keeps_integers { Value::typed } else { Value::float64 }
+}
+
 /// A values document: a map whose type has a name of its own, as in Helm.
 pub(crate) fn values(json: &Json, number: fn(&serde_json::Number) -> Value) -> Value {
     let entries = match json {
@@ -600,14 +604,14 @@ fn package(input: &Input<'_>, options: &Options, warnings: &mut Vec<String>) -> 
             ("Files", Value::object(Object::Files(files))),
             ("Release", release(input)),
             ("Subcharts", Value::dict([])),
-            ("Values", values(&input.values, Value::float64)),
+            ("Values", values(&input.values, number_reader(options))),
         ]
         .map(|(name, value)| (ByteString::from(name), value))
         .into(),
     );
     if let Value::Map(dot) = &dot {
         for (root, value) in input.roots.iter().filter(|(root, _)| *root != "Chart") {
-            dot.set(root.as_str(), Value::from_json(value));
+            dot.set(root.as_str(), Value::from_json_with(value, number_reader(options)));
         }
     }
     let base_path = format!("{name}/templates");

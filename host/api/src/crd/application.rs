@@ -74,6 +74,11 @@ pub struct ApplicationSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form")]
     pub settings: Option<Value>,
+    /// JSON pointers of the settings that templates see as integers, as after Helm's `--set`. Every other number is a float,
+    /// as in a values file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(inner(regex(pattern = r"^/")))]
+    pub integer_settings: Vec<String>,
     /// Secrets and ConfigMaps in the same namespace that hold settings. They are merged in order; `settings` takes
     /// precedence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

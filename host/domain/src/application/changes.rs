@@ -49,6 +49,7 @@ impl Changes {
             settings_version: _,
             // Read when the object is deleted.
             deletion_policy: _,
+            integer_settings,
             release,
             patches,
             hooks,
@@ -92,7 +93,7 @@ impl Changes {
 
         let reaction = if new.version() != old.version() || has_other_attachments {
             Some(Reaction::Update)
-        } else if new.settings() != old.settings() {
+        } else if new.settings() != old.settings() || *integer_settings != old.spec.integer_settings {
             Some(Reaction::Reschedule(Cause::SettingsChanged))
         } else if *maintenance != old.spec.maintenance {
             Some(Reaction::Reschedule(Cause::MaintenanceChanged))

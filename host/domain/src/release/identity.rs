@@ -101,6 +101,10 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after_render_seed: Option<String>,
+    /// Internal. JSON pointers of the settings and adopted values that templates saw as integers.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub integer_settings: BTreeSet<String>,
 }
 
 /// Internal. The attachments of one revision.
@@ -150,6 +154,7 @@ impl ReleaseIdentity {
             uninstall_needs_package: false,
             attachments: AppliedAttachments::default(),
             after_render_seed: None,
+            integer_settings: BTreeSet::new(),
         }
     }
 
@@ -188,7 +193,7 @@ impl ReleaseIdentity {
     pub fn continuing(self, standalone: Self) -> Self {
         let Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, .. } = standalone;
         let kept = Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, ..self };
-        Self { after_render_seed: standalone.after_render_seed, ..kept }
+        Self { after_render_seed: standalone.after_render_seed, integer_settings: standalone.integer_settings, ..kept }
     }
 }
 

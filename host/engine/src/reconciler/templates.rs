@@ -11,7 +11,10 @@ use barbless_domain::queue::Time;
 use barbless_domain::release::Rendered;
 use barbless_domain::release::spec::{CrdPolicy, ReleaseSpec};
 use barbless_domain::requirement::Platform;
-use barbless_domain::values;
+use barbless_domain::values::{
+    self,
+    integers::{self, Integers},
+};
 use barbless_template as template;
 use serde_json::{Map, Value, json};
 
@@ -32,6 +35,8 @@ pub(crate) struct View {
     pub(crate) values: Value,
     /// The effective settings.
     pub(crate) settings: Value,
+    /// The numbers among the values that are integers.
+    pub(crate) integers: Integers,
     /// Namespace of the application.
     pub(crate) namespace: String,
     /// Its name.
@@ -128,12 +133,16 @@ fn render_with<T>(
     late: &dyn Fn() -> bool,
     render: impl FnOnce(&template::Input<'_>, &mut template::Options) -> Result<T, template::Error>,
 ) -> Result<(T, Option<String>), Failure> {
-    let (files, context) = match source {
+    let (files, mut context) = match source {
         TemplateSource::Chart(files) => {
             (Cow::Borrowed(files), TemplateContext { values: view.values.take(), ..TemplateContext::default() })
         }
         TemplateSource::Package(package) => (Cow::Owned(files_of(package, "")), package_context(package, &mut view)),
     };
+    let has_integers = !view.integers.is_empty();
+    if has_integers {
+        context.keep_only(&view.integers);
+    }
     let failure = |error: template::Error| match source {
         TemplateSource::Chart(_) => {
             Failure { hint: error.hint().map(str::to_owned), ..Failure::new(error.code(), error.to_string()) }
@@ -144,6 +153,7 @@ fn render_with<T>(
     let mut input = template::Input {
         values: context.values,
         roots: context.roots,
+        whole_numbers_are_int64: has_integers,
         release: template::Release {
             revision: view.revision,
             is_install: view.is_install,
@@ -170,6 +180,7 @@ fn render_with<T>(
     };
     let mut options = template::Options::default();
     options.certificate_keys = view.certificate_keys;
+    options.keeps_integers = has_integers;
     options.only_library_subcharts = view.only_library_subcharts;
     let rendered = render(&input, &mut options).map_err(failure)?;
     let warning = || format!("using x-examples for values that hooks would set: {}", context.examples.join(", "));
@@ -183,6 +194,17 @@ struct TemplateContext {
     roots: Map<String, Value>,
     /// The values that were taken from `x-examples`.
     examples: Vec<String>,
+}
+
+impl TemplateContext {
+    /// Turns each number into a float, except these settings.
+    fn keep_only(&mut self, settings: &Integers) {
+        integers::keep_only(&mut self.values, settings.iter().cloned());
+        for (name, root) in &mut self.roots {
+            let pointers = settings.iter().filter(|_| name == "Application").map(|it| format!("/Settings{it}"));
+            integers::keep_only(root, pointers);
+        }
+    }
 }
 
 /// Takes the values and the registry out of the view.

@@ -8,6 +8,7 @@ use barbless_domain::attachment::{self, AttachmentSpec};
 use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
 use barbless_domain::request::TAKE_OVER;
+use barbless_domain::values::integers::{self, Integers};
 use barbless_engine::report::{Exit, Report};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
@@ -51,15 +52,7 @@ impl Draft {
         let spec = &mut object["spec"];
         (spec["packageName"], spec["packageVersion"]) =
             (manifest.name.as_str().into(), manifest.version.to_string().into());
-        let mut settings = if request.reuses_values { previous_values(release, reconciler)? } else { Map::new() };
-        let adopted = release.current().and_then(Record::identity).map(|it| Value::Object(it.helm_values));
-        let mut given = request.values.as_object().cloned().unwrap_or_default();
-        remove_nulled(&mut settings, &mut given, &adopted.unwrap_or_default());
-        barbless_template::merge(&mut settings, given);
-        match spec.as_object_mut() {
-            Some(spec) if settings.is_empty() => drop(spec.remove("settings")),
-            _ => spec["settings"] = settings.into(),
-        }
+        set_values(spec, request, release, reconciler)?;
         // Without an Application, only the record has them.
         let recorded = release.current().filter(|_| release.application.is_none()).and_then(Record::identity);
         let attachments =
@@ -95,6 +88,41 @@ impl Draft {
         object["metadata"]["generation"] = 1.into();
         parse(&object)
     }
+}
+
+/// Sets `spec.settings` and `spec.integerSettings` from the value flags, and from the release if its values are reused.
+fn set_values(
+    spec: &mut Value,
+    request: &Request<'_>,
+    release: &Release,
+    reconciler: Reconciler,
+) -> Result<(), Report> {
+    let identity = release.current().and_then(Record::identity);
+    let mut settings = Map::new();
+    let mut earlier_integers = Integers::new();
+    if request.reuses_values {
+        settings = previous_values(release, reconciler)?;
+        earlier_integers = match &release.application {
+            Some(live) => Integers::deserialize(&live["spec"]["integerSettings"]).unwrap_or_default(),
+            None => identity.as_ref().map(|it| it.integer_settings.clone()).unwrap_or_default(),
+        };
+    }
+    let adopted = identity.map(|it| Value::Object(it.helm_values)).unwrap_or_default();
+    let mut given = request.values.settings.clone();
+    remove_nulled(&mut settings, &mut given, &adopted);
+    barbless_template::merge(&mut settings, given.clone());
+    let settings = Value::Object(settings);
+    let integers = integers::after_merge(earlier_integers, &given.into(), &request.values.integers, &settings);
+    let Some(spec) = spec.as_object_mut() else { return Ok(()) };
+    spec.remove("settings");
+    spec.remove("integerSettings");
+    if settings != json!({}) {
+        spec.insert("settings".to_owned(), settings);
+    }
+    if !integers.is_empty() {
+        spec.insert("integerSettings".to_owned(), json!(integers));
+    }
+    Ok(())
 }
 
 /// Applies the flags to `spec.release`. Fields that only a newer operator knows stay.

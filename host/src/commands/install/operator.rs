@@ -155,8 +155,13 @@ async fn write(session: &Session, release: &Release, mut draft: Draft) -> Result
             ask(session, session.cluster.replace_spec(live, &draft.object["spec"], &draft.annotations)).await?
         }
     };
-    for field in ["release", "dependsOn"].into_iter().chain(attachment::FIELDS) {
-        if written["spec"][field].is_null() && !draft.object["spec"][field].is_null() {
+    let release_fields =
+        draft.object["spec"]["release"].as_object().into_iter().flatten().map(|(key, _)| format!("release/{key}"));
+    let fields = ["dependsOn", "integerSettings"].into_iter().chain(attachment::FIELDS).map(str::to_owned);
+    for field in fields.chain(release_fields) {
+        let pointer = format!("/spec/{field}");
+        if written.pointer(&pointer).is_none() && draft.object.pointer(&pointer).is_some() {
+            let field = field.replace('/', ".");
             tracing::warn!("spec.{field} was dropped because the operator's CRDs are older than this command");
         }
     }

@@ -111,6 +111,7 @@ async fn application(
         package_name: manifest.name.clone(),
         package_version: manifest.version.to_string(),
         settings: Some(script.settings.into()),
+        integer_settings: script.integers,
         ..ApplicationSpec::default()
     };
     if id.release_name() != id.name() {

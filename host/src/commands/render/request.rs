@@ -21,6 +21,7 @@ use crate::cli::Render;
 use crate::commands::install::release;
 use crate::connection::namespace_from_environment;
 use crate::local_package::{self, KUBERNETES_VERSION};
+use crate::value_flags::GivenValues;
 
 /// The name of a release that has none, as in Helm.
 const RELEASE: &str = "release-name";
@@ -59,9 +60,8 @@ impl Request {
             Source::Package(package) if kind == Kind::Package => package_identity(args, package, namespace)?,
             _ => chart_identity(args, namespace)?,
         };
-        let mut settings = args.value_flags().read_for(&args.package)?;
-        let global =
-            settings.as_object_mut().filter(|_| id.is_module()).and_then(|it| it.remove(GLOBAL)).unwrap_or_default();
+        let GivenValues { mut settings, integers } = args.value_flags().read_for(&args.package)?;
+        let global = if id.is_module() { settings.remove(GLOBAL).unwrap_or_default() } else { Value::Null };
         let given_kube_version = global["discovery"]["kubernetesVersion"].as_str().map(str::to_owned);
 
         let helm = template::Capabilities::default();
@@ -71,7 +71,8 @@ impl Request {
             Kind::Package => KUBERNETES_VERSION.to_owned(),
         });
         let mut spec = ApplicationSpec {
-            settings: Some(settings),
+            settings: Some(settings.into()),
+            integer_settings: integers.into_iter().collect(),
             release: Some(ReleaseSettings {
                 name: (id.release_name() != id.name() && !id.is_module()).then(|| id.release_name().to_owned()),
                 skip_schema_validation: Some(args.skip_schema_validation),

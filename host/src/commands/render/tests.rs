@@ -57,20 +57,19 @@ fn values_are_merged_in_the_order_of_helm() {
         "--set-literal",
         "h={x},y",
     ]);
-    let values = Value::Object(args.value_flags().chart_values().unwrap());
+    chart_at(folder.path(), &[CHART]);
+    let given = args.value_flags().read_for(folder.path()).unwrap();
     assert_eq!(
-        values,
+        json!(given.settings),
         json!({
-            "a": {"x": null, "z": 2.0}, "b": 2, "c": [1.0], "d": "1.5", "e": {"z": 1.0}, "f": "1", "g": "T\n",
+            "a": {"x": null, "z": 2}, "b": 2, "c": [1], "d": "1.5", "e": {"z": 1}, "f": "1", "g": "T\n",
             "h": "{x},y",
         })
     );
-    assert!(values["b"].is_i64() && values["a"]["z"].is_f64());
-    let settings = args.value_flags().read().unwrap();
-    assert_eq!([&settings["a"], &settings["c"]], [&json!({"x": null, "z": 2}), &json!([1])]);
-    let bad = parse(&["chart", "--set", "a"]).value_flags().read().unwrap_err();
+    assert_eq!(Vec::from_iter(given.integers), ["/b"]);
+    let bad = parse(&["chart", "--set", "a"]).value_flags().read_for(folder.path()).unwrap_err();
     assert_eq!((bad.message.as_str(), bad.exit), ("failed parsing --set data: key \"a\" has no value", Exit::Usage));
-    let bad = parse(&["chart", "--set-file", "a=/no/such/file"]).value_flags().read().unwrap_err();
+    let bad = parse(&["chart", "--set-file", "a=/no/such/file"]).value_flags().read_for(folder.path()).unwrap_err();
     assert_eq!(bad.exit, Exit::NotFound);
 }
 

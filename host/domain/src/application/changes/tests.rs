@@ -27,6 +27,7 @@ fn each_field_of_the_spec_has_its_reaction() {
         (json!({"hooks": [{"name": "a"}]}), Some(Reaction::Update)),
         (json!({"extensions": [{"packageName": "a"}]}), Some(Reaction::Update)),
         (json!({"settings": {"a": 1}}), reschedule(Cause::SettingsChanged)),
+        (json!({"integerSettings": ["/a"]}), reschedule(Cause::SettingsChanged)),
         (json!({"maintenance": "NoResourceReconciliation"}), reschedule(Cause::MaintenanceChanged)),
         (json!({"resourceRequests": [{"kind": "Job", "name": "a"}]}), reschedule(Cause::ResourceRequestsChanged)),
         (json!({"release": {"wait": false}}), reschedule(Cause::RetryRequested)),

@@ -290,6 +290,7 @@ impl ReleaseRenderer<'_> {
             api_versions: capabilities.api_versions(),
             now: Time(at.now_unix_ms),
             seed,
+            integers: identity.integer_settings.clone(),
             release_name: identity.name.clone(),
             only_library_subcharts: identity.uses_only_library_subcharts(),
             certificate_keys: match identity.ecdsa_certificates {

@@ -7,6 +7,7 @@ use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::release::revision::Lineage;
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
+use barbless_domain::values::integers;
 use barbless_template::ReleaseState;
 
 use super::{Release, adoption, after_render, generated};
@@ -50,6 +51,8 @@ pub(super) async fn read(
         ReleaseIdentity::new(intent.input.release().name.unwrap_or_else(default))
     });
     follow_helm_values(&release.packages, intent, &identity.helm_values).await?;
+    identity.integer_settings =
+        integers::of_revision(&intent.input.spec.integer_settings, intent.input.settings(), &identity);
     let state = generated::load(env, intent, &history, suspended, &mut identity).await?;
     let has_render_hook =
         after_render::steps(package, intent).iter().any(|it| matches!(it, after_render::Step::Hook(..)));

@@ -37,6 +37,7 @@ impl OfflineRender<'_> {
         let view = View {
             values,
             settings,
+            integers: input.spec.integer_settings.iter().cloned().collect(),
             namespace: release.namespace.clone(),
             name: id.name().to_owned(),
             release_name: release.name.clone(),
