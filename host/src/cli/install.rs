@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use barbless_cluster::crd::{CrdPolicy, ReleaseSettings};
+use barbless_domain::release::history::KEPT_REVISIONS;
 use barbless_engine::flags::duration;
 use clap::{Args, ValueEnum};
 
@@ -59,6 +60,9 @@ pub struct Install {
     /// Do not validate the values against `values.schema.json`.
     #[arg(long)]
     pub skip_schema_validation: bool,
+    /// How many revisions to keep; 0 keeps all. Default: 10, or as the Application says.
+    #[arg(long, env = "HELM_MAX_HISTORY", value_name = "NUMBER", value_parser = history_max)]
+    pub history_max: Option<u32>,
     /// Do not print the chart's NOTES.txt.
     #[arg(long)]
     pub hide_notes: bool,
@@ -110,7 +114,7 @@ impl Install {
     /// `spec.release` with these flags. A field that no flag names keeps its value.
     pub(crate) fn release_settings(&self, previous: ReleaseSettings) -> ReleaseSettings {
         // Without `..`, so that a new field does not compile until it has its flag here.
-        let ReleaseSettings { name, wait, timeout, crds, skip_schema_validation } = previous;
+        let ReleaseSettings { name, wait, timeout, crds, skip_schema_validation, history_limit } = previous;
         ReleaseSettings {
             name,
             wait: self.wait.or(wait),
@@ -123,6 +127,7 @@ impl Install {
                 Some(Crds::Replace) => Some(CrdPolicy::Replace),
             },
             skip_schema_validation: self.skip_schema_validation.then_some(true).or(skip_schema_validation),
+            history_limit: self.history_max.or(history_limit),
         }
     }
 
@@ -142,6 +147,7 @@ impl Install {
             crds: None,
             skip_crds: false,
             skip_schema_validation: plan.skip_schema_validation,
+            history_max: None,
             hide_notes: false,
             take_ownership: plan.take_ownership,
             allow_data_loss: false,
@@ -283,6 +289,14 @@ fn dry_run(text: &str) -> Result<bool, String> {
         "false" | "none" => Ok(false),
         _ => Err("use true or false".to_owned()),
     }
+}
+
+/// As in Helm, an empty variable gives the default.
+fn history_max(text: &str) -> Result<u32, String> {
+    let number = if text.is_empty() { i32::try_from(KEPT_REVISIONS).ok() } else { text.parse::<i32>().ok() };
+    number
+        .and_then(|it| it.try_into().ok())
+        .ok_or_else(|| "use 0 or a positive number, also in HELM_MAX_HISTORY".to_owned())
 }
 
 fn annotation(text: &str) -> Result<(String, String), String> {

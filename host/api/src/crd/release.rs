@@ -27,6 +27,10 @@ pub struct ReleaseSettings {
     /// Whether to skip the check of the values against `values.schema.json`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skip_schema_validation: Option<bool>,
+    /// How many revisions are kept. The deployed one is never deleted, and 0 keeps all. Defaults to 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<i32>", range(min = 0))]
+    pub history_limit: Option<u32>,
 }
 
 /// What happens to the objects in `crds/`.

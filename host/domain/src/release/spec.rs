@@ -42,6 +42,8 @@ pub struct ReleaseSpec {
     pub crds: Option<CrdPolicy>,
     /// `skipSchemaValidation`.
     pub skips_schema_validation: bool,
+    /// `historyLimit`. 0 keeps all.
+    pub kept_revisions: usize,
 }
 
 impl Default for ReleaseSpec {
@@ -53,7 +55,7 @@ impl Default for ReleaseSpec {
 impl From<&ReleaseSettings> for ReleaseSpec {
     fn from(settings: &ReleaseSettings) -> Self {
         // Without `..`, so that a new field does not compile until it has a meaning.
-        let ReleaseSettings { name, wait, timeout, crds, skip_schema_validation } = settings;
+        let ReleaseSettings { name, wait, timeout, crds, skip_schema_validation, history_limit } = settings;
         let timeout = timeout.as_deref().and_then(barbless_compat::duration::parse);
         Self {
             name: name.clone(),
@@ -61,6 +63,7 @@ impl From<&ReleaseSettings> for ReleaseSpec {
             timeout: timeout.filter(|it| !it.is_zero() && *it <= TIMEOUT_MAX),
             crds: *crds,
             skips_schema_validation: *skip_schema_validation == Some(true),
+            kept_revisions: history_limit.map_or(super::history::KEPT_REVISIONS, |it| it as usize),
         }
     }
 }

@@ -93,7 +93,7 @@ pub(super) async fn deploy(
 ) -> Result<(), Answer> {
     let plan = admitted.plan();
     // Without `..`, so that a new field of `spec.release` does not compile until it is applied or ignored here.
-    let ReleaseSpec { timeout, name: _, skips_waiting: _, crds: _, skips_schema_validation: _ } =
+    let ReleaseSpec { timeout, kept_revisions, name: _, skips_waiting: _, crds: _, skips_schema_validation: _ } =
         intent.input.release();
     let revision = NewRevision {
         plan,
@@ -108,7 +108,7 @@ pub(super) async fn deploy(
         seed: content.seed,
         patches: content.patches,
         take_over: content.take_over,
-        kept_revisions: history::KEPT_REVISIONS,
+        kept_revisions,
     };
     let mut identity = content.identity;
     let redactor = &release.env.instance.redactor;
