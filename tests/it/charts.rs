@@ -3,6 +3,7 @@
 mod commands;
 mod listing;
 mod operator;
+mod parity;
 mod release;
 mod sources;
 pub(crate) mod standalone;

@@ -35,7 +35,8 @@ const RARE_SEEDS: [u64; 2] = [38, 184];
 /// Real time without a finished history after which the remaining ones count as hung.
 const WATCHDOG: Duration = Duration::from_secs(300);
 /// What a set of histories must reach, or its checks prove little.
-const REQUIRED_COVERAGE: [&str; 11] = [
+const REQUIRED_COVERAGE: [&str; 12] = [
+    "revision with an integer",
     "PVC deleted with the Application",
     "PVC deleted after approval",
     "value rotated",

@@ -28,6 +28,8 @@ const STEPS_WITH_DEPENDENCY: usize = 5;
 const STEPS_AFTER_EJECT: usize = 4;
 /// Every history ends with two changes of its patches, and this many steps after each.
 const STEPS_WITH_PATCHES: usize = 3;
+const STEPS_WITH_INTEGER: usize = 4;
+const HISTORY_LIMIT: usize = 5;
 const PATCHED: &str = "example.com/patched";
 const APPROVALS: &str = "/apis/deckhouse.io/v1alpha1/applicationapprovals";
 const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/applications.deckhouse.io";
@@ -98,6 +100,16 @@ impl<'a> History<'a> {
                 let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
                 Box::pin(history.take(action, disruption)).await?;
             }
+        }
+        for is_integer in [false, true] {
+            let number = Action::Number { is_integer };
+            if number.is_possible(&history.now, &history.model) {
+                Box::pin(history.take(number, Disruption::None)).await?;
+            }
+        }
+        for _ in 0..STEPS_WITH_INTEGER {
+            let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
+            Box::pin(history.take(action, disruption)).await?;
         }
         history.cluster.stop_operator().await;
         Ok(())
@@ -181,6 +193,7 @@ impl<'a> History<'a> {
         self.log.lines.push(format!("     status: {} {revision:?} {update}", after.describe()));
 
         self.check_dependency(&after).await?;
+        self.check_number(&after).await?;
         self.check_patches(action, &after).await?;
         let rolled_back = self.has_rolled_back(&after).await;
         self.log.coverage.extend(["step"].into_iter().chain(rolled_back.then_some("rollback")));
@@ -253,6 +266,32 @@ impl<'a> History<'a> {
             }
             self.log.coverage.push("revision with patches");
         }
+        Ok(())
+    }
+
+    /// A newly rendered revision prints the number with the type that the spec gives it, and prunes the history.
+    async fn check_number(&mut self, after: &Snapshot) -> Result<(), Violation> {
+        let spec = &after.application["spec"];
+        if spec["settings"]["number"].is_null() {
+            return Ok(());
+        }
+        let id = ApplicationId::new("default", "app").unwrap();
+        let records = Cluster::new(self.cluster.client()).release_history(&id).await.unwrap();
+        let known = self.now.revisions().into_keys().next_back();
+        let Some(last) = records.last().filter(|it| Some(it.revision) > known) else { return Ok(()) };
+        if records.len() > HISTORY_LIMIT {
+            return Err(Violation::new("history", format!("{} revisions are kept", records.len())));
+        }
+        if last.rollback_of.is_some() {
+            return Ok(());
+        }
+        let is_integer = spec["integerSettings"].is_array();
+        let config = last.objects.iter().find(|it| it.target.name == "config").unwrap();
+        let word = config.object["data"]["word"].as_str().unwrap();
+        if !word.ends_with(if is_integer { " 1000000" } else { " 1e+06" }) {
+            return Err(Violation::new("numbers", format!("revision {} has {word:?}", last.revision)));
+        }
+        self.log.coverage.extend(is_integer.then_some("revision with an integer"));
         Ok(())
     }
 
@@ -355,6 +394,13 @@ impl<'a> History<'a> {
                 self.configure();
             }
             Action::DependsOn(on) => self.change(json!({"dependsOn": on.then(|| json!([{"name": "db"}]))})).await,
+            Action::Number { is_integer } => {
+                let spec = json!({
+                    "settings": {"number": 1_000_000}, "integerSettings": is_integer.then_some(["/number"]),
+                    "release": {"historyLimit": HISTORY_LIMIT}, "patches": null,
+                });
+                self.change(spec).await;
+            }
             Action::Attach(patches) => {
                 let patch = |kind: &str, text: Value| json!({"target": {"kind": kind}, "patch": text.to_string(), "optional": kind != "Nothing"});
                 let mut all = vec![patch(".*", json!({"metadata": {"annotations": {PATCHED: unique}}}))];

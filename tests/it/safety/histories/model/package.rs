@@ -70,7 +70,7 @@ fn template(version: u8) -> String {
     let password = "{{ randAlphaNum 16 | b64enc }}";
     let token = "{{ with lookup `v1` `Secret` $.Release.Namespace `token` }}{{ .data.value }}\
                  {{ else }}{{ randAlphaNum 16 | b64enc }}{{ end }}";
-    let mut objects = common("{{ .Values.word }}", password, token);
+    let mut objects = common("{{ .Values.word }}{{ with .Values.number }} {{ . }}{{ end }}", password, token);
     let delete_hook = annotated(object("v1", "ConfigMap", DELETE_HOOK, json!({})), "helm.sh/hook", "pre-delete");
     objects.push(annotated(delete_hook, "helm.sh/hook-delete-policy", "before-hook-creation,hook-succeeded"));
     if version == WIDE_VERSION {
@@ -101,7 +101,7 @@ fn template(version: u8) -> String {
 /// A version without requirements. The `plan` command assumes that they are met, but `plan::foresee` does not.
 pub(super) fn source(version: u8) -> PackageSource {
     let flag = json!({"type": "boolean"});
-    let settings = json!({"word": {"type": "string"}, "data": flag, "archive": flag, "database": flag});
+    let settings = json!({"word": {"type": "string"}, "number": {"type": "integer"}, "data": flag, "archive": flag, "database": flag});
     PackageSource::new()
         .with("package.yaml", &manifest(version).to_string())
         .with("openapi/settings.yaml", &json!({"type": "object", "properties": settings}).to_string())

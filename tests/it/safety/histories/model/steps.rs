@@ -52,6 +52,10 @@ pub(super) enum Action {
     DependsOn(bool),
     /// Replaces the patches. It is not drawn; see `History::play`.
     Attach(Patches),
+    /// Sets a large number as an integer or as a float, and limits the history. It is not drawn; see `History::play`.
+    Number {
+        is_integer: bool,
+    },
     Prune(Pruning),
     /// Waits for the regular check for missing objects.
     Wait,
@@ -98,6 +102,7 @@ impl Action {
                 | Volume(_)
                 | Version(_)
                 | Attach(_)
+                | Number { .. }
                 | Retry
                 | Maintenance(_)
                 | Rotate
