@@ -298,6 +298,14 @@ spec:
                   type: object
                 maxItems: 16
                 type: array
+              integerSettings:
+                description: |-
+                  JSON pointers of the settings that templates see as integers, as after Helm's `--set`. Every other number is a float,
+                  as in a values file.
+                items:
+                  pattern: ^/
+                  type: string
+                type: array
               maintenance:
                 description: A maintenance mode.
                 enum:
@@ -376,6 +384,14 @@ spec:
                     - Replace
                     nullable: true
                     type: string
+                  historyLimit:
+                    description: >-
+                      How many revisions are kept. The deployed one is never deleted, and 0 keeps
+                      all. Defaults to 10.
+                    format: int32
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   name:
                     description: >-
                       Name of the Helm release, and `.Release.Name`. Immutable. Defaults to the name

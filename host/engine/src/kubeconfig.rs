@@ -95,12 +95,16 @@ pub async fn load_config(path: Option<&Path>, overrides: &ConfigOverrides) -> Re
 }
 
 /// Whether `KUBECONFIG`, the user's kubeconfig or the credentials of a Pod select a cluster. A kubeconfig that cannot be read
-/// counts, so that its error is reported.
+/// counts, so that its error is reported. `KUBECONFIG=/dev/null` selects none.
 #[must_use]
 pub fn has_cluster() -> bool {
-    kubeconfig_variable().is_some()
-        || !Kubeconfig::read(&files(None)).is_ok_and(|it| it.current_context().is_none())
-        || Selection::of_pod().is_some()
+    match kubeconfig_variable() {
+        Some(variable) => variable != "/dev/null",
+        None => {
+            !Kubeconfig::read(&files(None)).is_ok_and(|it| it.current_context().is_none())
+                || Selection::of_pod().is_some()
+        }
+    }
 }
 
 fn kubeconfig_variable() -> Option<std::ffi::OsString> {

@@ -16,6 +16,8 @@ pub(crate) fn isolated_command(program: &str) -> Command {
             command.env_remove(name);
         }
     }
+    // Hides ~/.kube/config.
+    command.env("KUBECONFIG", "/dev/null");
     command
 }
 

@@ -79,6 +79,7 @@ fn https_uses_the_ca_and_the_proxy_of_the_grant_and_the_proxy_gets_only_checked_
             .args(command)
             .arg(package)
             .env_clear()
+            .env("KUBECONFIG", "/dev/null")
             .env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"))
             .env("HTTPS_PROXY", format!("http://user:canary@127.0.0.1:{proxy_port}"))
             .output()
