@@ -293,7 +293,10 @@ async fn exported_metrics() -> BTreeMap<String, Metric> {
     let released = std::fs::read_to_string(root().join("tests/compat/0.1.0/metrics.txt")).unwrap();
     let mut expected = Vec::from_iter(released.lines().filter_map(|line| line.split(' ').next()).map(str::to_owned));
     let is_name = |it: &String| it.starts_with("barbless_") && it.chars().all(|it| it == '_' || it.is_alphanumeric());
-    expected.extend(crate::reasons::literals().into_keys().filter(is_name));
+    // Log targets are the names of crates.
+    let literals = crate::reasons::literals().into_iter();
+    let literals = literals.filter(|(_, places)| !places.iter().all(|it| it.starts_with("host/src/telemetry.rs")));
+    expected.extend(literals.map(|(literal, _)| literal).filter(is_name));
 
     let services = &operator.shared.services;
     let runs = services.runs.of(&env.id("web").to_string());
