@@ -6,7 +6,7 @@ use crate::support::chart::{
     Chart, account, chart, config_map, config_map_with, definition, deployment, job, object, pod,
 };
 use crate::support::helm::recorded;
-use crate::support::{TestRelease, seq};
+use crate::support::{TestRelease, eventually, seq};
 
 fn with_hooks(hooks: impl IntoIterator<Item = crate::support::chart::Object>) -> Chart {
     chart().put("h.yaml", hooks).put("cm.yaml", [config_map("cm")])
@@ -251,6 +251,12 @@ async fn a_job_that_is_deleted_while_it_runs_has_failed() {
     let chart = with_hooks([job("j").hook("pre-install").run("hang")]);
     let (result, ()) = tokio::join!(release.install(&chart), async {
         release.wait_for_object("the hook runs", &job("j"), |job| job["status"]["active"] == 1).await;
+        // Until a create request is answered, a Job that is gone looks like one that was never created.
+        eventually("the release to wait for the Job", async || {
+            let requests = release.recorder.requests();
+            if requests.contains_key("watch jobs") { Ok(()) } else { Err(format!("{requests:?}")) }
+        })
+        .await;
         release.remove(&job("j")).await;
     });
     let failed = result.unwrap_err();
