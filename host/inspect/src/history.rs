@@ -77,12 +77,15 @@ async fn rollback_plan(
     document
 }
 
-fn item(record: &Record, show_secrets: bool) -> Revision {
-    // The details of an error can quote anything, including secrets that no record has.
-    let description = match record.description.split_once(": ").filter(|_| !show_secrets) {
+/// The details of an error can quote anything, including secrets that no record has.
+pub(super) fn description(record: &Record, show_secrets: bool) -> String {
+    match record.description.split_once(": ").filter(|_| !show_secrets) {
         Some((summary, _)) => format!("{summary}: (details redacted)"),
         None => record.description.clone(),
-    };
+    }
+}
+
+fn item(record: &Record, show_secrets: bool) -> Revision {
     Revision {
         revision: record.revision,
         status: record.status.as_str().to_owned(),
@@ -91,7 +94,7 @@ fn item(record: &Record, show_secrets: bool) -> Revision {
         updated: record.last_deployed.map(|it| format!("{it:.0}")),
         rollback_of: record.rollback_of,
         objects: record.objects.len(),
-        description,
+        description: description(record, show_secrets),
     }
 }
 

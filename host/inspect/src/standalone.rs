@@ -11,7 +11,7 @@ use barbless_engine::redaction::revisions::recorded_secrets;
 use barbless_health::Verdict;
 use serde_json::Value;
 
-use crate::health;
+use crate::{health, history};
 
 pub struct StandaloneRelease {
     listed: ListedRelease,
@@ -82,10 +82,8 @@ impl StandaloneRelease {
         summary.version = Some(record.package.1.clone());
         summary.state = record.status.as_str().to_owned();
         summary.ready = record.status == ReleaseStatus::Deployed && problem.is_none();
-        summary.message = Some(match problem {
-            Some(problem) => format!("{origin}; {problem}"),
-            None => origin,
-        });
+        let failure = (record.status == ReleaseStatus::Failed).then(|| failure(record, show_secrets));
+        summary.message = Some(Vec::from_iter([Some(origin), failure, problem].into_iter().flatten()).join("; "));
         Status { summary, health: convert(&health), ..Status::default() }
     }
 
@@ -113,6 +111,13 @@ async fn live_health(cluster: &Cluster, record: &Record, show_secrets: bool) -> 
         }
     }
     health
+}
+
+fn failure(record: &Record, show_secrets: bool) -> String {
+    match history::description(record, show_secrets) {
+        whole if whole == record.description => whole,
+        redacted => format!("{redacted}, see --show-secrets"),
+    }
 }
 
 /// The worst object and its verdict, unless the release is as it should be.
