@@ -135,7 +135,8 @@ pub(crate) async fn record_deletion(env: &Environment, verdict: &DeletionVerdict
     let (cluster, id) = (&env.cluster, &env.id);
     match verdict {
         DeletionVerdict::Reported(request) => {
-            env.caution(format!("{}; the operator would wait for `barbless approve` first", request.describe()));
+            let remedy = "an operator would wait for `barbless approve` first; without one, it needs --allow-data-loss";
+            env.caution(format!("{}; {remedy}", request.describe()));
         }
         DeletionVerdict::Approved { request, given, accepted } if given != accepted => {
             if !cluster

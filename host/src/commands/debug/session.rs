@@ -240,6 +240,6 @@ fn needs_operator(release: &StandaloneRelease) -> Report {
     };
     Report::new(Code::NeedsOperator.as_str(), message).hint(
         "install and upgrade print what hooks log; `helm get values NAME --revision N -o yaml` prints the values of a \
-         revision, and barbless upgrade with them goes back to it",
+         revision, and barbless upgrade with them goes back to it (repeat whole numbers with --set: a file makes them floats)",
     )
 }

@@ -135,7 +135,11 @@ pub(super) fn history(list: &List<Revision>, style: Style) -> String {
 }
 
 pub(super) fn revision(list: &List<RevisionChanges>, style: Style) -> String {
-    revisions(list.items.iter().map(|it| &it.revision), style) + &changes(list.items.iter().flat_map(|it| &it.changes))
+    let mut text = revisions(list.items.iter().map(|it| &it.revision), style);
+    if list.items.iter().any(|it| it.compared_with.is_none() && it.revision.revision > 1) {
+        text += "The history has no earlier revision, so every object is shown as new.\n";
+    }
+    text + &changes(list.items.iter().flat_map(|it| &it.changes))
 }
 
 pub(super) fn rollback_plan(plan: &RollbackPlan, _: Style) -> String {
