@@ -143,6 +143,45 @@ async fn whole_numbers_stay_whole_when_an_operator_adopts_the_release() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_numbers_of_a_helm_release_keep_their_types_after_an_adoption() {
+    let (env, _running) = with_operator(&[]).await;
+    for (release, flags) in [("alone", "--no-operator".to_owned()), ("managed", operator_flags(&env))] {
+        let mut helm = tokio::process::Command::new("helm");
+        helm.args(["install", release, "./packages/web", "--disable-openapi-validation", "-f", "values.yaml"]);
+        helm.args(["--set", "tag=20261230,big=9007199254740993,small=3"]);
+        let Ok(output) = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await else {
+            return assert!(std::env::var_os("CI").is_none(), "CI needs helm");
+        };
+        assert!(output.status.success(), "{}", text(&output.stderr));
+        let mut expected = data(&env, release).await;
+        assert_eq!([&expected["tag"], &expected["file"]], ["int64 20261230", "float64 2.0261229e+07"]);
+
+        run(&env, &format!("upgrade {release} packages/web --take-ownership --yes {flags}"), 0).await;
+        assert_eq!(data(&env, release).await, expected, "{release}");
+        assert_plan_equals_dry_run(&env, release, "", &flags, 0).await;
+        run(&env, &format!("upgrade {release} packages/web --reuse-values --set word=new --yes {flags}"), 0).await;
+        expected["word"] = "string new".into();
+        assert_eq!(data(&env, release).await, expected, "{release}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_names_the_rollback_that_holds_its_objects_back() {
+    let (env, _running) = with_operator(&[]).await;
+    let of_operator = operator_flags(&env);
+    for number in [1, 2] {
+        run(&env, &format!("upgrade web packages/web --install --set count={number} --yes {of_operator}"), 0).await;
+    }
+    run(&env, &format!("rollback web --operator-namespace {}", env.api.namespace()), 0).await;
+    env.shows("web", "count", "int64 1".into()).await;
+
+    let plan = run(&env, "plan packages/web --name web --set count=2", 0).await;
+    assert!(plan.contains("would fail with RolledBack") && !plan.contains("modified in the cluster"), "{plan}");
+    let other = run(&env, "plan packages/web --name web --set count=3", 3).await;
+    assert!(!other.contains("RolledBack"), "{other}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn each_field_of_the_spec_gives_the_same_objects_in_the_operator_and_in_a_plan() {
     let (env, _running) = with_operator(&[("templates/deployment.yaml", DEPLOYMENT)]).await;
     let source = json!({"metadata": {"name": "source"}, "data": {"values.yaml": "sourced: 20261229"}});

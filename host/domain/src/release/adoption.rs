@@ -6,12 +6,15 @@ use crate::reason::Code;
 use crate::request::{KEEP_SECRETS, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM};
 
 mod changes;
+mod number_types;
 mod pins;
 mod rejection;
 mod values;
 mod verdict;
 
 pub use changes::{changed_fields, disruptive_changes};
+#[doc(hidden)]
+pub use number_types::IntegerSearch;
 pub use pins::{PinnedAnnotation, apply_pins, pin_annotations};
 pub use values::{drop_spent_nulls, with_helm_values, without_helm_values, without_taken_back};
 #[doc(hidden)]

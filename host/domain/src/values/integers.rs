@@ -42,16 +42,24 @@ pub fn after_merge(earlier: Integers, given: &Value, given_integers: &Integers, 
     all.filter(|pointer| settings.pointer(pointer).is_some_and(Value::is_i64)).collect()
 }
 
-/// The integers of a revision: those that its spec names, and those among the adopted values that no setting replaces.
+/// The integers of a revision: those that its spec names, and those among the adopted values that no setting changes.
 #[must_use]
 pub fn of_revision(named: &[String], settings: &Value, identity: &ReleaseIdentity) -> Integers {
     let mut integers = Integers::from_iter(named.iter().cloned());
     if !identity.integer_settings.is_empty() {
-        let adopted = Value::Object(identity.helm_values.clone());
-        let is_adopted = |pointer: &&String| settings.pointer(pointer).is_none() && adopted.pointer(pointer).is_some();
-        integers.extend(identity.integer_settings.iter().filter(is_adopted).cloned());
+        integers.extend(identity.integer_settings.intersection(&adopted_whole_numbers(settings, identity)).cloned());
     }
     integers
+}
+
+/// The whole numbers among the adopted values that the settings leave alone or repeat.
+#[must_use]
+pub fn adopted_whole_numbers(settings: &Value, identity: &ReleaseIdentity) -> Integers {
+    let adopted = Value::Object(identity.helm_values.clone());
+    let mut found = Integers::new();
+    collect(&adopted, String::new(), &mut found);
+    found.retain(|pointer| settings.pointer(pointer).is_none_or(|it| Some(it) == adopted.pointer(pointer)));
+    found
 }
 
 /// Turns each number of a document into a float, except the integers at these pointers.
@@ -105,12 +113,12 @@ mod tests {
     }
 
     #[test]
-    fn an_adopted_integer_stays_whole_until_a_setting_replaces_it() {
+    fn an_adopted_integer_stays_whole_until_a_setting_changes_it() {
         let mut identity = ReleaseIdentity::new("web".to_owned());
-        identity.integer_settings = pointers(&["/adopted", "/replaced", "/gone"]);
-        identity.helm_values = json!({"adopted": 1, "replaced": 2}).as_object().unwrap().clone();
-        let integers = of_revision(&["/own".to_owned()], &json!({"replaced": 3, "own": 4}), &identity);
-        assert_eq!(integers, pointers(&["/adopted", "/own"]));
+        identity.integer_settings = pointers(&["/adopted", "/replaced", "/repeated", "/gone"]);
+        identity.helm_values = json!({"adopted": 1, "replaced": 2, "repeated": 5}).as_object().unwrap().clone();
+        let integers = of_revision(&["/own".to_owned()], &json!({"replaced": 3, "own": 4, "repeated": 5}), &identity);
+        assert_eq!(integers, pointers(&["/adopted", "/own", "/repeated"]));
     }
 
     #[test]

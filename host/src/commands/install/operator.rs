@@ -229,6 +229,9 @@ fn hint(reason: &str) -> &'static str {
         Some(Code::ClusterScopeNotGranted | Code::NotGranted | Code::ForeignNamespace) => {
             "approvals count only if the package's grant has `asApproved: true`; the operator retries by itself"
         }
+        Some(Code::RolledBack) => {
+            "the rollback holds until the templates render something else; change the version or the values"
+        }
         _ => "the Application stays, and the operator retries by itself",
     }
 }

@@ -20,6 +20,11 @@ use super::document::{
 use super::steps;
 use crate::difference::{self, Budget, Difference};
 
+const MODIFIED: &str = "it was modified in the cluster; nothing is applied while the manifests stay the same";
+const ROLLED_BACK: &str = "it was rolled back";
+const ROLLBACK_HOLDS: &str = "a rollback replaced the objects of this version and these values, so `barbless upgrade` would \
+     fail with RolledBack; the rollback holds until the templates render something else";
+
 /// Lines of the log of one hook.
 pub(super) const LOG_LINES_MAX: usize = 50;
 
@@ -96,15 +101,18 @@ impl Writer {
         };
         let hooks: Vec<HookPart> = rehearsal.runs.iter().map(|run| self.run(run)).collect();
         let later = |hook: &String| HookLater { hook: hook.clone(), trigger: "afterHelm".to_owned() };
+        let is_held_back = !applies && planned.is_some_and(Planned::is_held_back);
+        let not_applied = (!applies).then_some(if is_held_back { ROLLED_BACK } else { MODIFIED });
         let mut objects: Vec<ObjectPart> = foreseen
             .iter()
             // Hooks run, and dropped objects go, only with an apply.
             .filter(|one| applies || matches!(one.role, Role::Definition | Role::Object))
-            .map(|one| self.object(one, last, applies))
+            .map(|one| self.object(one, last, not_applied))
             .collect();
         let plan = planned.map(|planned| &*planned.plan).filter(|_| applies);
         let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
         notes.extend(planned.into_iter().flat_map(|it| &it.plan.notes).map(|note| self.secrets.mask_text(note)));
+        notes.extend(is_held_back.then(|| ROLLBACK_HOLDS.to_owned()));
         let mut problems = self.problems(rehearsal, &objects);
         for change in planned.iter().flat_map(|it| &it.changes) {
             let text = self.secrets.mask_text(&change.to_string());
@@ -277,7 +285,8 @@ impl Writer {
         OperationPart { operation: operation.to_string(), denied, object }
     }
 
-    fn object(&mut self, foreseen: &Foreseen, last: Option<&Record>, applies: bool) -> ObjectPart {
+    /// `not_applied` says why an object that differs stays as it is, if the plan is not applied.
+    fn object(&mut self, foreseen: &Foreseen, last: Option<&Record>, not_applied: Option<&str>) -> ObjectPart {
         let Foreseen { target, role, source, before, after, outlook, fields } = foreseen;
         let (mut reason, mut notes) = (None, Vec::new());
         let clean = |object: &Option<Value>| object.as_ref().map(difference::without_traces);
@@ -315,19 +324,17 @@ impl Writer {
                 Change::Create
             }
         };
-        let change = match change {
-            Change::Create if !applies => {
+        let change = match (change, not_applied) {
+            (Change::Create, Some(_)) => {
                 notes = vec!["it is missing and would not be recreated".to_owned()];
                 shown = false;
                 Change::Left
             }
-            Change::Change | Change::Recreate | Change::Conflict | Change::Refused if !applies => {
-                notes = vec![
-                    "it was modified in the cluster; nothing is applied while the manifests stay the same".to_owned(),
-                ];
+            (Change::Change | Change::Recreate | Change::Conflict | Change::Refused, Some(why)) => {
+                notes = vec![why.to_owned()];
                 Change::Left
             }
-            change => change,
+            (change, _) => change,
         };
         let settled = |settlement: Option<Settlement>| match settlement {
             Some(Settlement::Take) => "taken",

@@ -1,12 +1,15 @@
-//! Checks with dry runs that adopting a Helm release disturbs nothing.
+//! Makes sure that adopting a Helm release disturbs nothing.
 
 use barbless_cluster::{Cluster, Record, harmless, helm_marks};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::release::adoption::{self, Adoption};
+use barbless_domain::release::adoption::{self, Adoption, IntegerSearch};
 use barbless_domain::release::{Plan, ReleaseStatus, conflict};
+use barbless_domain::values::integers::{self, Integers};
+use barbless_template::ReleaseState;
 
+use super::manifests::ReleaseRenderer;
 use super::progress::MANAGER;
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::records;
@@ -19,6 +22,24 @@ pub(crate) fn pending<'a>(intent: &Intent, history: &'a [Record]) -> Option<Adop
         objects: &helm.objects,
         allows_changes: intent.input.requests.adoption_allows_changes,
     })
+}
+
+/// The integers of the next revision. If it adopts a release of Helm's, they include those that Helm rendered it with.
+pub(super) async fn find_integers(renderer: &ReleaseRenderer<'_>, state: &ReleaseState) -> Result<Integers, Failure> {
+    let known = renderer.identity.integer_settings.clone();
+    // The record of a standalone release names its integers.
+    let helm = Record::awaiting_adoption(renderer.history).filter(|it| !it.is_standalone());
+    let Some(helm) = helm.filter(|_| renderer.package.package.has_chart) else { return Ok(known) };
+    let candidates = integers::adopted_whole_numbers(renderer.intent.input.settings(), renderer.identity);
+    let recorded = helm.objects.iter().map(|it| &it.object).chain(helm.hooks.iter().map(|it| &it.hook.object));
+    let mut search = IntegerSearch::new(known, &candidates, recorded);
+    let mut identity = renderer.identity.clone();
+    while let Some(trial) = search.next_trial() {
+        identity.integer_settings = trial;
+        let objects = ReleaseRenderer { identity: &identity, ..*renderer }.template_objects(state).await?;
+        search.record(objects.as_ref().map(|all| all.iter().map(|it| &it.object)));
+    }
+    Ok(search.into_integers())
 }
 
 /// Checks a plan that adopts a release. `may_take_unrecorded` says that it may take over objects that Helm installed although

@@ -108,6 +108,16 @@ impl ReleaseRenderer<'_> {
         self.render_seeded(&documents, &self.next_context(&documents.1), &ReleaseState::default(), seed).await?
     }
 
+    /// The objects of the next revision before attachments and hooks edit them, unless the templates reject the inputs.
+    pub(super) async fn template_objects(
+        &self,
+        state: &ReleaseState,
+    ) -> Result<Option<Vec<release::Rendered>>, Failure> {
+        let documents = self.documents();
+        let (next, seed) = (self.next_context(&documents.1), self.release.env.instance.seed()?);
+        Ok(Box::pin(self.render_templates(&documents, &next, state, seed)).await?.ok().map(|it| it.objects))
+    }
+
     pub(super) fn plan_options(&self) -> PlanOptions {
         let drops_empty_values = !self.identity.keeps_empty_values;
         PlanOptions { drops_empty_values, ..PlanOptions::of(&self.intent.input.release()) }

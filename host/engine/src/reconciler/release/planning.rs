@@ -67,6 +67,12 @@ impl Planned {
         self.released.as_ref().is_some_and(|last| last.deployed && last.digest == self.plan.digest)
     }
 
+    /// Whether a rollback replaced exactly these objects, so that they are not applied.
+    #[must_use]
+    pub fn is_held_back(&self) -> bool {
+        self.released.as_ref().is_some_and(|last| last.holds_against(&self.plan.digest))
+    }
+
     /// The conflict rules of its apply.
     pub(crate) fn conflict_rules(&self, intent: &Intent) -> Result<Vec<conflict::Rule>, Failure> {
         intent.conflict_rules(&self.plan, &self.restoring_rules, self.is_deployed())
@@ -138,6 +144,9 @@ pub(crate) async fn planned(
     let action = revision::next_action(&Vec::from_iter(history.iter().map(Record::revision)));
     let adoption = adoption::pending(intent, &history);
 
+    let renderer =
+        ReleaseRenderer { release, intent, package: &package, history: &history, identity: &identity, action };
+    identity.integer_settings = Box::pin(adoption::find_integers(&renderer, &state)).await?;
     let renderer =
         ReleaseRenderer { release, intent, package: &package, history: &history, identity: &identity, action };
     let options = renderer.plan_options();
