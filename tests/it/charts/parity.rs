@@ -148,13 +148,13 @@ async fn the_numbers_of_a_helm_release_keep_their_types_after_an_adoption() {
     for (release, flags) in [("alone", "--no-operator".to_owned()), ("managed", operator_flags(&env))] {
         let mut helm = tokio::process::Command::new("helm");
         helm.args(["install", release, "./packages/web", "--disable-openapi-validation", "-f", "values.yaml"]);
-        helm.args(["--set", "tag=20261230,big=9007199254740993,small=3"]);
+        helm.args(["--set", "tag=20261229,big=9007199254740993,small=3"]);
         let Ok(output) = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await else {
             return assert!(std::env::var_os("CI").is_none(), "CI needs helm");
         };
         assert!(output.status.success(), "{}", text(&output.stderr));
         let mut expected = data(&env, release).await;
-        assert_eq!([&expected["tag"], &expected["file"]], ["int64 20261230", "float64 2.0261229e+07"]);
+        assert_eq!([&expected["tag"], &expected["file"]], ["int64 20261229", "float64 2.0261229e+07"]);
 
         run(&env, &format!("upgrade {release} packages/web --take-ownership --yes {flags}"), 0).await;
         assert_eq!(data(&env, release).await, expected, "{release}");

@@ -3,7 +3,7 @@
 //! Helm's record has the values as JSON, which does not say whether a number came from `--set` or from a file. The recorded
 //! manifests do, so the chart is rendered with several choices and the closest result wins.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -11,19 +11,21 @@ use crate::release::rendering::secret_data;
 use crate::values::integers::Integers;
 
 /// Limits the renders of one search. Only numbers whose type changes the output cost further renders.
-const TRIALS_MAX: usize = 100;
+const TRIALS_MAX: usize = 256;
 
 /// Internal. Call [`Self::next_trial`] and [`Self::record`] in turn.
 #[derive(Debug)]
 pub struct IntegerSearch {
-    recorded: WordCounts,
+    recorded: Words,
     /// The best choice so far.
     integers: Integers,
     /// Its output, unless the templates reject it.
-    output: Option<WordCounts>,
+    output: Option<Words>,
     /// Groups of numbers to try with the other type. The last one is next.
     groups: Vec<Vec<String>>,
     trials: usize,
+    /// Numbers whose type changes the output, although neither type is closer to the record.
+    undecided: Integers,
 }
 
 impl IntegerSearch {
@@ -33,7 +35,8 @@ impl IntegerSearch {
         let candidates = Vec::from_iter(candidates.difference(&known).cloned());
         // The first trial changes nothing.
         let groups = if candidates.is_empty() { Vec::new() } else { vec![candidates, Vec::new()] };
-        Self { recorded: WordCounts::of(recorded), integers: known, output: None, groups, trials: 0 }
+        let (recorded, undecided) = (Words::of(recorded), Integers::new());
+        Self { recorded, integers: known, output: None, groups, trials: 0, undecided }
     }
 
     /// The integers to render with next, or nothing if the search is over.
@@ -47,15 +50,33 @@ impl IntegerSearch {
     pub fn record<'a>(&mut self, objects: Option<impl IntoIterator<Item = &'a Value>>) {
         let (Some(trial), Some(mut group)) = (self.next_trial(), self.groups.pop()) else { return };
         self.trials += 1;
-        let output = objects.map(WordCounts::of);
-        if group.len() > 1 && output != self.output {
-            let half = group.split_off(group.len() / 2);
-            self.groups.extend([half, group]);
+        let output = objects.map(Words::of);
+        let distance = |it: &Option<Words>| it.as_ref().map_or((usize::MAX, 0), |it| it.distance(&self.recorded));
+        let (tried, best) = (distance(&output), distance(&self.output));
+        if output != self.output {
+            if group.len() > 1 {
+                let half = group.split_off(group.len() / 2);
+                self.groups.extend([half, group]);
+            } else if tried == best {
+                self.undecided.extend(group);
+            }
         }
-        let distance = |it: &Option<WordCounts>| it.as_ref().map_or(usize::MAX, |it| it.distance(&self.recorded));
-        if (distance(&output), trial.len()) <= (distance(&self.output), self.integers.len()) {
+        if (tried, trial.len()) <= (best, self.integers.len()) {
             (self.integers, self.output) = (trial, output);
         }
+    }
+
+    /// A warning that names the numbers whose type matters and was not found, as when only their hash is rendered.
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        let all = Vec::from_iter(self.undecided.iter().chain(self.groups.iter().flatten()).map(String::as_str));
+        (!all.is_empty()).then(|| {
+            format!(
+                "Helm's record does not show whether these values are integers or floats, and the objects depend on it: \
+                 {}; repeat with --set, or name in spec.integerSettings, those that Helm got with --set",
+                all.join(", ")
+            )
+        })
     }
 
     /// The best choice.
@@ -65,54 +86,68 @@ impl IntegerSearch {
     }
 }
 
-/// How often each word occurs in some objects. Words, unlike fields, also tell two numbers in one embedded file apart.
+/// The words of some objects. Words, unlike fields, also tell two numbers in one embedded file apart.
 #[derive(Default, PartialEq)]
-struct WordCounts(BTreeMap<String, usize>);
+struct Words {
+    /// Each word after its object, field, line and position.
+    placed: BTreeSet<String>,
+    /// How often each word occurs. This still compares if a newer chart has moved them.
+    counts: BTreeMap<String, usize>,
+}
 
-impl WordCounts {
+impl Words {
     fn of<'a>(objects: impl IntoIterator<Item = &'a Value>) -> Self {
-        let mut counts = Self::default();
+        let mut words = Self::default();
         for object in objects {
-            counts.add_value(object);
+            let place = format!("{}{}", object["kind"], object["metadata"]["name"]);
+            words.add_value(&place, object);
             if object["kind"] == "Secret" {
-                secret_data(object).values().for_each(|it| counts.add_text(&String::from_utf8_lossy(it)));
-            }
-        }
-        counts
-    }
-
-    fn add_value(&mut self, value: &Value) {
-        match value {
-            Value::Object(members) => {
-                for (key, member) in members {
-                    self.add_text(key);
-                    self.add_value(member);
+                for (key, data) in secret_data(object) {
+                    words.add_text(&format!("{place}/{key}"), &String::from_utf8_lossy(&data));
                 }
             }
-            Value::Array(items) => items.iter().for_each(|it| self.add_value(it)),
-            Value::String(text) => self.add_text(text),
-            other => self.add_text(&other.to_string()),
+        }
+        words
+    }
+
+    fn add_value(&mut self, place: &str, value: &Value) {
+        match value {
+            Value::Object(members) => {
+                members.iter().for_each(|(key, it)| self.add_value(&format!("{place}/{key}"), it))
+            }
+            Value::Array(items) => {
+                items.iter().enumerate().for_each(|(index, it)| self.add_value(&format!("{place}/{index}"), it));
+            }
+            Value::String(text) => self.add_text(place, text),
+            other => self.add_text(place, &other.to_string()),
         }
     }
 
-    fn add_text(&mut self, text: &str) {
-        for word in text.split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()) {
-            *self.0.entry(word.to_owned()).or_default() += 1;
+    /// A float such as `1.5e+06` is one word, so that its type does not move the words after it.
+    fn add_text(&mut self, place: &str, text: &str) {
+        let is_separator = |it: char| !it.is_alphanumeric() && it != '.' && it != '+';
+        for (line, text) in text.lines().enumerate() {
+            for (position, word) in text.split(is_separator).filter(|it| !it.is_empty()).enumerate() {
+                self.placed.insert(format!("{place} {line} {position} {word}"));
+                *self.counts.entry(word.to_owned()).or_default() += 1;
+            }
         }
     }
 
-    fn distance(&self, other: &Self) -> usize {
+    /// How many words differ at their places, and then how many differ anywhere.
+    fn distance(&self, other: &Self) -> (usize, usize) {
         let surplus = |more: &Self, less: &Self| -> usize {
-            more.0.iter().map(|(word, count)| count.saturating_sub(less.0.get(word).copied().unwrap_or(0))).sum()
+            let surplus_of = |(word, count): (_, &usize)| count.saturating_sub(*less.counts.get(word).unwrap_or(&0));
+            more.counts.iter().map(surplus_of).sum()
         };
-        surplus(self, other) + surplus(other, self)
+        (self.placed.symmetric_difference(&other.placed).count(), surplus(self, other) + surplus(other, self))
     }
 }
 
 /// Omits the words, which can be secret.
-impl std::fmt::Debug for WordCounts {
+impl std::fmt::Debug for Words {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("WordCounts").finish_non_exhaustive()
+        f.debug_struct("Words").finish_non_exhaustive()
     }
 }
 
@@ -130,14 +165,30 @@ mod tests {
 
     /// Searches among 64 numbers for those of `wanted`. Returns the result and the number of renders.
     fn search(wanted: &Integers, render: impl Fn(&Integers) -> Option<Value>) -> (Integers, usize) {
-        let candidates = (0..64).map(|it| format!("/{it}")).collect();
+        let (search, renders) = finished_search(64, wanted, render);
+        assert_eq!(search.warning(), None);
+        (search.into_integers(), renders)
+    }
+
+    fn finished_search(
+        count: usize,
+        wanted: &Integers,
+        render: impl Fn(&Integers) -> Option<Value>,
+    ) -> (IntegerSearch, usize) {
+        let candidates = (0..count).map(|it| format!("/{it}")).collect();
         let mut search = IntegerSearch::new(pointers(&["/known"]), &candidates, &render(wanted));
         let mut renders = 0;
         while let Some(trial) = search.next_trial() {
             search.record(render(&trial).as_ref().map(|it| [it]));
             renders += 1;
         }
-        (search.into_integers(), renders)
+        (search, renders)
+    }
+
+    /// The same number `count` times, each with its type.
+    fn equal_numbers(count: usize, integers: &Integers) -> Vec<&'static str> {
+        let print = |n| if integers.contains(&format!("/{n}")) { "1000000 int64" } else { "1e+06 float64" };
+        (0..count).map(print).collect()
     }
 
     /// Prints the numbers 1, 2 and 40.
@@ -157,6 +208,29 @@ mod tests {
             assert_eq!(found, wanted);
             assert!(renders <= 2 + 3 * 2 * 6, "two renders for each halving and printed number: {renders}");
         }
+    }
+
+    #[test]
+    fn equal_numbers_are_told_apart_by_their_places() {
+        let layouts: [fn(Vec<&str>) -> Value; 3] =
+            [|it| json!(it), |it| it.join("\n").into(), |it| it.join(",").into()];
+        for layout in layouts {
+            for mix in 0..16_usize {
+                let chosen = (0..4).filter(|bit| mix >> bit & 1 == 1).map(|bit| format!("/{bit}"));
+                let wanted = chosen.chain(["/known".to_owned()]).collect();
+                assert_eq!(search(&wanted, |it| Some(layout(equal_numbers(4, it)))).0, wanted);
+            }
+        }
+    }
+
+    #[test]
+    fn numbers_that_cannot_be_decided_are_named() {
+        let encoded = |it: &Integers| Some(STANDARD.encode(file(it)).replace(['+', '/'], "").into());
+        let warning = finished_search(64, &pointers(&["/1", "/40"]), encoded).0.warning().unwrap();
+        assert!(warning.contains(": /1, /2, /40;"), "{warning}");
+
+        let (search, renders) = finished_search(200, &pointers(&["/2"]), |it| Some(json!(equal_numbers(200, it))));
+        assert!(renders == TRIALS_MAX && search.warning().is_some());
     }
 
     #[test]

@@ -39,6 +39,10 @@ pub(super) async fn find_integers(renderer: &ReleaseRenderer<'_>, state: &Releas
         let objects = ReleaseRenderer { identity: &identity, ..*renderer }.template_objects(state).await?;
         search.record(objects.as_ref().map(|all| all.iter().map(|it| &it.object)));
     }
+    if let Some(warning) = search.warning() {
+        tracing::warn!(application = %renderer.release.env.id, "{warning}");
+        renderer.release.env.caution(warning);
+    }
     Ok(search.into_integers())
 }
 
