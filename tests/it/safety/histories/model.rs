@@ -35,7 +35,9 @@ const RARE_SEEDS: [u64; 2] = [38, 184];
 /// Real time without a finished history after which the remaining ones count as hung.
 const WATCHDOG: Duration = Duration::from_secs(300);
 /// What a set of histories must reach, or its checks prove little.
-const REQUIRED_COVERAGE: [&str; 12] = [
+const REQUIRED_COVERAGE: [&str; 14] = [
+    "Helm's integer kept",
+    "Helm's float kept",
     "revision with an integer",
     "PVC deleted with the Application",
     "PVC deleted after approval",

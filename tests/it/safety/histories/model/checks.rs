@@ -9,11 +9,13 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::cluster::{RECORD_PREFIX, Snapshot, Write};
-use super::package::{DELETE_HOOK, WIDE_VERSION};
+use super::package::{DELETE_HOOK, HelmNumber, WIDE_VERSION};
 use super::steps::Pruning;
 
 /// The time that the operator may take to reload its configuration.
 const RELOAD_MAX: Duration = Duration::from_secs(2);
+/// The start of each text that a user writes into a live object.
+pub(super) const EDITED: &str = "Edited";
 
 #[derive(Debug)]
 pub(super) struct Violation {
@@ -98,6 +100,8 @@ pub(super) struct Model {
     pub(super) is_suspended: bool,
     /// Helm or the command line has the objects, and the operator has not written a release record for them.
     pub(super) belongs_to_helm: bool,
+    /// The number that Helm installed the release with, until a setting replaces it or the release is uninstalled.
+    pub(super) helm_number: Option<HelmNumber>,
     /// How the Application is being removed.
     pub(super) pruning: Option<Pruning>,
     /// The UIDs of the PVCs that the approved deletion request named.
@@ -123,7 +127,25 @@ impl Model {
         self.check_claims(step, coverage)?;
         self.check_authority(step, coverage)?;
         self.check_values(step, coverage)?;
+        self.check_helm_number(step, coverage)?;
         self.check_pruning(step, coverage)
+    }
+
+    /// The live object prints the number as Helm did.
+    fn check_helm_number(&self, step: &Outcome<'_>, coverage: &mut Vec<&'static str>) -> Result<(), Violation> {
+        let Some(number) = self.helm_number else { return Ok(()) };
+        let word = step.after.objects.get("config").and_then(|it| it["data"]["word"].as_str());
+        let Some(word) = word.filter(|it| !it.starts_with(EDITED)) else { return Ok(()) };
+        if !word.ends_with(&format!(" {}", number.text())) {
+            return Err(Violation::new("numbers", format!("Helm rendered {}, but config has {word:?}", number.text())));
+        }
+        if step.writes.iter().any(|it| it.name == "config" && it.version.is_some()) {
+            coverage.push(match number {
+                HelmNumber::FromSetFlag => "Helm's integer kept",
+                HelmNumber::FromFile => "Helm's float kept",
+            });
+        }
+        Ok(())
     }
 
     fn check_claims(&mut self, step: &Outcome<'_>, coverage: &mut Vec<&'static str>) -> Result<(), Violation> {
@@ -184,6 +206,9 @@ impl Model {
         let Some(pruning) = self.pruning else { return Ok(()) };
         let is_gone = step.after.application.is_null();
         if pruning == Pruning::Delete {
+            if is_gone && !self.belongs_to_helm {
+                self.helm_number = None;
+            }
             if is_gone && step.after.claims().next().is_none() {
                 (self.password, self.token) = Default::default();
             }

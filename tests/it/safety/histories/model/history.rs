@@ -14,9 +14,9 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::checks::{GrantRule, Model, Outcome, Violation};
+use super::checks::{EDITED, GrantRule, Model, Outcome, Violation};
 use super::cluster::{APPLICATIONS, ModelCluster, RESTORATION_MAX, Snapshot, Write, collection};
-use super::package::{self, VOLUMES};
+use super::package::{self, HelmNumber, VOLUMES};
 use super::plan::Prediction;
 use super::standalone;
 use super::steps::{self, Action, Disruption, Patches, Pruning};
@@ -69,7 +69,7 @@ impl<'a> History<'a> {
         let (mut rng, cluster) = (Rng::with_seed(seed), ModelCluster::new(packages, sandbox).await);
         let (model, now) = (Model::default(), Snapshot::default());
         let mut history = Self { cluster, model, now, step_number: 0, lacks_helm_record: false, log };
-        Box::pin(history.prepare(&mut rng, seed % 6 == 5)).await;
+        Box::pin(history.prepare(&mut rng, seed)).await;
         let create = steps::create(&mut rng, &history.model);
         Box::pin(history.take(create, Disruption::None)).await?;
         for _ in 0..STEPS {
@@ -138,19 +138,23 @@ impl<'a> History<'a> {
         Ok(true)
     }
 
-    async fn prepare(&mut self, rng: &mut Rng, is_standalone: bool) {
+    async fn prepare(&mut self, rng: &mut Rng, seed: u64) {
         self.configure();
         self.cluster.start_operator().await;
         self.set_approval(true, true).await;
         self.set_approval(false, rng.bool()).await;
-        if is_standalone {
+        let has_helm_record = seed % 6 == 1;
+        if seed % 6 == 5 {
             sleep(OUTAGE).await;
             Box::pin(standalone::install(&self.cluster)).await;
             self.model.belongs_to_helm = true;
             self.log.coverage.push("installed without an operator");
-        } else if rng.u8(..5) == 0 {
-            (self.model.belongs_to_helm, self.lacks_helm_record) = (true, rng.u8(..3) == 0);
-            let (objects, record) = package::helm_release();
+        } else if has_helm_record || rng.u8(..5) == 0 {
+            self.model.belongs_to_helm = true;
+            self.lacks_helm_record = !has_helm_record && rng.u8(..3) == 0;
+            let number = if (seed / 6).is_multiple_of(2) { HelmNumber::FromSetFlag } else { HelmNumber::FromFile };
+            self.model.helm_number = (!self.lacks_helm_record).then_some(number);
+            let (objects, record) = package::helm_release(self.model.helm_number);
             for object in objects.into_iter().chain((!self.lacks_helm_record).then_some(record)) {
                 let path = format!("{}?fieldManager=helm", path_of(&object));
                 self.cluster.send("APPLY", &path, &object).await;
@@ -351,7 +355,7 @@ impl<'a> History<'a> {
             }
             Action::DriftMode(mode) => self.change(json!({"driftDetection": {"mode": mode}})).await,
             Action::Edit(name) => {
-                let text = format!("Edited{unique:0>10}");
+                let text = format!("{EDITED}{unique:0>10}");
                 let patch = match name {
                     "config" => json!({"data": {"word": text}}),
                     "reader" => json!({"rules": [{"apiGroups": [""], "resources": [text], "verbs": ["get"]}]}),
@@ -395,6 +399,7 @@ impl<'a> History<'a> {
             }
             Action::DependsOn(on) => self.change(json!({"dependsOn": on.then(|| json!([{"name": "db"}]))})).await,
             Action::Number { is_integer } => {
+                self.model.helm_number = None;
                 let spec = json!({
                     "settings": {"number": 1_000_000}, "integerSettings": is_integer.then_some(["/number"]),
                     "release": {"historyLimit": HISTORY_LIMIT}, "patches": null,

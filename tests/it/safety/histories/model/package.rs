@@ -128,16 +128,37 @@ pub(super) fn publish(folder: &Path) {
     }
 }
 
+/// How Helm got the value `number`. Its record has the same JSON for both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum HelmNumber {
+    FromSetFlag,
+    FromFile,
+}
+
+impl HelmNumber {
+    const VALUE: u32 = 20_261_229;
+
+    /// What Helm renders.
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Self::FromSetFlag => "20261229",
+            Self::FromFile => "2.0261229e+07",
+        }
+    }
+}
+
 /// The objects that Helm installs for version 1, and its release record.
-pub(super) fn helm_release() -> (Vec<Value>, Value) {
+pub(super) fn helm_release(number: Option<HelmNumber>) -> (Vec<Value>, Value) {
+    let word = number.map_or("0".to_owned(), |it| format!("0 {}", it.text()));
+    let values = number.map_or(json!({}), |_| json!({"number": HelmNumber::VALUE}));
     let [password, token] = ["Helm0Password0Ab", "Helm0Token000Cde"].map(|it| BASE64_STANDARD.encode(it));
-    let objects = common("0", &password, &token).into_iter().chain([claim("data")]);
+    let objects = common(&word, &password, &token).into_iter().chain([claim("data")]);
     let objects = Vec::from_iter(objects.map(|it| annotated(it, VERSION_ANNOTATION, &version_name(1))));
     let manifest =
         String::from_iter(objects.iter().map(|it| format!("---\n# Source: shop/templates/all.yaml\n{it}\n")));
     let time = "2026-01-01T00:00:00Z";
     let release = json!({
-        "name": "app", "namespace": "default", "version": 1, "manifest": manifest, "config": {},
+        "name": "app", "namespace": "default", "version": 1, "manifest": manifest, "config": values,
         "info": {"first_deployed": time, "last_deployed": time, "deleted": "", "description": "", "status": "deployed"},
         "chart": {"metadata": {"name": "shop", "version": version_name(1), "apiVersion": "v2"}},
     });
