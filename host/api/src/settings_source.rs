@@ -108,7 +108,8 @@ impl SettingsSource {
 }
 
 fn parse_path(path: &str) -> Option<Vec<PathSegment>> {
-    let (mut segments, mut rest) = (Vec::new(), path.chars().peekable());
+    let mut segments = Vec::new();
+    let mut rest = path.chars().peekable();
     loop {
         let mut key = String::new();
         while let Some(c) = rest.next_if(|c| !matches!(c, '.' | '[')) {

@@ -174,18 +174,18 @@ async fn a_deletion_that_hangs_is_told_keeps_its_name_and_has_a_way_out() {
     env.publish(&witnessed("shop", "1.0.0", ""));
     let _operator = env.operator(&[]).await;
     let (id, api) = (env.id("web"), "apis/deckhouse.io/v1alpha1");
-    let anew = json!({
+    let recreated = json!({
         "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "web"},
         "spec": {"packageName": "shop", "packageVersion": "1.0.0", "settings": {"failIn": "beforeDeleteHelm"}},
     });
     let ways_out =
         [json!({"finalizers": null}), json!({"annotations": {"packages.deckhouse.io/skip-delete-hooks": "true"}})];
     for way_out in ways_out {
-        env.send("POST", api, "applications", &anew).await.unwrap();
+        env.send("POST", api, "applications", &recreated).await.unwrap();
         env.ready("web").await;
         env.cluster.delete_application(&id).await.unwrap();
         assert!(env.stalled("web", "DeletionFailed").await.contains("beforeDeleteHelm fails"));
-        let refusal = env.send("POST", api, "applications", &anew).await.unwrap_err().to_string();
+        let refusal = env.send("POST", api, "applications", &recreated).await.unwrap_err().to_string();
         assert!(refusal.contains("being deleted"), "{refusal}");
         env.send("PATCH", api, "applications/web", &json!({"metadata": way_out})).await.unwrap();
         env.wait_for_application("web", "gone", Value::is_null).await;

@@ -288,7 +288,8 @@ impl Writer {
     /// `not_applied` says why an object that differs stays as it is, if the plan is not applied.
     fn object(&mut self, foreseen: &Foreseen, last: Option<&Record>, not_applied: Option<&str>) -> ObjectPart {
         let Foreseen { target, role, source, before, after, outlook, fields } = foreseen;
-        let (mut reason, mut notes) = (None, Vec::new());
+        let mut reason = None;
+        let mut notes = Vec::new();
         let clean = |object: &Option<Value>| object.as_ref().map(difference::without_traces);
         let (mut before, after) = (clean(before), clean(after));
         let mut shown = true;

@@ -35,8 +35,8 @@ impl IntegerSearch {
         let candidates = Vec::from_iter(candidates.difference(&known).cloned());
         // The first trial changes nothing.
         let groups = if candidates.is_empty() { Vec::new() } else { vec![candidates, Vec::new()] };
-        let (recorded, undecided) = (Words::of(recorded), Integers::new());
-        Self { recorded, integers: known, output: None, groups, trials: 0, undecided }
+        let recorded = Words::of(recorded);
+        Self { recorded, integers: known, output: None, groups, trials: 0, undecided: Integers::new() }
     }
 
     /// The integers to render with next, or nothing if the search is over.
@@ -48,11 +48,13 @@ impl IntegerSearch {
 
     /// Takes the objects of the trial, or nothing if the templates rejected it.
     pub fn record<'a>(&mut self, objects: Option<impl IntoIterator<Item = &'a Value>>) {
-        let (Some(trial), Some(mut group)) = (self.next_trial(), self.groups.pop()) else { return };
+        let Some(trial) = self.next_trial() else { return };
+        let Some(mut group) = self.groups.pop() else { return };
         self.trials += 1;
         let output = objects.map(Words::of);
         let distance = |it: &Option<Words>| it.as_ref().map_or((usize::MAX, 0), |it| it.distance(&self.recorded));
-        let (tried, best) = (distance(&output), distance(&self.output));
+        let tried = distance(&output);
+        let best = distance(&self.output);
         if output != self.output {
             if group.len() > 1 {
                 let half = group.split_off(group.len() / 2);
@@ -62,7 +64,8 @@ impl IntegerSearch {
             }
         }
         if (tried, trial.len()) <= (best, self.integers.len()) {
-            (self.integers, self.output) = (trial, output);
+            self.integers = trial;
+            self.output = output;
         }
     }
 

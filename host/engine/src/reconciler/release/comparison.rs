@@ -72,7 +72,8 @@ async fn count_as_applied(release: &Release, intent: &Intent, planned: &Planned)
 /// record, and what hooks have set since would be lost with this process.
 async fn keep_state(release: &Release, last: &mut Record, identity: Option<&ReleaseIdentity>) {
     let patches = release.packages.patches();
-    let (cluster, now) = (&release.env.cluster, Timestamp::now());
+    let cluster = &release.env.cluster;
+    let now = Timestamp::now();
     let result = match identity {
         Some(identity) => cluster.update_release_state(last, identity, &patches, now).await,
         None => cluster.keep_patches(last, &patches, now).await,

@@ -114,7 +114,8 @@ impl ReleaseRenderer<'_> {
         state: &ReleaseState,
     ) -> Result<Option<Vec<release::Rendered>>, Failure> {
         let documents = self.documents();
-        let (next, seed) = (self.next_context(&documents.1), self.release.env.instance.seed()?);
+        let next = self.next_context(&documents.1);
+        let seed = self.release.env.instance.seed()?;
         Ok(Box::pin(self.render_templates(&documents, &next, state, seed)).await?.ok().map(|it| it.objects))
     }
 
@@ -283,7 +284,8 @@ impl ReleaseRenderer<'_> {
         if let Some(offline) = release.env.instance.offline_release() {
             return Ok(self.render_offline(offline, values, settings, at));
         }
-        let (cluster, id) = (&release.env.cluster, &release.env.id);
+        let cluster = &release.env.cluster;
+        let id = &release.env.id;
         let capabilities = capabilities::discover(cluster, &package.package).await?;
         let kube_version = cluster.version().await.map_err(cluster_failure)?;
         release.env.instance.redactor.add_found(&Secrets::of([], [&**values]));
