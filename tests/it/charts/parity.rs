@@ -72,6 +72,27 @@ async fn rendered(env: &OperatorEnv, flags: &str) -> Value {
     serde_saphyr::from_str(&text(&output.stdout)).unwrap()
 }
 
+/// Installs the chart with `values.yaml` and these `--set` values. False if Helm is missing.
+async fn helm_install(env: &OperatorEnv, release: &str, set: &str) -> bool {
+    let mut helm = tokio::process::Command::new("helm");
+    helm.args([
+        "install",
+        release,
+        "./packages/web",
+        "--disable-openapi-validation",
+        "-f",
+        "values.yaml",
+        "--set",
+        set,
+    ]);
+    let Ok(output) = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await else {
+        assert!(std::env::var_os("CI").is_none(), "CI needs helm");
+        return false;
+    };
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    true
+}
+
 /// Requires that `plan` prints what `upgrade --dry-run` does, and that it exits with `code`.
 async fn assert_plan_equals_dry_run(env: &OperatorEnv, release: &str, flags: &str, upgrade_flags: &str, code: i32) {
     let plan = run(env, &format!("plan packages/web --name {release} {flags}"), code).await;
@@ -146,13 +167,9 @@ async fn whole_numbers_stay_whole_when_an_operator_adopts_the_release() {
 async fn the_numbers_of_a_helm_release_keep_their_types_after_an_adoption() {
     let (env, _running) = with_operator(&[]).await;
     for (release, flags) in [("alone", "--no-operator".to_owned()), ("managed", operator_flags(&env))] {
-        let mut helm = tokio::process::Command::new("helm");
-        helm.args(["install", release, "./packages/web", "--disable-openapi-validation", "-f", "values.yaml"]);
-        helm.args(["--set", "tag=20261229,big=9007199254740993,small=3"]);
-        let Ok(output) = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await else {
-            return assert!(std::env::var_os("CI").is_none(), "CI needs helm");
-        };
-        assert!(output.status.success(), "{}", text(&output.stderr));
+        if !helm_install(&env, release, "tag=20261229,big=9007199254740993,small=3").await {
+            return;
+        }
         let mut expected = data(&env, release).await;
         assert_eq!([&expected["tag"], &expected["file"]], ["int64 20261229", "float64 2.0261229e+07"]);
 
@@ -162,7 +179,33 @@ async fn the_numbers_of_a_helm_release_keep_their_types_after_an_adoption() {
         run(&env, &format!("upgrade {release} packages/web --reuse-values --set word=new --yes {flags}"), 0).await;
         expected["word"] = "string new".into();
         assert_eq!(data(&env, release).await, expected, "{release}");
+
+        write(&env.path("same.yaml"), b"tag: 20261229\n");
+        let repeated =
+            run(&env, &format!("upgrade {release} packages/web --reuse-values -f same.yaml --yes {flags}"), 0).await;
+        assert!(repeated.contains("warning: /tag stays an integer"), "{repeated}");
+        assert_eq!(data(&env, release).await, expected, "{release}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_adoption_stops_if_the_types_of_its_numbers_cannot_be_found() {
+    let hashed = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web-config}, data: {sum: \"{{ printf `%v %v %v` \
+                  .Values.a .Values.b .Values.file | sha256sum }}\"}}";
+    let (env, own) = new_env().await;
+    let _server = env.serve(env.api.router()).await;
+    write_files(&env, &[("templates/config.yaml", hashed)]);
+    let numbers = "a=1000000,b=2000000";
+    if !helm_install(&env, "web", numbers).await {
+        return;
+    }
+    let expected = data(&env, "web").await;
+
+    let adopt = format!("upgrade web packages/web --take-ownership --yes {own}");
+    let blocked = run(&env, &adopt, 1).await;
+    assert!(blocked.contains("AdoptionBlocked") && blocked.contains("/a, /b, /file"), "{blocked}");
+    run(&env, &format!("{adopt} --set {numbers}"), 0).await;
+    assert_eq!(data(&env, "web").await, expected);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -62,6 +62,14 @@ pub fn adopted_whole_numbers(settings: &Value, identity: &ReleaseIdentity) -> In
     found
 }
 
+/// The adopted integers that `given` repeats as floats. They stay whole, because their values have not changed.
+#[must_use]
+pub fn repeated_as_floats(given: &Value, given_integers: &Integers, identity: &ReleaseIdentity) -> Integers {
+    let mut repeated = of_revision(&[], given, identity);
+    repeated.retain(|pointer| given.pointer(pointer).is_some() && !given_integers.contains(pointer));
+    repeated
+}
+
 /// Turns each number of a document into a float, except the integers at these pointers.
 pub fn keep_only(document: &mut Value, pointers: impl IntoIterator<Item = String>) {
     let integers = pointers.into_iter().filter_map(|pointer| Some((document.pointer(&pointer)?.as_i64()?, pointer)));
@@ -119,6 +127,8 @@ mod tests {
         identity.helm_values = json!({"adopted": 1, "replaced": 2, "repeated": 5}).as_object().unwrap().clone();
         let integers = of_revision(&["/own".to_owned()], &json!({"replaced": 3, "own": 4, "repeated": 5}), &identity);
         assert_eq!(integers, pointers(&["/adopted", "/own", "/repeated"]));
+        let given = json!({"adopted": 1, "replaced": 3, "repeated": 5});
+        assert_eq!(repeated_as_floats(&given, &pointers(&["/adopted"]), &identity), pointers(&["/repeated"]));
     }
 
     #[test]

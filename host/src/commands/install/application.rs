@@ -9,13 +9,14 @@ use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
 use barbless_domain::request::TAKE_OVER;
 use barbless_domain::values::integers::{self, Integers};
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::{Exit, Report, printable};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
 use super::release::{Reconciler, Release, parse, skeleton};
 use super::{Request, RequestPurpose};
 use crate::cli::whole_seconds;
+use crate::output;
 
 /// An Application that is not written yet. Fields of an existing one that no flag names are kept.
 pub(super) struct Draft {
@@ -106,6 +107,15 @@ fn set_values(
             Some(live) => Integers::deserialize(&live["spec"]["integerSettings"]).unwrap_or_default(),
             None => identity.as_ref().map(|it| it.integer_settings.clone()).unwrap_or_default(),
         };
+    }
+    if let Some(identity) = &identity {
+        let given = request.values.settings.clone().into();
+        for pointer in integers::repeated_as_floats(&given, &request.values.integers, identity) {
+            output::tell(&format!(
+                "warning: {} stays an integer, as Helm had it from --set; Helm would make it a float now",
+                printable(&pointer, false)
+            ));
+        }
     }
     let adopted = identity.map(|it| Value::Object(it.helm_values)).unwrap_or_default();
     let mut given = request.values.settings.clone();

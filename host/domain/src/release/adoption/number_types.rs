@@ -7,7 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use crate::event::Failure;
+use crate::reason::Code;
 use crate::release::rendering::secret_data;
+use crate::request::TAKE_OVER_ALLOW_CHANGES;
 use crate::values::integers::Integers;
 
 /// Limits the renders of one search. Only numbers whose type changes the output cost further renders.
@@ -69,17 +72,27 @@ impl IntegerSearch {
         }
     }
 
-    /// A warning that names the numbers whose type matters and was not found, as when only their hash is rendered.
-    #[must_use]
-    pub fn warning(&self) -> Option<String> {
-        let all = Vec::from_iter(self.undecided.iter().chain(self.groups.iter().flatten()).map(String::as_str));
-        (!all.is_empty()).then(|| {
-            format!(
-                "Helm's record does not show whether these values are integers or floats, and the objects depend on it: \
-                 {}; repeat with --set, or name in spec.integerSettings, those that Helm got with --set",
-                all.join(", ")
-            )
-        })
+    /// Whether the adoption may go on. It does so with a warning if the user accepts changes, although a number's type matters
+    /// and was not found, as when only its hash is rendered.
+    ///
+    /// # Errors
+    /// `AdoptionBlocked`, with the pointers of such numbers.
+    pub fn check(&self, allows_changes: bool) -> Result<Option<String>, Failure> {
+        let undecided = Vec::from_iter(self.undecided.iter().chain(self.groups.iter().flatten()).map(String::as_str));
+        if undecided.is_empty() || self.output.as_ref() == Some(&self.recorded) {
+            return Ok(None);
+        }
+        let message = format!(
+            "Helm's record does not show whether these values are integers or floats, and the objects depend on it: {}",
+            undecided.join(", ")
+        );
+        if allows_changes {
+            return Ok(Some(message));
+        }
+        Err(Code::AdoptionBlocked.failure(message).hint(format!(
+            "repeat with --set, or name in spec.integerSettings, those that Helm got with --set; or accept a change with \
+             the annotation {TAKE_OVER_ALLOW_CHANGES}: \"true\""
+        )))
     }
 
     /// The best choice.
@@ -169,7 +182,7 @@ mod tests {
     /// Searches among 64 numbers for those of `wanted`. Returns the result and the number of renders.
     fn search(wanted: &Integers, render: impl Fn(&Integers) -> Option<Value>) -> (Integers, usize) {
         let (search, renders) = finished_search(64, wanted, render);
-        assert_eq!(search.warning(), None);
+        assert_eq!(search.check(false), Ok(None));
         (search.into_integers(), renders)
     }
 
@@ -227,13 +240,16 @@ mod tests {
     }
 
     #[test]
-    fn numbers_that_cannot_be_decided_are_named() {
+    fn numbers_that_cannot_be_decided_block_the_adoption() {
         let encoded = |it: &Integers| Some(STANDARD.encode(file(it)).replace(['+', '/'], "").into());
-        let warning = finished_search(64, &pointers(&["/1", "/40"]), encoded).0.warning().unwrap();
-        assert!(warning.contains(": /1, /2, /40;"), "{warning}");
+        let search = finished_search(64, &pointers(&["/1", "/40"]), encoded).0;
+        let failure = search.check(false).unwrap_err();
+        assert_eq!(failure.reason, Code::AdoptionBlocked.as_str());
+        assert!(failure.message.ends_with(": /1, /2, /40"), "{failure:?}");
+        assert_eq!(search.check(true), Ok(Some(failure.message)));
 
-        let (search, renders) = finished_search(200, &pointers(&["/2"]), |it| Some(json!(equal_numbers(200, it))));
-        assert!(renders == TRIALS_MAX && search.warning().is_some());
+        let (search, renders) = finished_search(200, &pointers(&["/99"]), |it| Some(json!(equal_numbers(200, it))));
+        assert!(renders == TRIALS_MAX && search.check(false).is_err());
     }
 
     #[test]

@@ -39,8 +39,7 @@ pub(super) async fn find_integers(renderer: &ReleaseRenderer<'_>, state: &Releas
         let objects = ReleaseRenderer { identity: &identity, ..*renderer }.template_objects(state).await?;
         search.record(objects.as_ref().map(|all| all.iter().map(|it| &it.object)));
     }
-    if let Some(warning) = search.warning() {
-        tracing::warn!(application = %renderer.release.env.id, "{warning}");
+    if let Some(warning) = search.check(renderer.intent.input.requests.adoption_allows_changes)? {
         renderer.release.env.caution(warning);
     }
     Ok(search.into_integers())
