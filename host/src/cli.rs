@@ -28,6 +28,8 @@ pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Que
 pub use eject::Eject;
 pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
+#[doc(hidden)]
+pub use install::HistoryFlags;
 pub(crate) use install::whole_seconds;
 pub use install::{Crds, Install, Manifests, PodSecurityLevel, Uninstall, Upgrade};
 #[doc(hidden)]
@@ -443,6 +445,18 @@ pub struct Plan {
     /// Omit Helm hooks. The package's own hooks still run, because the values depend on them.
     #[arg(long)]
     pub no_hooks: bool,
+    /// What to do with the CRDs in `crds/`. Default: create, or as the Application says.
+    #[arg(long, value_enum, value_name = "POLICY")]
+    pub crds: Option<Crds>,
+    #[doc(hidden)]
+    #[command(flatten)]
+    pub history: HistoryFlags,
+    /// An annotation of the Application, such as packages.deckhouse.io/rotate-secrets=db.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = install::annotation)]
+    pub annotation: Vec<(String, String)>,
+    /// Also save the plan for `barbless upgrade --plan`. The file holds no secret.
+    #[arg(long, value_name = "FILE", conflicts_with = "show_secrets")]
+    pub out: Option<PathBuf>,
     /// Show the contents of Secrets and other redacted values.
     #[arg(long)]
     pub show_secrets: bool,

@@ -107,6 +107,8 @@ pub mod plan {
         Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, PlanRequest, PlanRequest as Wish,
         ProblemPart, StepPart, Summary, command, foresee,
     };
+    #[doc(hidden)]
+    pub use crate::commands::plan::{Review, foresee_review};
     pub use crate::difference::Difference;
 }
 

@@ -1,6 +1,8 @@
 //! Helm charts as packages.
 
+mod approvals;
 mod commands;
+mod confirmation;
 mod listing;
 mod operator;
 mod parity;

@@ -75,6 +75,8 @@ pub use policy::stored_exemptions;
 pub use preview::{ForeseenOperation, harmless};
 #[doc(hidden)]
 pub use record::ListedRelease;
+#[doc(hidden)]
+pub use record::RevisionFence;
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
     SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,
@@ -102,6 +104,8 @@ pub struct Cluster {
     verified_hooks: Option<Arc<Vec<serde_json::Value>>>,
     /// See [`Self::with_record_source`].
     record_source: Option<Arc<str>>,
+    /// See [`Self::with_revision_fence`].
+    revision_fence: Option<Arc<RevisionFence>>,
     /// See [`Self::load_record_key`].
     record_key: record::CurrentKey,
     /// See [`Self::with_write_check`].
@@ -136,6 +140,7 @@ impl Cluster {
             local_annotations: None,
             verified_hooks: None,
             record_source: None,
+            revision_fence: None,
             record_key: record::CurrentKey::default(),
             write_check: None,
             inner: Arc::new(Inner {

@@ -30,6 +30,7 @@ mod chart_files;
 mod claimant;
 mod codec;
 mod eject;
+mod fence;
 mod fields;
 mod identity;
 mod listing;
@@ -41,6 +42,7 @@ mod store;
 mod suspended;
 mod takeover;
 
+pub use fence::RevisionFence;
 pub use fields::adopt_fields;
 pub use listing::ListedRelease;
 pub(crate) use managers::helm_managers;
@@ -550,8 +552,13 @@ impl Cluster {
             return Err(RecordError::BelongsToHelm { application: application.clone(), revision: theirs.revision });
         }
         let known: Vec<Revision> = stored.iter().map(store::Stored::known).collect();
-        history::may_begin(&known, new.action, new.owner, new.now)
-            .map_err(|refusal| RecordError::Refused { application: application.clone(), refusal })?;
+        let refused = |refusal| RecordError::Refused { application: application.clone(), refusal };
+        let fence = self.revision_fence.as_deref();
+        if let Some(fence) = fence {
+            let newest = stored.iter().rposition(|it| it.record.is_some()).and_then(|index| known.get(index));
+            fence.check(newest, new.owner).map_err(refused)?;
+        }
+        history::may_begin(&known, new.action, new.owner, new.now).map_err(refused)?;
         let number = history::next_number(known.iter().map(|it| it.number));
         let first_deployed = stored.iter().rev().find_map(|it| it.record.as_ref()?.first_deployed);
         let out_of_reach = self.out_of_reach(&new.plan.prune).await?;
@@ -580,8 +587,18 @@ impl Cluster {
         }
         // Creation is the lock: of two processes one gets an existing object.
         match self.create_record(&record, &payload, new.now).await {
-            Err(error) if error.is_already_exists() => Err(self.lost_race(&record).await?),
-            created => Ok(created.map(|()| record)?),
+            Err(error) if error.is_already_exists() => {
+                let refusal = self.lost_race(&record).await?;
+                if let (Some(fence), RecordError::Refused { .. }) = (fence, &refusal) {
+                    fence.mark_overtaken();
+                }
+                Err(refusal)
+            }
+            created => {
+                created?;
+                fence.inspect(|it| it.advance(number));
+                Ok(record)
+            }
         }
     }
 

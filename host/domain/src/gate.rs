@@ -3,7 +3,7 @@
 //!
 //! [`admit`] is the only source of an [`AdmittedPlan`], and the engine's executor takes nothing else.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -18,6 +18,7 @@ use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
 use crate::grant::{self, Grant};
 use crate::identity::ObjectRef;
 use crate::reason::Code;
+use crate::release::scope::{self, GuardedWrite, PlanScope};
 use crate::release::{HookEvent, Plan, ReleaseAction};
 
 #[cfg(test)]
@@ -42,6 +43,8 @@ pub struct Authority<'a> {
     pub signature: Result<(), Failure>,
     /// The verdict on the attachments that the objects were made with, under today's grant, approvals and keys.
     pub attachments: Result<(), Failure>,
+    /// The plan that the user of a command has confirmed.
+    pub confirmed: Option<&'a PlanScope>,
 }
 
 /// What was found while the plan was made.
@@ -51,6 +54,8 @@ pub struct PlanFindings {
     pub missing: Vec<MissingPermission>,
     /// The violations of the policy by the objects that the plan writes.
     pub violations: Vec<Violation>,
+    /// The keys of the release's Secrets that the plan changes.
+    pub secret_changes: BTreeSet<GuardedWrite>,
 }
 
 /// The data that a plan would destroy, as read from the cluster.
@@ -141,7 +146,8 @@ impl AdmittedPlan {
     }
 }
 
-/// Admits a plan under today's signature, approval, grant and policy, unless it destroys data without approval.
+/// Admits a plan under today's signature, approval, grant and policy, unless it destroys data without approval, or exceeds the
+/// plan that was confirmed.
 ///
 /// # Errors
 /// The answer to the effect that wanted to execute the plan.
@@ -162,8 +168,19 @@ pub fn admit(
             Answer::Failed(failure)
         }
     })?;
+    if let Some(confirmed) = authority.confirmed {
+        confirmed.allows(&guarded_writes(&plan, findings, &at_risk))?;
+    }
     let deletion = check_deletion(&plan, rule, at_risk)?;
     Ok(AdmittedPlan { plan, authorization, deletion })
+}
+
+/// The writes of a plan that [`admit`] compares with a confirmed one.
+#[must_use]
+pub fn guarded_writes(plan: &Plan, findings: &PlanFindings, at_risk: &DataAtRisk) -> BTreeSet<GuardedWrite> {
+    let data = at_risk.deleted.keys().chain(at_risk.narrowed.keys());
+    let data = data.map(|it| GuardedWrite::DeleteData { object: it.clone() });
+    scope::deletions(plan).chain(data).chain(findings.secret_changes.iter().cloned()).collect()
 }
 
 /// A purge of `orphanResources` that may be executed.

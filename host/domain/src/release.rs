@@ -50,6 +50,8 @@ pub mod revisions;
 #[doc(hidden)]
 pub mod schema_fields;
 #[doc(hidden)]
+pub mod scope;
+#[doc(hidden)]
 pub mod spec;
 pub mod stale;
 mod status;

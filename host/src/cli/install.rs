@@ -60,9 +60,9 @@ pub struct Install {
     /// Do not validate the values against `values.schema.json`.
     #[arg(long)]
     pub skip_schema_validation: bool,
-    /// How many revisions to keep; 0 keeps all. Default: 10, or as the Application says.
-    #[arg(long, env = "HELM_MAX_HISTORY", value_name = "NUMBER", value_parser = history_max)]
-    pub history_max: Option<u32>,
+    #[doc(hidden)]
+    #[command(flatten)]
+    pub history: HistoryFlags,
     /// Do not print the chart's NOTES.txt.
     #[arg(long)]
     pub hide_notes: bool,
@@ -110,6 +110,16 @@ pub struct Install {
     pub connection: Connection,
 }
 
+/// Internal. The flag that `install`, `upgrade` and `plan` share.
+#[doc(hidden)]
+#[derive(Debug, Clone, Args)]
+#[non_exhaustive]
+pub struct HistoryFlags {
+    /// How many revisions to keep; 0 keeps all. Default: 10, or as the Application says.
+    #[arg(long, env = "HELM_MAX_HISTORY", value_name = "NUMBER", value_parser = history_max)]
+    pub history_max: Option<u32>,
+}
+
 impl Install {
     /// `spec.release` with these flags. A field that no flag names keeps its value.
     pub(crate) fn release_settings(&self, previous: ReleaseSettings) -> ReleaseSettings {
@@ -127,7 +137,7 @@ impl Install {
                 Some(Crds::Replace) => Some(CrdPolicy::Replace),
             },
             skip_schema_validation: self.skip_schema_validation.then_some(true).or(skip_schema_validation),
-            history_limit: self.history_max.or(history_limit),
+            history_limit: self.history.history_max.or(history_limit),
         }
     }
 
@@ -144,14 +154,14 @@ impl Install {
             wait: None,
             wait_for_jobs: false,
             timeout: None,
-            crds: None,
+            crds: plan.crds,
             skip_crds: false,
             skip_schema_validation: plan.skip_schema_validation,
-            history_max: None,
+            history: plan.history.clone(),
             hide_notes: false,
             take_ownership: plan.take_ownership,
             allow_data_loss: false,
-            annotation: Vec::new(),
+            annotation: plan.annotation.clone(),
             depends_on: Vec::new(),
             repository: None,
             no_operator: plan.no_operator,
@@ -185,6 +195,10 @@ pub struct Upgrade {
     /// Drop the values of the release, except those that it was adopted with. This is the default with value flags.
     #[arg(long, conflicts_with = "reuse_values")]
     pub reset_values: bool,
+    /// Apply the plan that `barbless plan --out` saved, without asking. It fails if the release, the chart, the values or the
+    /// attachments have changed since.
+    #[arg(long, value_name = "FILE", conflicts_with = "output")]
+    pub plan: Option<PathBuf>,
     /// The flags of `install`.
     #[command(flatten)]
     pub release: Install,
@@ -299,7 +313,7 @@ fn history_max(text: &str) -> Result<u32, String> {
         .ok_or_else(|| "use 0 or a positive number, also in HELM_MAX_HISTORY".to_owned())
 }
 
-fn annotation(text: &str) -> Result<(String, String), String> {
+pub(super) fn annotation(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').filter(|(key, _)| !key.is_empty()).ok_or("write KEY=VALUE")?;
     Ok((key.to_owned(), value.to_owned()))
 }

@@ -6,6 +6,7 @@ use barbless_cluster::Record;
 use barbless_domain::attachment::AttachmentSpec;
 use barbless_domain::package::Manifest;
 use barbless_domain::reason::Code;
+use barbless_domain::release::scope::PlanScope;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::errors::refusal;
@@ -20,9 +21,12 @@ use crate::value_flags::GivenValues;
 use crate::{local_package, output};
 
 mod application;
+mod approvals;
+mod confirmation;
 mod manifests;
 mod operator;
 pub(super) mod plan;
+mod plan_file;
 mod preview;
 pub(crate) mod release;
 mod repository;
@@ -57,6 +61,8 @@ struct Request<'a> {
     reuses_values: bool,
     /// `None` keeps those of the release.
     attachments: Option<AttachmentSpec>,
+    /// The plan of `--plan`.
+    saved_plan: Option<PlanScope>,
 }
 
 impl<'a> Request<'a> {
@@ -82,7 +88,18 @@ impl<'a> Request<'a> {
         }
         let files = read_package(&chart.path)?;
         let (is_bare, has_hooks) = (files.is_bare_chart(), files.has_components());
-        Ok(Self { args, purpose, chart, manifest, is_bare, has_hooks, values, reuses_values, attachments })
+        Ok(Self {
+            args,
+            purpose,
+            chart,
+            manifest,
+            is_bare,
+            has_hooks,
+            values,
+            reuses_values,
+            attachments,
+            saved_plan: None,
+        })
     }
 
     fn timeout(&self) -> Duration {
@@ -113,7 +130,9 @@ pub(crate) async fn upgrade(args: &Upgrade) -> Result<Exit, Report> {
         }
         Ok(())
     };
-    Box::pin(run(Request::new(&args.release, reuses_values).await?, check)).await
+    let saved_plan = args.plan.as_deref().map(plan_file::read).transpose()?;
+    let request = Request { saved_plan, ..Request::new(&args.release, reuses_values).await? };
+    Box::pin(run(request, check)).await
 }
 
 async fn run(request: Request<'_>, check: impl Fn(&Release) -> Result<(), Report>) -> Result<Exit, Report> {

@@ -1,6 +1,6 @@
 //! `barbless plan`: what installing or upgrading a package would do, without doing it.
 //!
-//! The reconciler runs with a client that cannot write, and its result is compared with the cluster. A plan is a [`Document`]
+//! The reconciler runs with a client that cannot write, and its result is compared with the cluster. A plan is a [`Review`]
 //! in which nothing is secret. For an application in a cluster, `install::plan` finds the release as `upgrade` does.
 
 use std::collections::BTreeSet;
@@ -13,6 +13,7 @@ use barbless_domain::package::PackageType;
 use barbless_domain::queue::Time;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
+use barbless_domain::release::scope::InputDigests;
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::{self, DryRun, Grants, Instance, Services, dry_run};
 use barbless_engine::redaction::secrets::Secrets;
@@ -33,13 +34,15 @@ mod development;
 mod document;
 mod module;
 mod request;
+mod review;
 mod steps;
 mod target;
 pub(crate) mod text;
 mod writer;
 
 pub use document::{Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Summary};
-pub use request::{PlanRequest, foresee};
+pub use request::{PlanRequest, foresee, foresee_review};
+pub use review::Review;
 pub use steps::StepPart;
 
 /// The first line of a plan that no cluster was asked for.
@@ -72,7 +75,9 @@ impl PlanSettings {
 
 /// A dry run and its description.
 pub(crate) struct Prediction {
-    pub(crate) document: Document,
+    pub(crate) review: Review,
+    /// Without the digest of secret values.
+    pub(crate) inputs: InputDigests,
     pub(crate) run: DryRun,
     /// What the dry run has shown to be secret.
     pub(crate) secrets: Arc<Secrets>,
@@ -86,11 +91,12 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
     let target = PlanTarget::of(args)?;
     let first_line = if matches!(target, PlanTarget::Empty) { NO_CLUSTER } else { "" };
     let planned = tokio::time::timeout(args.timeout, Box::pin(made(args, target))).await;
-    let document = planned.unwrap_or_else(|_| {
+    let review = planned.unwrap_or_else(|_| {
         let message = format!("planning did not finish within {:?}", args.timeout);
         Err(Report::new(Code::TimedOut.as_str(), message).hint("increase --timeout"))
     })?;
-    output::document(args.output, &document, || format!("{first_line}{}", text::print(&document, coloured())))?;
+    output::document(args.output, &review, || format!("{first_line}{}", text::print(&review, coloured())))?;
+    let document = &review.document;
     match document.problems.first() {
         None => Ok(document.exit()),
         Some(problem) => Err(Report {
@@ -103,16 +109,16 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
     }
 }
 
-async fn made(args: &Args, target: PlanTarget) -> Result<Document, Report> {
+async fn made(args: &Args, target: PlanTarget) -> Result<Review, Report> {
     let chart = crate::source::resolve(&args.package, &args.source).await?;
     let args = &Args { package: chart.path.clone(), ..args.clone() };
     let manifest = local_package::manifest(&args.package)?;
     let name = args.name.clone().unwrap_or_else(|| local_package::default_name_at(&args.package, &manifest.name));
     match target {
         PlanTarget::Cluster(connection) if manifest.package_type == PackageType::Application => {
-            Box::pin(super::install::plan::document(args, chart, name, *connection)).await
+            Box::pin(super::install::plan::review(args, chart, name, *connection)).await
         }
-        target => Box::pin(development::document(args, &manifest, &name, target)).await,
+        target => Box::pin(development::review(args, &manifest, &name, target)).await,
     }
 }
 
@@ -143,6 +149,7 @@ pub(crate) async fn predict(
         maintenance: input.is_in_maintenance(),
     };
     let take_over = input.requests.take_over;
+    let integers = input.spec.integer_settings.clone();
     let (_platform, facts) = watch::channel(local.platform);
     let services = Services::temporary(cluster.clone(), sandbox, "plan", facts);
     let mut told = services.notices.subscribe();
@@ -181,7 +188,9 @@ pub(crate) async fn predict(
     warnings.extend(rehearsal.waiting());
     let secrets = redactor.secrets();
     let writer = Writer::new(settings.show_secrets, &rehearsal, &foreseen, &secrets);
+    let inputs = writer.input_digests(&rehearsal, &integers);
     let mut document = writer.document(&subject, &rehearsal, &foreseen, &warnings);
     document.summary.hooks += after_render.len();
-    Ok(Prediction { document, run: rehearsal, secrets })
+    let review = Review::new(document, &rehearsal.guarded_writes);
+    Ok(Prediction { review, inputs, run: rehearsal, secrets })
 }

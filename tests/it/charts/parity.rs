@@ -45,7 +45,7 @@ fn write_files(env: &OperatorEnv, more: &[(&str, &str)]) {
 }
 
 /// An environment with the files, the chart `db`, an API for the program, and an operator. The guard keeps the last two running.
-async fn with_operator(more: &[(&str, &str)]) -> (OperatorEnv, impl Sized + use<>) {
+pub(super) async fn with_operator(more: &[(&str, &str)]) -> (OperatorEnv, impl Sized + use<>) {
     let env = OperatorEnv::new().await;
     let server = env.serve(env.api.router()).await;
     write_files(&env, more);
@@ -55,7 +55,7 @@ async fn with_operator(more: &[(&str, &str)]) -> (OperatorEnv, impl Sized + use<
     (env, (operator, server))
 }
 
-fn operator_flags(env: &OperatorEnv) -> String {
+pub(super) fn operator_flags(env: &OperatorEnv) -> String {
     format!("--repository local --operator-namespace {}", env.api.namespace())
 }
 
@@ -191,11 +191,11 @@ async fn the_numbers_of_a_helm_release_keep_their_types_after_an_adoption() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_adoption_stops_if_the_types_of_its_numbers_cannot_be_found() {
     let hashed = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web-config}, data: {sum: \"{{ printf `%v %v %v` \
-                  .Values.a .Values.b .Values.file | sha256sum }}\"}}";
+                  .Values.a .Values.file .Values.tag | sha256sum }}\"}}";
     let (env, own) = new_env().await;
     let _server = env.serve(env.api.router()).await;
     write_files(&env, &[("templates/config.yaml", hashed)]);
-    let numbers = "a=1000000,b=2000000";
+    let numbers = "a=1000000,tag=2000000";
     if !helm_install(&env, "web", numbers).await {
         return;
     }
@@ -203,7 +203,7 @@ async fn an_adoption_stops_if_the_types_of_its_numbers_cannot_be_found() {
 
     let adopt = format!("upgrade web packages/web --take-ownership --yes {own}");
     let blocked = run(&env, &adopt, 1).await;
-    assert!(blocked.contains("AdoptionBlocked") && blocked.contains("/a, /b, /file"), "{blocked}");
+    assert!(blocked.contains("AdoptionBlocked") && blocked.contains("/a, /file, /tag"), "{blocked}");
     run(&env, &format!("{adopt} --set {numbers}"), 0).await;
     assert_eq!(data(&env, "web").await, expected);
 }
@@ -218,8 +218,8 @@ async fn a_plan_names_the_rollback_that_holds_its_objects_back() {
     run(&env, &format!("rollback web --operator-namespace {}", env.api.namespace()), 0).await;
     env.shows("web", "count", "int64 1".into()).await;
 
-    let plan = run(&env, "plan packages/web --name web --set count=2", 0).await;
-    assert!(plan.contains("would fail with RolledBack") && !plan.contains("modified in the cluster"), "{plan}");
+    let plan = run(&env, "plan packages/web --name web --set count=2", 1).await;
+    assert!(plan.contains("[RolledBack]") && !plan.contains("modified in the cluster"), "{plan}");
     let other = run(&env, "plan packages/web --name web --set count=3", 3).await;
     assert!(!other.contains("RolledBack"), "{other}");
 }
@@ -320,9 +320,17 @@ async fn the_history_is_limited_with_and_without_an_operator() {
         for step in 1..=3 {
             let line =
                 format!("upgrade {release} packages/web --install --set step={step} --history-max 2 --yes {own}");
-            run(&env, &line, 0).await;
+            let shown = run(&env, &line, 0).await;
+            assert_eq!(shown.contains("deleted from the history\n  revision 1\n"), step == 3, "{shown}");
         }
         assert_eq!(revisions(release).await, ["2", "3"]);
+        let plan =
+            run(&env, &format!("plan packages/web --name {release} --set step=4 --history-max 1 -o json"), 3).await;
+        assert_eq!(
+            serde_json::from_str::<Value>(&plan).unwrap()["prunedRevisions"],
+            json!([2]),
+            "the deployed one stays"
+        );
     }
     env.cluster
         .annotate_application(&env.id("managed"), barbless_domain::request::ROLLBACK_TO, Some("2"))

@@ -152,6 +152,9 @@ reasons! {
         OperatorNotVerified(Failed, "The TLS handshake with the operator failed, so no credentials were sent.")
             .fix("Check `--operator-namespace` and `--operator-address`."),
         OperatorUnreachable(Failed, "The connection to the operator failed."),
+        PlanOutdated(Failed,
+            "The release or an input has changed since the plan was shown, or a write that it did not show was due.")
+            .fix("Make and review a new plan."),
         RequestChanged(Failed,
             "The pending request is not the one being approved, or the status is out of date.")
             .fix("Check it again with `barbless why`."),

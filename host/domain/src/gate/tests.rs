@@ -60,6 +60,7 @@ fn authority(grant: &Grant) -> Authority<'_> {
         approval: None,
         signature: Ok(()),
         attachments: Ok(()),
+        confirmed: None,
     }
 }
 
@@ -94,6 +95,23 @@ fn every_action_needs_the_grant_the_approval_and_the_signature() {
         let attached = Authority { attachments: Err(Failure::new("AttachmentsDenied", "no")), ..authority(&grant) };
         assert_eq!(verdict(&plan, &attached), format!("{prefix}AttachmentsDenied"));
     }
+}
+
+#[test]
+fn a_confirmed_plan_admits_only_the_deletions_that_it_has_shown() {
+    let grant = Grant::none();
+    let removal = removal(&plan(ReleaseAction::Install, binding(&json!({}))), true);
+    let mut shown = PlanScope {
+        release: "shop/web".to_owned(),
+        applied_by: scope::ReleaseOwner::CommandLine,
+        base: Some(scope::BaseRevision { number: 1, first_deployed: None, owner: scope::ReleaseOwner::CommandLine }),
+        inputs: scope::InputDigests::default(),
+        permissions: BTreeSet::new(),
+        writes: BTreeSet::new(),
+    };
+    assert_eq!(verdict(&removal, &Authority { confirmed: Some(&shown), ..authority(&grant) }), "PlanOutdated");
+    shown.writes.extend(scope::deletions(&removal));
+    assert_eq!(verdict(&removal, &Authority { confirmed: Some(&shown), ..authority(&grant) }), "admitted");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+use barbless_cluster::RevisionFence;
 use barbless_domain::application::Intent;
 use barbless_domain::approval::{APPROVE_DELETION, PendingDecision, approved_id};
 use barbless_domain::attachment::Resolved;
@@ -35,11 +36,14 @@ pub(crate) struct Gate {
     exemptions: Mutex<Exemptions>,
     /// The policy warnings that were reported.
     reported: Mutex<BTreeSet<String>>,
+    /// Set if a plan was confirmed.
+    pub(crate) fence: Option<Arc<RevisionFence>>,
 }
 
 impl Gate {
     pub(crate) fn new(env: Arc<Environment>) -> Self {
-        Self { env, exemptions: Mutex::default(), reported: Mutex::default() }
+        let fence = env.instance.confirmed.as_ref().map(|it| Arc::new(RevisionFence::new(it.base.as_ref())));
+        Self { env, exemptions: Mutex::default(), reported: Mutex::default(), fence }
     }
 
     pub(crate) fn exemptions(&self) -> Exemptions {
@@ -96,6 +100,7 @@ impl Proposal {
             }),
             signature,
             attachments,
+            confirmed: instance.confirmed.as_deref(),
         }))
     }
 
@@ -174,7 +179,7 @@ pub(crate) async fn data_at_risk(
     mut at_risk: DataAtRisk,
 ) -> Result<(DeletionRule, DataAtRisk), Failure> {
     let (cluster, rule) = (&env.cluster, deletion_rule(env, intent, plan.action));
-    if rule != DeletionRule::Allowed {
+    if rule != DeletionRule::Allowed || env.instance.confirmed.is_some() {
         at_risk.deleted = Box::pin(cluster.endangered_by(plan, also)).await.map_err(cluster_failure)?;
     }
     // Read here and not taken from the watch, which may not have seen yet that the approval was withdrawn.
@@ -196,7 +201,11 @@ pub(crate) async fn propose(
     // The grant comes first: nothing is read for an object that the package may not write.
     let plan = permissions::checked_plan(&gate.env, &origin, input, options, missing.clone()).await?;
     let violations = Box::pin(policy::violations_of_plan(&gate.env, &origin.grant, &plan)).await?;
-    Ok(Proposal { plan: Arc::new(plan), origin, findings: PlanFindings { missing, violations } })
+    Ok(Proposal {
+        plan: Arc::new(plan),
+        origin,
+        findings: PlanFindings { missing, violations, ..PlanFindings::default() },
+    })
 }
 
 /// Removes the approval with this ID. After an error, the next reconciliation tries again.

@@ -3,6 +3,7 @@
 use barbless_cluster::Cluster;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::grant::approval::ApprovalRequest;
+use barbless_domain::install::approvals::{ApprovalAction, of_attachments};
 use barbless_domain::request::AWAIT_PACKAGE;
 use barbless_engine::reconciler::{Grants, Purpose};
 use barbless_engine::report::{Exit, Report};
@@ -12,7 +13,7 @@ use super::application::Draft;
 use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release};
 use super::repository::Repository;
-use super::{Request, check_flags, operator};
+use super::{Request, ask_if_allowed, check_flags, operator};
 use crate::cli::Manifests;
 use crate::commands::debug::Session;
 use crate::connection::namespace_from_environment;
@@ -50,12 +51,23 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     let (application, package) = (&release.id, &request.manifest.name);
     let approval =
         ApprovalRequest { application, repository: &repository.name, package, permissions: &preview.permissions };
+    let mut attachments = preview.attachment_request(&approval);
+    if let (Some(needed), Some(session)) = (&attachments, &session) {
+        let existing = ask_if_allowed(session, session.cluster.approvals()).await?.unwrap_or_default();
+        let given = request.attachments.as_ref().map(|_| preview.attachments.as_slice());
+        if of_attachments(needed, given, &[], &existing) == ApprovalAction::LeaveUnseen {
+            output::tell(
+                "the attachments get no approval, because this command was not given their text; use `barbless approve`",
+            );
+            attachments = None;
+        }
+    }
     let own_namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
     let objects = [
         args.create_namespace.then_some(own_namespace),
         repository.object(),
         Some(barbless_cluster::approval_object(&approval)),
-        preview.attachment_request(&approval).as_ref().map(barbless_cluster::attachment_approval_object),
+        attachments.as_ref().map(barbless_cluster::attachment_approval_object),
         Some(draft.object),
     ];
     let objects: Vec<Value> = objects.into_iter().flatten().collect();
@@ -80,6 +92,7 @@ async fn preview_offline(request: &Request<'_>, draft: &Draft) -> Result<Preview
             platform: LocalPlatform::of_package(&request.chart.path, None, KUBERNETES_VERSION)?,
             reconciler: Reconciler::Operator,
             cluster: String::new(),
+            namespace_uid: None,
         };
         preview::of(client, request, draft, setup).await
     };

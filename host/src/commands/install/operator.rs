@@ -3,15 +3,11 @@
 use std::time::Duration;
 
 use barbless_domain::approval::APPROVE_DELETION;
-use barbless_domain::attachment;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::event::Failure;
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
-use barbless_domain::request::RETRY;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::status::Operator;
@@ -19,12 +15,15 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::application::Draft;
+use super::approvals::Approvals;
 use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release, create_namespace};
 use super::repository::Repository;
-use super::{Request, ask, ask_if_allowed, terminal};
+use super::{Request, ask, confirmation, terminal};
 use crate::commands::debug::Session;
 use crate::output;
+
+mod submit;
 
 pub(super) const POLL: Duration = Duration::from_millis(250);
 /// How long a stalled status must stand. The operator may not have seen an approval or a retry yet.
@@ -32,7 +31,7 @@ const SETTLED: Duration = Duration::from_secs(5);
 
 /// What the operator would do with the draft.
 pub(super) async fn preview(session: &Session, request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
-    let setup = Box::pin(Setup::of(session, request, Reconciler::Operator)).await?;
+    let setup = Box::pin(Setup::of(session, request, draft, Reconciler::Operator)).await?;
     Box::pin(preview::of(session.cluster.client().clone(), request, draft, setup)).await
 }
 
@@ -56,33 +55,20 @@ pub(super) async fn apply(
     }
     let preview = match Box::pin(preview(session, request, &draft)).await {
         Ok(preview) => Some(preview),
-        Err(report) if operator_may_succeed(request, &report, &draft) => {
+        Err(report) if request.saved_plan.is_none() && operator_may_succeed(request, &report, &draft) => {
             output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));
             None
         }
         Err(report) => return Err(report),
     };
-    let package = &request.manifest.name;
-    let unapproved =
-        ApprovalRequest { application: &release.id, repository: &repository.name, package, permissions: &[] };
-    let permissions = match &preview {
+    match &preview {
         Some(preview) => {
-            terminal::show(request, release, preview)?;
-            to_approve(session, request, ApprovalRequest { permissions: &preview.permissions, ..unapproved }).await?
+            confirmation::check_saved(request, preview)?;
+            terminal::show(request, preview)?;
         }
-        None => {
-            let permissions = &request.manifest.permissions;
-            terminal::show_permissions(release, permissions)?;
-            to_approve(session, request, ApprovalRequest { permissions, ..unapproved }).await?
-        }
-    };
-    let mut attachments = preview.as_ref().and_then(|it| it.attachment_request(&unapproved));
-    if attachments.is_some() {
-        let approvals = ask_if_allowed(session, session.cluster.approvals()).await?;
-        attachments = attachments.filter(|request| approvals.is_some_and(|all| request.check(&all).is_err()));
+        None => terminal::show_permissions(release, &request.manifest.permissions)?,
     }
-    let approved = permissions.iter().map(|_| "permissions").chain(attachments.iter().map(|_| "attachments"));
-    let approval = approved.map(|what| format!("approve these {what} for {package} in {}", release.id.namespace()));
+    let approvals = Box::pin(Approvals::decide(session, request, release, &repository.name, preview.as_ref())).await?;
     let verb = if release.application.is_some() { "update" } else { "create" };
     let application = format!("{verb} Application {}/{}", release.id.namespace(), release.id.name());
     let unknown = release.require_known().err().map(|_| {
@@ -91,29 +77,17 @@ pub(super) async fn apply(
     });
     terminal::section(
         "for the operator",
-        repository.describe(request).into_iter().chain(approval).chain([application]).chain(unknown),
+        repository.describe(request).into_iter().chain(approvals.describe()).chain([application]).chain(unknown),
     )?;
     if request.args.dry_run {
         return terminal::end_dry_run(preview.as_ref());
     }
     require_running(session, release).await?;
-    terminal::confirm_apply(request, preview.as_ref())?;
+    confirmation::obtain(request, preview.as_ref(), self::preview(session, request, &draft)).await?;
 
     create_namespace(session, request.args, release).await?;
     Box::pin(repository.write(session, request)).await?;
-    if let Some(permissions) = &permissions
-        && ask_if_allowed(session, session.cluster.approve(&ApprovalRequest { permissions, ..unapproved }))
-            .await?
-            .is_none()
-    {
-        output::tell("you may not approve permissions; an administrator has to, if the grant requires it");
-    }
-    if let Some(request) = &attachments
-        && ask_if_allowed(session, session.cluster.approve_attachments(request)).await?.is_none()
-    {
-        output::tell("you may not approve attachments; an administrator has to, if the grant requires it");
-    }
-    let written = write(session, release, draft).await?;
+    let written = Box::pin(submit::write(session, request, release, draft, &approvals)).await?;
     let confirmed = preview.and_then(|it| it.data_loss).map(|it| it.objects);
     Box::pin(follow(session, release, &written, confirmed, request.timeout())).await?;
     terminal::succeeded(session, request, release).await
@@ -131,41 +105,6 @@ fn operator_may_succeed(request: &Request<'_>, report: &Report, draft: &Draft) -
         _ if list(&draft.object["spec"]["extensions"]).iter().any(|it| !it["packageRepositoryName"].is_null()) => true,
         _ => request.has_hooks || (report.exit == Exit::Denied && !request.is_bare),
     }
-}
-
-/// The permissions of the approval to create, unless there is one or the user may not see approvals.
-async fn to_approve(
-    session: &Session,
-    request: &Request<'_>,
-    needed: ApprovalRequest<'_>,
-) -> Result<Option<Vec<Permission>>, Report> {
-    let Some(approvals) = ask_if_allowed(session, session.cluster.approvals()).await? else { return Ok(None) };
-    let permissions = if request.is_bare { needed.with_widest(&approvals) } else { needed.permissions.to_vec() };
-    let is_new = ApprovalRequest { permissions: &permissions, ..needed }.changes(&approvals).is_some();
-    Ok(is_new.then_some(permissions))
-}
-
-async fn write(session: &Session, release: &Release, mut draft: Draft) -> Result<Value, Report> {
-    let written = match &release.application {
-        None => ask(session, session.cluster.create_for_user(&draft.object)).await?,
-        Some(live) => {
-            if Progress::of(live) != Progress::Applied {
-                draft.annotations.insert(RETRY.to_owned(), jiff::Timestamp::now().to_string());
-            }
-            ask(session, session.cluster.replace_spec(live, &draft.object["spec"], &draft.annotations)).await?
-        }
-    };
-    let release_fields =
-        draft.object["spec"]["release"].as_object().into_iter().flatten().map(|(key, _)| format!("release/{key}"));
-    let fields = ["dependsOn", "integerSettings"].into_iter().chain(attachment::FIELDS).map(str::to_owned);
-    for field in fields.chain(release_fields) {
-        let pointer = format!("/spec/{field}");
-        if written.pointer(&pointer).is_none() && draft.object.pointer(&pointer).is_some() {
-            let field = field.replace('/', ".");
-            tracing::warn!("spec.{field} was dropped because the operator's CRDs are older than this command");
-        }
-    }
-    Ok(written)
 }
 
 /// Shows the status until `written` is applied, or gone if it is being deleted. `confirmed` are the objects whose deletion the

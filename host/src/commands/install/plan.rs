@@ -6,19 +6,19 @@ use barbless_engine::report::Report;
 
 use super::preview::{self, Setup};
 use super::release::{self, Reconciler, Release};
-use super::{Request, RequestPurpose, Target};
+use super::{Request, RequestPurpose, Target, plan_file};
 use crate::cli::{Connection, Install, Plan};
-use crate::commands::plan::{Document, PlanSettings};
-use crate::local_package;
+use crate::commands::plan::{PlanSettings, Review};
 use crate::local_platform::LocalPlatform;
 use crate::source::Resolved;
+use crate::{local_package, output};
 
-pub(in crate::commands) async fn document(
+pub(in crate::commands) async fn review(
     plan: &Plan,
     chart: Resolved,
     name: String,
     connection: Connection,
-) -> Result<Document, Report> {
+) -> Result<Review, Report> {
     release::check_name(&name).map_err(|report| report.hint("use another --name"))?;
     let args = Install::of_plan(plan, name, connection);
     let reuses_values = plan.reuse_values || args.values.is_empty();
@@ -31,7 +31,7 @@ pub(in crate::commands) async fn document(
         _ => Ok(()),
     };
     let Target { session, reconciler, draft, .. } = Box::pin(Target::resolve(&request, check)).await?;
-    let mut setup = Box::pin(Setup::of(&session, &request, reconciler)).await?;
+    let mut setup = Box::pin(Setup::of(&session, &request, &draft, reconciler)).await?;
     if plan.grants.is_some() {
         setup.grants = local_package::grants(plan.grants.as_deref())?;
         setup.purpose = None;
@@ -50,10 +50,17 @@ pub(in crate::commands) async fn document(
     let client = session.cluster.client().clone();
     let prediction =
         Box::pin(preview::predict(client, &request, &draft, setup, settings, DeletionApproval::Warn)).await;
-    Ok(prediction
-        .map_err(|report| match reconciler {
-            Reconciler::ThisProcess => super::standalone::with_flag(report),
-            Reconciler::Operator => report,
-        })?
-        .document)
+    let preview = prediction.map_err(|report| match reconciler {
+        Reconciler::ThisProcess => super::standalone::with_flag(report),
+        Reconciler::Operator => report,
+    })?;
+    if let Some(path) = plan.out.as_deref().filter(|_| preview.review.document.problems.is_empty()) {
+        plan_file::write(path, &preview)?;
+        if preview.scope.inputs.secrets.is_none() {
+            output::tell(
+                "warning: the namespace does not exist or cannot be read, so the saved plan does not fix secret values",
+            );
+        }
+    }
+    Ok(preview.review)
 }

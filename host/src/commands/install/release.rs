@@ -7,6 +7,7 @@ use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
+use barbless_domain::release::scope::ReleaseOwner;
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
 
@@ -19,6 +20,15 @@ use crate::commands::debug::Session;
 pub(super) enum Reconciler {
     Operator,
     ThisProcess,
+}
+
+impl From<Reconciler> for ReleaseOwner {
+    fn from(reconciler: Reconciler) -> Self {
+        match reconciler {
+            Reconciler::Operator => Self::Operator,
+            Reconciler::ThisProcess => Self::CommandLine,
+        }
+    }
 }
 
 /// A release that may not exist yet.
@@ -162,10 +172,21 @@ pub(super) fn not_found() -> Report {
 }
 
 /// `None` if the user may not read namespaces.
-async fn has_namespace(session: &Session, name: &str) -> Result<Option<bool>, Report> {
+async fn get_namespace(session: &Session, name: &str) -> Result<Option<Option<Value>>, Report> {
     let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Namespace".to_owned() };
     let target = ObjectRef { gvk, namespace: String::new(), name: name.to_owned() };
-    Ok(ask_if_allowed(session, session.cluster.get(&target)).await?.map(|it| it.is_some()))
+    ask_if_allowed(session, session.cluster.get(&target)).await
+}
+
+/// `None` if the user may not read namespaces.
+async fn has_namespace(session: &Session, name: &str) -> Result<Option<bool>, Report> {
+    Ok(get_namespace(session, name).await?.map(|it| it.is_some()))
+}
+
+/// `None` if the namespace does not exist or may not be read.
+pub(super) async fn namespace_uid(session: &Session, name: &str) -> Result<Option<String>, Report> {
+    let namespace = get_namespace(session, name).await?.flatten().unwrap_or_default();
+    Ok(namespace["metadata"]["uid"].as_str().map(str::to_owned))
 }
 
 pub(super) async fn require_namespace(session: &Session, name: &str) -> Result<(), Report> {

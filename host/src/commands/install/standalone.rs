@@ -12,6 +12,7 @@ use barbless_domain::event::Event;
 use barbless_domain::grant::policy::PodSecurity;
 use barbless_domain::install::{background_hooks, outcome};
 use barbless_domain::reason::Code;
+use barbless_domain::release::scope::{self, ReleaseOwner};
 use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::Folder;
 use barbless_engine::process::interrupted;
@@ -23,9 +24,9 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::application::Draft;
-use super::preview::{self, Setup};
+use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release, create_namespace, parse};
-use super::{Request, ask, terminal};
+use super::{Request, ask, confirmation, terminal};
 use crate::cli::PodSecurityLevel;
 use crate::commands::debug::Session;
 use crate::commands::plan;
@@ -63,6 +64,12 @@ pub(super) fn with_flag(report: Report) -> Report {
     }
 }
 
+async fn preview(session: &Session, request: &Request<'_>, draft: &Draft, grants: &Grants) -> Result<Preview, Report> {
+    let setup = Box::pin(Setup::of(session, request, draft, Reconciler::ThisProcess)).await?;
+    let setup = Setup { grants: grants.clone(), ..setup };
+    Box::pin(preview::of(session.cluster.client().clone(), request, draft, setup)).await.map_err(with_flag)
+}
+
 /// Installs or upgrades a release.
 pub(super) async fn apply(
     session: &Session,
@@ -71,10 +78,15 @@ pub(super) async fn apply(
     mut draft: Draft,
 ) -> Result<Exit, Report> {
     let Request { args, chart, manifest, .. } = request;
-    let setup = Box::pin(Setup::of(session, request, Reconciler::ThisProcess)).await?;
-    let grants = setup.grants.clone();
-    let preview =
-        Box::pin(preview::of(session.cluster.client().clone(), request, &draft, setup)).await.map_err(with_flag)?;
+    let grants = grants(args.grants.as_deref(), args.pod_security)?;
+    let preview = Box::pin(preview(session, request, &draft, &grants)).await?;
+    // The values and attachments of the draft come from the records that were read before the plan.
+    let base = preview.scope.base.as_ref();
+    let is_helms = base.is_some_and(|it| it.owner == ReleaseOwner::Helm);
+    if !is_helms && base.map(|it| it.number) != release.history.last().map(|it| it.revision) {
+        return Err(scope::overtaken().into());
+    }
+    confirmation::check_saved(request, &preview)?;
     let skipped = background_hooks(&preview.hooks);
     if !skipped.is_empty() && !args.skip_background_hooks {
         let message =
@@ -82,12 +94,12 @@ pub(super) async fn apply(
         return Err(Report::new(Code::NeedsOperator.as_str(), message)
             .hint("install the operator, or add --skip-background-hooks"));
     }
-    terminal::show(request, release, &preview)?;
+    terminal::show(request, &preview)?;
     terminal::section("hooks that will not run on schedules and events", skipped.into_iter().map(str::to_owned))?;
     if args.dry_run {
         return terminal::end_dry_run(Some(&preview));
     }
-    terminal::confirm_apply(request, Some(&preview))?;
+    confirmation::obtain(request, Some(&preview), self::preview(session, request, &draft, &grants)).await?;
     if let Some(confirmed) = &preview.data_loss {
         draft.object["metadata"]["annotations"][APPROVE_DELETION] = confirmed.id.as_str().into();
     }
@@ -100,7 +112,7 @@ pub(super) async fn apply(
         skips_helm_hooks: args.no_hooks,
         auto_grant: None,
     });
-    let instance = Instance::launch(role, release.id.clone(), bundles, grants);
+    let instance = Instance::launch(role, release.id.clone(), bundles, grants).within(preview.scope);
     let input = draft.seen()?.input();
     Box::pin(reconcile(session, instance, draft.object, input, request.timeout(), preview.secrets)).await?;
     terminal::succeeded(session, request, release).await

@@ -20,18 +20,16 @@ pub(super) fn section(title: &str, lines: impl IntoIterator<Item = String>) -> R
     if lines.is_empty() { Ok(()) } else { output::print(&format!("\n{title}\n{lines}")) }
 }
 
-/// Prints the plan and the permissions. Only `--dry-run` shows the steps, and the content of new objects.
-pub(super) fn show(request: &Request<'_>, release: &Release, preview: &Preview) -> Result<(), Report> {
-    let mut plan = preview.plan.clone();
+/// Prints the plan. Only `--dry-run` shows the steps, and the content of new objects.
+pub(super) fn show(request: &Request<'_>, preview: &Preview) -> Result<(), Report> {
+    let mut review = preview.review.clone();
     if !request.args.dry_run {
+        let plan = &mut review.document;
         plan.stages.clear();
         let new = plan.objects.iter_mut().filter(|it| it.change == Change::Create || !it.events.is_empty());
         new.for_each(|it| (it.difference, it.notes) = Default::default());
     }
-    output::print(&plan::text::print(&plan, coloured()))?;
-    show_permissions(release, &preview.permissions)?;
-    section("attachments", preview.attachments.iter().map(|it| it.summary(&release.id)))?;
-    section("DATA IS DELETED", preview.data_loss.iter().flat_map(|it| it.objects.clone()))
+    output::print(&plan::text::print(&review, coloured()))
 }
 
 pub(super) fn show_permissions(release: &Release, permissions: &[Permission]) -> Result<(), Report> {
@@ -40,20 +38,10 @@ pub(super) fn show_permissions(release: &Release, permissions: &[Permission]) ->
 
 /// The exit code of `--dry-run`.
 pub(super) fn end_dry_run(preview: Option<&Preview>) -> Result<Exit, Report> {
-    match preview.and_then(|it| it.plan.problems.first()) {
+    match preview.and_then(|it| it.review.document.problems.first()) {
         Some(problem) => Err(Report::new(&problem.reason, &problem.message).exit(Exit::Failed)),
         None => Ok(Exit::Ok),
     }
-}
-
-/// Asks once. `--yes` alone does not confirm a loss of data.
-pub(super) fn confirm_apply(request: &Request<'_>, preview: Option<&Preview>) -> Result<(), Report> {
-    let (args, loses_data) = (request.args, preview.is_some_and(|it| it.data_loss.is_some()));
-    if args.yes && loses_data && !args.allow_data_loss {
-        return Err(Report::new(Code::ApprovalRequired.as_str(), "this would delete data; nothing was changed")
-            .hint("check the values and the version, or add --allow-data-loss"));
-    }
-    confirm(if loses_data { "Apply, and delete this data?" } else { "Apply?" }, args.yes)
 }
 
 pub(super) fn confirm(question: &str, is_confirmed: bool) -> Result<(), Report> {

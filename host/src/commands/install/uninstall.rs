@@ -1,14 +1,16 @@
 //! `barbless uninstall`: deletes the Application, or reconciles its deletion in this process.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::{Record, crd};
 use barbless_domain::event::Failure;
+use barbless_domain::gate::{DataAtRisk, PlanFindings, guarded_writes};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::package::PackageSource;
 use barbless_domain::reason::Code;
-use barbless_domain::release::{HelmHook, HookEvent, data_loss};
+use barbless_domain::release::scope::{self, GuardedWrite, InputDigests, PlanScope, ReleaseOwner};
+use barbless_domain::release::{HelmHook, HookEvent, RemovalInput, data_loss, plan_removal};
 use barbless_domain::request::SKIP_DELETE_HOOKS;
 use barbless_engine::bundle::{Bundles, Folder};
 use barbless_engine::format::{list, text_of};
@@ -58,16 +60,86 @@ fn delete_hooks(record: &Record) -> impl Iterator<Item = &ObjectRef> {
     record.hooks.iter().map(|it| &it.hook).filter(runs).map(|it| &it.target)
 }
 
-fn show(session: &Session, args: &Uninstall, release: &Release, reconciler: &str) -> Result<(), Report> {
+/// What the removal deletes, as the gate finds it.
+async fn plan(
+    session: &Session,
+    args: &Uninstall,
+    release: &Release,
+    reconciler: Reconciler,
+) -> Result<PlanScope, Report> {
+    let mut scope = PlanScope {
+        release: release.to_string(),
+        applied_by: reconciler.into(),
+        base: release.history.last().map(Record::as_base),
+        inputs: InputDigests::default(),
+        permissions: BTreeSet::new(),
+        writes: BTreeSet::new(),
+    };
+    let Some(last) = release.history.last() else { return Ok(scope) };
+    let removal = plan_removal(&RemovalInput {
+        application: &release.id,
+        package: &last.package.0,
+        inventory: &ask(session, session.cluster.inventory_of(&release.history)).await?,
+        defined: &last.defined(),
+        hooks: &last.hooks(),
+        skip_hooks: args.no_hooks,
+    });
+    let deleted = match Box::pin(ask(session, session.cluster.endangered_by(&removal, &[]))).await {
+        // The operator reads with its own permissions.
+        Err(report) if report.code == Code::Forbidden && reconciler == Reconciler::Operator => {
+            output::tell(
+                "warning: you may not read all objects of the release, so PVCs that go with them are not listed",
+            );
+            removal
+                .prune
+                .iter()
+                .filter(|it| data_loss::holds_data(&it.gvk))
+                .map(|it| (it.clone(), String::new()))
+                .collect()
+        }
+        found => found?,
+    };
+    scope.writes = guarded_writes(&removal, &PlanFindings::default(), &DataAtRisk { deleted, ..DataAtRisk::default() });
+    Ok(scope)
+}
+
+fn show(session: &Session, args: &Uninstall, release: &Release, plan: &PlanScope) -> Result<(), Report> {
+    let reconciler =
+        if plan.applied_by == ReleaseOwner::Operator { "through the operator" } else { "without an operator" };
     output::print(&format!("uninstall {release}\ncluster: {}\n", terminal::cluster_name(session, reconciler)))?;
-    let (kept, deleted): (Vec<_>, Vec<_>) =
-        Record::inventory_of(&release.history).into_iter().partition(|it| it.keep || it.shared);
-    let (data, others): (Vec<_>, Vec<_>) = deleted.iter().partition(|it| data_loss::holds_data(&it.target.gvk));
+    let mut objects = Vec::new();
+    let mut data = Vec::new();
+    for write in &plan.writes {
+        match write {
+            GuardedWrite::Delete { object } => objects.push(object.to_string()),
+            GuardedWrite::DeleteData { object } => data.push(object.to_string()),
+            _ => {}
+        }
+    }
     let hooks = release.history.last().filter(|_| !args.no_hooks).into_iter().flat_map(delete_hooks);
+    let kept = Record::inventory_of(&release.history).into_iter().filter(|it| it.keep || it.shared);
     terminal::section("Helm hooks", hooks.map(ToString::to_string))?;
-    terminal::section("deleted", others.iter().map(|it| it.target.to_string()))?;
-    terminal::section("kept", kept.iter().map(|it| it.target.to_string()))?;
-    terminal::section("DATA IS DELETED", data.iter().map(|it| it.target.to_string()))
+    terminal::section("deleted", objects.into_iter().filter(|it| !data.contains(it)))?;
+    terminal::section("kept", kept.map(|it| it.target.to_string()))?;
+    terminal::section("DATA IS DELETED", data)
+}
+
+/// Asks, unless `--yes` answers. A prompt can stay open for any time, so the plan is made again after it.
+async fn confirm(
+    session: &Session,
+    args: &Uninstall,
+    release: &Release,
+    reconciler: Reconciler,
+    shown: &PlanScope,
+) -> Result<(), Report> {
+    terminal::confirm("Uninstall?", args.yes)?;
+    if args.yes {
+        return Ok(());
+    }
+    let current = Box::pin(Release::find(session, release.id.namespace(), &args.name, args.no_operator)).await?;
+    shown.covers(&Box::pin(plan(session, args, &current, reconciler)).await?)?;
+    let spec = |it: &Release| it.application.as_ref().map(|application| application["spec"].clone());
+    if spec(&current) == spec(release) { Ok(()) } else { Err(scope::overtaken().into()) }
 }
 
 /// Those that the user can see.
@@ -87,19 +159,20 @@ async fn dependents(session: &Session, release: &Release) -> Vec<String> {
 }
 
 async fn through_operator(session: &Session, args: &Uninstall, release: &Release, live: &Value) -> Result<(), Report> {
+    let plan = Box::pin(plan(session, args, release, Reconciler::Operator)).await?;
     if live["spec"]["deletionPolicy"] == "Orphan" {
         output::print(&format!("delete the Application of {release}; its deletionPolicy keeps the release\n"))?;
     } else if release.is_standalone() && live["spec"]["deletionPolicy"].is_null() {
         output::print(&format!("delete the Application of {release}; it has not adopted the release, which stays\n"))?;
     } else {
-        show(session, args, release, "through the operator")?;
+        show(session, args, release, &plan)?;
     }
     terminal::section("Applications that depend on it", dependents(session, release).await)?;
     if args.dry_run {
         return Ok(());
     }
     operator::require_running(session, release).await?;
-    terminal::confirm("Uninstall?", args.yes)?;
+    Box::pin(confirm(session, args, release, Reconciler::Operator, &plan)).await?;
     if args.no_hooks {
         let skip = BTreeMap::from([(SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())]);
         ask(session, session.cluster.replace_spec(live, &live["spec"], &skip)).await?;
@@ -131,7 +204,8 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     }
     let grants = standalone::grants(args.grants.as_deref(), args.pod_security)?;
     let permissions = identity.and_then(|it| it.requested_permissions).unwrap_or_default();
-    show(session, args, release, "without an operator")?;
+    let plan = Box::pin(plan(session, args, release, Reconciler::ThisProcess)).await?;
+    show(session, args, release, &plan)?;
     let runs_hooks = !args.no_hooks && (package.is_some() || delete_hooks(last).next().is_some());
     if runs_hooks {
         terminal::show_permissions(release, &permissions)?;
@@ -139,7 +213,7 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     if args.dry_run {
         return Ok(());
     }
-    terminal::confirm("Uninstall?", args.yes)?;
+    Box::pin(confirm(session, args, release, Reconciler::ThisProcess, &plan)).await?;
     let bundles: Arc<dyn Bundles> = match &package {
         Some(package) => Arc::new(Folder::new(&package.path)),
         None => Arc::new(NoPackage),
@@ -162,7 +236,7 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
         skips_helm_hooks: false,
         auto_grant: None,
     });
-    let instance = Instance::launch(role, release.id.clone(), bundles, grants);
+    let instance = Instance::launch(role, release.id.clone(), bundles, grants).within(plan);
     let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default());
     Box::pin(removal).await.map_err(|report| match runs_hooks && report.code != Code::Interrupted {
         true => {

@@ -13,7 +13,7 @@ use barbless_engine::reconciler::{self, DevRole, Instance, Role};
 use barbless_engine::report::Report;
 
 use super::target::PlanTarget;
-use super::{Document, PlanSettings, module, predict};
+use super::{PlanSettings, Review, module, predict};
 use crate::cli::Plan;
 use crate::commands::install::release;
 use crate::connection::namespace_from_environment;
@@ -21,12 +21,7 @@ use crate::local_package::{self, Script};
 use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
 
-pub(super) async fn document(
-    args: &Plan,
-    manifest: &Manifest,
-    name: &str,
-    target: PlanTarget,
-) -> Result<Document, Report> {
+pub(super) async fn review(args: &Plan, manifest: &Manifest, name: &str, target: PlanTarget) -> Result<Review, Report> {
     // What costs nothing is checked before hooks are built.
     check_flags(args)?;
     let script = local_package::script(&args.package, &args.values.after(args.settings.as_ref()))?;
@@ -38,7 +33,7 @@ pub(super) async fn document(
     };
     local_package::build_hooks(&args.package, &Ui::new(true))?;
     let target = target.open().await?;
-    let document = async {
+    let review = async {
         let writable = Cluster::new(target.client.clone());
         if target.is_temporary() {
             local_package::prepare_cluster(&writable, &id, &script).await?;
@@ -58,6 +53,9 @@ pub(super) async fn document(
         if args.skip_schema_validation {
             input.spec.release.get_or_insert_default().skip_schema_validation = Some(true);
         }
+        if args.history.history_max.is_some() && !id.is_module() {
+            input.spec.release.get_or_insert_default().history_limit = args.history.history_max;
+        }
         let cluster = Cluster::new(harmless(target.client.clone()));
         let role = Role::Dev(DevRole {
             http_grant: None,
@@ -71,11 +69,11 @@ pub(super) async fn document(
             now: args.now.unwrap_or_else(reconciler::now),
             ..PlanSettings::new(target.words.clone())
         };
-        Ok(Box::pin(predict(&cluster, sandbox, instance, input, platform, &settings)).await?.document)
+        Ok(Box::pin(predict(&cluster, sandbox, instance, input, platform, &settings)).await?.review)
     };
-    let document = Box::pin(document).await;
+    let review = Box::pin(review).await;
     target.close().await;
-    document
+    review
 }
 
 /// A flag that would have no effect is an error.
@@ -84,6 +82,9 @@ fn check_flags(args: &Plan) -> Result<(), Report> {
         ("--reuse-values", args.reuse_values),
         ("--no-operator", args.no_operator),
         ("--pod-security", args.pod_security.is_some()),
+        ("--crds", args.crds.is_some()),
+        ("--annotation", !args.annotation.is_empty()),
+        ("--out", args.out.is_some()),
     ];
     match flags.into_iter().find(|(_, is_given)| *is_given) {
         Some((flag, _)) => {

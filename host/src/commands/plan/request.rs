@@ -14,7 +14,7 @@ use barbless_engine::report::Report;
 use barbless_sandbox::Sandbox;
 use serde_json::Value;
 
-use super::{Document, PlanSettings, predict};
+use super::{Document, PlanSettings, Review, predict};
 use crate::cli::AttachFlags;
 use crate::local_platform::LocalPlatform;
 
@@ -62,6 +62,15 @@ impl std::fmt::Debug for PlanRequest {
 /// If the package or its settings are bad, or the API server does not answer. What goes wrong once hooks have run is a
 /// problem in the plan.
 pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &PlanRequest) -> Result<Document, Report> {
+    Ok(Box::pin(foresee_review(client, sandbox, wish)).await?.document)
+}
+
+/// Internal. The same, with all that commands show.
+///
+/// # Errors
+/// As [`foresee`].
+#[doc(hidden)]
+pub async fn foresee_review(client: kube::Client, sandbox: Sandbox, wish: &PlanRequest) -> Result<Review, Report> {
     let cluster = Cluster::new(harmless(client));
     let local = LocalPlatform::complete(None, true, &[], &cluster.version().await?);
     // The live Application has the fields that a request lacks.
@@ -86,5 +95,5 @@ pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &PlanRequest)
         rules: wish.rules.clone(),
         ..PlanSettings::new(wish.cluster.clone())
     };
-    Ok(Box::pin(predict(&cluster, sandbox, instance, input, local, &settings)).await?.document)
+    Ok(Box::pin(predict(&cluster, sandbox, instance, input, local, &settings)).await?.review)
 }

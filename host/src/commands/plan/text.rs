@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 use barbless_engine::report::printable;
 
 use super::document::{Change, Document, FieldPart, HookPart, ObjectPart, OperationPart, ProblemPart, counted};
+use super::review::Review;
 use super::steps::{Stage, short};
 use crate::difference::Difference;
 use crate::output::{BOLD, CYAN, GREEN, RED, RESET, YELLOW};
@@ -19,13 +20,20 @@ const CONDITIONS_MAX: usize = 5;
 
 /// The plan as text, with colours if the reader is a terminal.
 #[must_use]
-pub(crate) fn print(document: &Document, colour: bool) -> String {
+pub(crate) fn print(review: &Review, colour: bool) -> String {
+    let document = &review.document;
     let mut page = Page { text: String::new(), colour };
     page.head(document);
     page.settings(document);
     page.hooks(document);
     page.steps(document);
     page.objects(document);
+    page.section("permissions", &review.permissions);
+    page.section("attachments", &review.attachments);
+    let pruned = Vec::from_iter(review.pruned_revisions.iter().map(|it| format!("revision {it}")));
+    page.section("deleted from the history", &pruned);
+    page.section("Secret keys that change", &review.changed_secret_keys);
+    page.section("DATA IS DELETED", &review.deleted_data);
     page.rest(document);
     page.text
 }
@@ -49,6 +57,15 @@ impl Page {
     fn heading(&mut self, text: &str) {
         self.text.push('\n');
         self.line(BOLD, text);
+    }
+
+    fn section(&mut self, title: &str, lines: &[String]) {
+        if !lines.is_empty() {
+            self.heading(title);
+        }
+        for line in lines {
+            self.line("", &format!("  {line}"));
+        }
     }
 
     fn head(&mut self, document: &Document) {

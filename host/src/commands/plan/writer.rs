@@ -6,13 +6,14 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::{Operation, OperationResult, Subresource};
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Settlement;
-use barbless_domain::release::upgrade_needed;
+use barbless_domain::release::scope::InputDigests;
+use barbless_domain::release::{digest, upgrade_needed};
 use barbless_domain::request::FIELD_CONFLICTS;
 use barbless_engine::reconciler::{DryRun, DryRunHook, Planned, PredictedResult};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::shown::object_of;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::document::{
     Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Revision, Summary,
@@ -22,8 +23,6 @@ use crate::difference::{self, Budget, Difference};
 
 const MODIFIED: &str = "it was modified in the cluster; nothing is applied while the manifests stay the same";
 const ROLLED_BACK: &str = "it was rolled back";
-const ROLLBACK_HOLDS: &str = "a rollback replaced the objects of this version and these values, so `barbless upgrade` would \
-     fail with RolledBack; the rollback holds until the templates render something else";
 
 /// Lines of the log of one hook.
 pub(super) const LOG_LINES_MAX: usize = 50;
@@ -72,6 +71,19 @@ impl Writer {
         Self { secrets: Secrets::of(objects, documents).with(told).union(known), budget: Budget::default() }
     }
 
+    /// The digests are of redacted text, so they reveal no more than the document.
+    pub(super) fn input_digests(&self, run: &DryRun, integers: &[String]) -> InputDigests {
+        let (_, settings) = self.secrets.mask_settings(None, Some(&run.settings));
+        let attachments =
+            run.attachments.iter().map(|it| json!([it.attachment.name, self.secrets.mask_text(&it.text())]));
+        InputDigests {
+            package: run.planned.as_ref().map(|it| it.package_digest.clone()).unwrap_or_default(),
+            attachments: digest([&attachments.collect()]),
+            values: digest([&json!([settings, integers])]),
+            secrets: None,
+        }
+    }
+
     pub(super) fn document(
         mut self,
         subject: &Subject,
@@ -112,7 +124,6 @@ impl Writer {
         let plan = planned.map(|planned| &*planned.plan).filter(|_| applies);
         let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
         notes.extend(planned.into_iter().flat_map(|it| &it.plan.notes).map(|note| self.secrets.mask_text(note)));
-        notes.extend(is_held_back.then(|| ROLLBACK_HOLDS.to_owned()));
         let mut problems = self.problems(rehearsal, &objects);
         for change in planned.iter().flat_map(|it| &it.changes) {
             let text = self.secrets.mask_text(&change.to_string());

@@ -3,7 +3,7 @@
 //! Hooks run for real and are told that it is a dry run. The values that they set reach the next hook, and their operations
 //! are checked and tried. A plan is kept instead of applied.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use barbless_domain::application::ApplicationInput;
@@ -11,6 +11,7 @@ use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::attachment::Resolved;
 use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Event, Failure};
+use barbless_domain::gate::DataAtRisk;
 use barbless_domain::grant::{Permission, needs};
 use barbless_domain::hook::{HookDeclaration, Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
@@ -19,6 +20,7 @@ use barbless_domain::queue::{Ticket, Time};
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::conflict::Rule;
+use barbless_domain::release::scope::GuardedWrite;
 use barbless_domain::values::Computed;
 use serde_json::Value;
 
@@ -63,6 +65,8 @@ pub struct DryRun {
     pub attachments: Vec<Resolved>,
     /// The loss of data that the apply would wait for.
     pub pending_deletion: Option<PendingDeletion>,
+    /// The writes that the gate compares with a confirmed plan, of each apply.
+    pub guarded_writes: BTreeSet<GuardedWrite>,
 }
 
 /// What a dry run is for.
@@ -149,7 +153,12 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
     let mut failure = run.reconcile().await.err();
     let (DryRunPerformer { parts, mut result, .. }, intent) = (run.performer, run.state.read(App::intent));
     if let Some(planned) = &result.planned {
-        let refusal = if result.applies { Box::pin(planned.admit(&parts.release, &intent)).await.err() } else { None };
+        let admission = async {
+            let assessment = planned.assess(&parts.release, &intent).await?;
+            result.guarded_writes.extend(planned.guarded_writes(&assessment.at_risk));
+            planned.admit(&parts.release, assessment.rule, assessment.at_risk).await
+        };
+        let refusal = if result.applies { Box::pin(admission).await.err() } else { None };
         let rules = planned.conflict_rules(&intent);
         failure = failure.or_else(|| refusal.as_ref().and_then(Answer::failure).or(rules.as_ref().err()).cloned());
         result.rules = rules.unwrap_or_default();
@@ -248,6 +257,9 @@ impl DryRunPerformer {
                 Answer::Rendered(facts)
             }
             Effect::Apply { .. } => {
+                // An `afterHelm` hook can cause another render, which replaces this plan.
+                let writes = self.result.planned.iter().flat_map(|it| it.guarded_writes(&DataAtRisk::default()));
+                self.result.guarded_writes.extend(writes);
                 self.result.applies = true;
                 Answer::Done
             }

@@ -18,6 +18,7 @@ use barbless_domain::pipeline::Intervals;
 use barbless_domain::queue::Time;
 use barbless_domain::rbac::Installer;
 use barbless_domain::reason::Code;
+use barbless_domain::release::scope::PlanScope;
 use barbless_domain::requirement::AbsentModules;
 use barbless_domain::run;
 use tokio::sync::watch;
@@ -104,6 +105,8 @@ pub struct Instance {
     pub(crate) repositories: Option<Arc<dyn Repositories>>,
     /// The limits of its attachments, if they differ from its own.
     pub(super) attachment_limits: Option<LimitOverrides>,
+    /// The plan that the user of a command has confirmed.
+    pub(crate) confirmed: Option<Arc<PlanScope>>,
     /// Whether deleting data needs approval.
     pub approval: DeletionApproval,
     /// Set if its grant has `asApproved` or allows attachments. Without it, such an application never loads.
@@ -168,6 +171,7 @@ impl Instance {
             dev_grant: None,
             repositories: None,
             attachment_limits: None,
+            confirmed: None,
             runner: Runner::User,
             approval: DeletionApproval::default(),
             approval_source: None,

@@ -12,6 +12,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::pipeline::{App, Intervals};
 use barbless_domain::queue::Time;
+use barbless_domain::release::scope::PlanScope;
 use barbless_domain::requirement::AbsentModules;
 use tokio::sync::watch;
 
@@ -189,6 +190,13 @@ impl Instance {
     #[must_use]
     pub fn for_plan(self, now: Time) -> Self {
         Self { known_seed: Some(Seed::of(&self.id)), moment: Some(now), ..self }
+    }
+
+    /// Internal. For a run that must stay within the plan that its user has confirmed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within(self, confirmed: PlanScope) -> Self {
+        Self { confirmed: Some(Arc::new(confirmed)), ..self }
     }
 
     /// With the release that a spec names. An invalid name is left for the render to report.

@@ -9,7 +9,7 @@ use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
 use barbless_domain::release::spec::ReleaseSpec;
-use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history};
+use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history, scope};
 use barbless_domain::values::Patches;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -43,9 +43,13 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
     let Some(planned) = release.cache().planned.clone() else {
         return Err(Code::InternalError.failure("nothing was rendered").into());
     };
+    if let Some(confirmed) = &release.env.instance.confirmed {
+        confirmed.allows_package(&planned.package_digest)?;
+    }
     // Before the gate, whose reads would fail on the first kind that is forbidden.
     check_rbac(release, &planned.plan, token).await?;
-    let (admitted, identity) = Box::pin(planned.admit(release, intent)).await?;
+    let assessment = Box::pin(planned.assess(release, intent)).await?;
+    let admitted = Box::pin(planned.admit(release, assessment.rule, assessment.at_risk)).await?;
     let computed = release.packages.computed();
     let settings = release.packages.documents().settings;
     let patches = release.packages.patches();
@@ -63,7 +67,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         patches: &patches,
         take_over: intent.input.requests.take_over,
         outputs: patches.outputs(),
-        identity: Some(identity),
+        identity: Some(assessment.identity),
         rules: planned.conflict_rules(intent)?,
     };
     deploy(release, intent, &admitted, content, token).await?;
@@ -129,8 +133,12 @@ pub(super) async fn deploy(
     let (mut options, reported) = reporting_options(release, deadline, token);
     options.rules = content.rules;
     let cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
+    let cluster = cluster.with_revision_fence(release.gate.fence.clone());
     let result = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options)).await;
     reported.await;
+    if release.gate.fence.as_ref().is_some_and(|it| it.is_overtaken()) {
+        return Err(scope::overtaken().into());
+    }
     result.map_err(deploy_failure)?;
     release.cache().lasting = Some(lasting(plan.inventory()));
     release.packages.data().transition.record(state, is_rollback, holds);

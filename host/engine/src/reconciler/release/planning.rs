@@ -1,5 +1,6 @@
 //! Makes the plan of the next revision: `stored` reads the records, `manifests` renders, and the domain's `revision` decides.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
@@ -7,15 +8,16 @@ use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::approval::APPROVAL_REQUIRED;
 use barbless_domain::attachment::draft::{Change, with_edits};
 use barbless_domain::event::{Answer, Failure, Released, Rendered};
-use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
+use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule, guarded_writes};
 use barbless_domain::hook::Stage;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
+use barbless_domain::release::scope::{self, GuardedWrite};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
-    self, Plan, PlanInput, ReleaseIdentity, ReleaseStatus, conflict, data_loss, revisions, schema_fields,
+    self, Plan, PlanInput, ReleaseIdentity, ReleaseStatus, conflict, data_loss, history, revisions, schema_fields,
 };
 use barbless_domain::values::orphan_kinds;
 use serde_json::json;
@@ -36,7 +38,11 @@ pub struct Planned {
     pub(crate) proposal: Proposal,
     /// The last revision.
     pub last: Option<Record>,
-    /// Objects of it that are gone.
+    /// The revisions whose records its apply deletes.
+    pub(crate) pruned_revisions: Vec<u32>,
+    /// The digest of the package's files.
+    pub package_digest: String,
+    /// Objects of the last revision that are gone.
     pub missing: Vec<ObjectRef>,
     /// What the package says to its user.
     pub(crate) notes: String,
@@ -59,6 +65,14 @@ pub struct Planned {
     pub changes: Vec<Change>,
     /// The objects and the contents of `crds/` as they were rendered, for `render`.
     pub rendered: Option<[Vec<release::Rendered>; 2]>,
+}
+
+/// What the gate has to know of the live data.
+pub(crate) struct Assessment {
+    /// The identity of the new revision.
+    pub(crate) identity: ReleaseIdentity,
+    pub(crate) rule: DeletionRule,
+    pub(crate) at_risk: DataAtRisk,
 }
 
 impl Planned {
@@ -85,13 +99,17 @@ impl Planned {
         identity
     }
 
-    /// Passes the gate, and returns the identity of the new revision too.
-    pub(crate) async fn admit(
-        &self,
-        release: &Release,
-        intent: &Intent,
-    ) -> Result<(AdmittedPlan, ReleaseIdentity), Answer> {
-        let (mut identity, mut at_risk) = (self.whole_identity(), DataAtRisk::default());
+    /// The writes that the confirmation of this plan has to cover.
+    pub(crate) fn guarded_writes(&self, at_risk: &DataAtRisk) -> BTreeSet<GuardedWrite> {
+        let mut writes = guarded_writes(&self.plan, &self.proposal.findings, at_risk);
+        writes.extend(self.pruned_revisions.iter().map(|&revision| GuardedWrite::PruneRevision { revision }));
+        writes
+    }
+
+    /// Reads the data that the plan would destroy.
+    pub(crate) async fn assess(&self, release: &Release, intent: &Intent) -> Result<Assessment, Failure> {
+        let mut identity = self.whole_identity();
+        let mut at_risk = DataAtRisk::default();
         let incomplete = Vec::from_iter(&self.without_template);
         // A module has applied its CRDs before its first hook.
         for definition in
@@ -107,14 +125,25 @@ impl Planned {
                 at_risk.narrowed.insert(definition.target.clone(), (uid, dropped));
             }
         }
-        let data = Box::pin(gate::data_at_risk(&release.env, intent, &self.plan, &incomplete, at_risk)).await?;
-        let admitted = Box::pin(self.proposal.admit(&release.gate, data)).await.map_err(|mut answer| {
-            if let Some(failure) = answer.failure_mut().filter(|it| it.reason == APPROVAL_REQUIRED && !incomplete.is_empty()) {
+        let (rule, at_risk) =
+            Box::pin(gate::data_at_risk(&release.env, intent, &self.plan, &incomplete, at_risk)).await?;
+        Ok(Assessment { identity, rule, at_risk })
+    }
+
+    /// Passes the gate.
+    pub(crate) async fn admit(
+        &self,
+        release: &Release,
+        rule: DeletionRule,
+        at_risk: DataAtRisk,
+    ) -> Result<AdmittedPlan, Answer> {
+        let is_incomplete = !self.without_template.is_empty();
+        Box::pin(self.proposal.admit(&release.gate, (rule, at_risk))).await.map_err(|mut answer| {
+            if let Some(failure) = answer.failure_mut().filter(|it| it.reason == APPROVAL_REQUIRED && is_incomplete) {
                 failure.message += "; cause: templates are missing from the package (if its folder is incomplete, repair it and restart the operator)";
             }
             answer
-        })?;
-        Ok((admitted, identity))
+        })
     }
 
     /// What the domain has to know.
@@ -141,7 +170,8 @@ pub(crate) async fn planned(
     let env = &release.env;
     let StoredRelease { mut history, mut identity, state, lineage, resumes } =
         Box::pin(stored::read(release, intent, &package, take_over)).await?;
-    let action = revision::next_action(&Vec::from_iter(history.iter().map(Record::revision)));
+    let known = Vec::from_iter(history.iter().map(Record::revision));
+    let action = revision::next_action(&known);
     let adoption = adoption::pending(intent, &history);
 
     let renderer =
@@ -194,7 +224,12 @@ pub(crate) async fn planned(
         ..input
     });
     let proposal = Box::pin(propose(&release.gate, package.origin(), input, options, made.missing)).await;
-    let proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
+    let mut proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
+    if let Some(in_use) = stored::deployed(&history).or(last) {
+        let objects = in_use.objects.iter().map(|it| (&it.target, &it.object));
+        let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
+        proposal.findings.secret_changes = scope::secret_changes(&proposal.plan, objects.chain(hooks));
+    }
     Box::pin(proposal.authorize(&release.gate)).await?;
     let plan = Arc::clone(&proposal.plan);
     let objects = history.iter().flat_map(|it| &it.objects).chain(plan.objects()).map(|it| &it.object);
@@ -233,6 +268,8 @@ pub(crate) async fn planned(
         plan,
         proposal,
         last: history.pop(),
+        pruned_revisions: history::surplus(&known, intent.input.release().kept_revisions),
+        package_digest: package.package.digest.clone(),
         missing,
         notes: made.notes,
         identity,

@@ -132,18 +132,18 @@ plan: 0 to create, 1 to change, 1 to delete, 1 blocked, 1 unchanged; 1 hook with
 
 #[test]
 fn a_plan_reads_from_the_cause_to_the_sum() {
-    assert_eq!(print(&document(), false), EXPECTED.replace(r"\u{22}", "\""));
+    assert_eq!(print(&Review::new(document(), &Default::default()), false), EXPECTED.replace(r"\u{22}", "\""));
 }
 
 #[test]
 fn colours_change_nothing_but_colours() {
-    let coloured = print(&document(), true);
+    let coloured = print(&Review::new(document(), &Default::default()), true);
     assert!(coloured.contains("\u{1b}[32m      +a: 2\u{1b}[0m\n"), "{coloured}");
     let mut plain = coloured;
     for colour in [RED, GREEN, YELLOW, CYAN, BOLD, RESET] {
         plain = plain.replace(colour, "");
     }
-    assert_eq!(plain, print(&document(), false));
+    assert_eq!(plain, print(&Review::new(document(), &Default::default()), false));
 }
 
 #[test]

@@ -1,0 +1,79 @@
+//! Makes sure that a revision is begun only on top of the one that its plan was made from.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+
+use barbless_domain::release::ReleaseStatus;
+use barbless_domain::release::history::{Refusal, Revision};
+use barbless_domain::release::scope::{BaseRevision, ReleaseOwner};
+
+use super::Record;
+use crate::Cluster;
+
+/// Internal. The newest revision that a process expects. It advances with each revision that the process begins.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct RevisionFence {
+    /// 0 for none.
+    expected: AtomicU32,
+    is_overtaken: AtomicBool,
+}
+
+impl RevisionFence {
+    /// For a plan that starts from this revision.
+    #[must_use]
+    pub fn new(base: Option<&BaseRevision>) -> Self {
+        Self { expected: base.map_or(0, |it| it.number).into(), is_overtaken: false.into() }
+    }
+
+    /// Whether a revision was refused because somebody else has changed the release.
+    #[must_use]
+    pub fn is_overtaken(&self) -> bool {
+        self.is_overtaken.load(Ordering::Relaxed)
+    }
+
+    /// Checks the newest readable revision. One that `owner` holds is its own, whose creation was not answered.
+    pub(super) fn check(&self, newest: Option<&Revision>, owner: &str) -> Result<(), Refusal> {
+        let revision = newest.map_or(0, |it| it.number);
+        let holder = newest.and_then(|it| it.owner.as_ref()).map(|it| it.name.as_str());
+        if revision == self.expected.load(Ordering::Relaxed) || holder == Some(owner) {
+            return Ok(());
+        }
+        self.mark_overtaken();
+        let status = newest.map_or(ReleaseStatus::Uninstalled, |it| it.status);
+        Err(Refusal::InProgress { revision, status, by: holder.map(str::to_owned) })
+    }
+
+    pub(super) fn mark_overtaken(&self) {
+        self.is_overtaken.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn advance(&self, revision: u32) {
+        self.expected.store(revision, Ordering::Relaxed);
+    }
+}
+
+#[doc(hidden)]
+impl Cluster {
+    /// Internal. The same connection, on which each new revision has to pass the fence.
+    #[must_use]
+    pub fn with_revision_fence(&self, fence: Option<Arc<RevisionFence>>) -> Self {
+        Self { revision_fence: fence, ..self.clone() }
+    }
+}
+
+#[doc(hidden)]
+impl Record {
+    /// Internal. This revision as the start of a plan.
+    #[must_use]
+    pub fn as_base(&self) -> BaseRevision {
+        let owner = if self.is_standalone() {
+            ReleaseOwner::CommandLine
+        } else if self.written_by_helm {
+            ReleaseOwner::Helm
+        } else {
+            ReleaseOwner::Operator
+        };
+        BaseRevision { number: self.revision, first_deployed: self.first_deployed.map(|it| it.to_string()), owner }
+    }
+}

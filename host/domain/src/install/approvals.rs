@@ -1,0 +1,111 @@
+//! Which approvals `install` and `upgrade` create.
+
+use crate::attachment::policy::{AttachmentRequest, references};
+use crate::attachment::{Content, Resolved};
+use crate::grant::Permission;
+use crate::grant::approval::{Approval, ApprovalRequest};
+
+/// What a command does about one approval.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ApprovalAction {
+    /// An approval covers the request.
+    Keep,
+    /// The command creates one.
+    Create,
+    /// What is installed has no approval. It was revoked, or the grant needs none.
+    LeaveRevoked,
+    /// The command was not given the text of the attachments, so its user has not seen it.
+    LeaveUnseen,
+}
+
+/// `installed` is what the revision requests that the operator runs.
+#[must_use]
+pub fn of_permissions(
+    request: &ApprovalRequest<'_>,
+    installed: Option<&[Permission]>,
+    approvals: &[Approval],
+) -> ApprovalAction {
+    let is_approved =
+        |permissions: &[Permission]| ApprovalRequest { permissions, ..*request }.changes(approvals).is_none();
+    if is_approved(request.permissions) {
+        ApprovalAction::Keep
+    } else if installed.is_some_and(|it| !is_approved(it)) {
+        ApprovalAction::LeaveRevoked
+    } else {
+        ApprovalAction::Create
+    }
+}
+
+/// `given` are the attachments if they come from the command's flags. `installed` are those of the revision that the operator runs.
+#[must_use]
+pub fn of_attachments(
+    request: &AttachmentRequest<'_>,
+    given: Option<&[Resolved]>,
+    installed: &[Resolved],
+    approvals: &[Approval],
+) -> ApprovalAction {
+    let is_from_cluster =
+        |it: &Resolved| matches!(&it.attachment.content, Content::Hook(hook) if hook.script_from.is_some());
+    if request.check(approvals).is_ok() {
+        ApprovalAction::Keep
+    } else if given.is_none_or(|all| all.iter().any(is_from_cluster)) {
+        ApprovalAction::LeaveUnseen
+    } else if references(installed) == request.references {
+        ApprovalAction::LeaveRevoked
+    } else {
+        ApprovalAction::Create
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::ApprovalAction::{Create, Keep, LeaveRevoked, LeaveUnseen};
+    use super::*;
+    use crate::attachment::{Attachment, InlineHook, ScriptSource};
+    use crate::identity::ApplicationId;
+
+    fn watch(kinds: &[&str]) -> Vec<Permission> {
+        vec![serde_json::from_value(json!({"apiGroups": [""], "kinds": kinds, "verbs": ["watch"]})).unwrap()]
+    }
+
+    fn hook(script: &str, script_from: Option<ScriptSource>) -> Vec<Resolved> {
+        let name = "tune".to_owned();
+        let hook =
+            InlineHook { name: name.clone(), script: Some(script.to_owned()), script_from, permissions: Vec::new() };
+        vec![Resolved::new(Attachment { name, content: Content::Hook(hook) }, Vec::new(), None)]
+    }
+
+    #[test]
+    fn permissions_are_approved_unless_those_of_the_installed_revision_are_not() {
+        let application = &ApplicationId::new("shop", "web").unwrap();
+        let old = watch(&["Pod"]);
+        let new = watch(&["Pod", "Secret"]);
+        let request = ApprovalRequest { application, repository: "local", package: "web", permissions: &new };
+        let of_old = [ApprovalRequest { permissions: &old, ..request }.approval()];
+        assert_eq!(of_permissions(&request, None, &[]), Create);
+        assert_eq!(of_permissions(&request, Some(&old), &of_old), Create);
+        assert_eq!(of_permissions(&request, Some(&old), &[]), LeaveRevoked);
+        assert_eq!(of_permissions(&request, Some(&new), &of_old), LeaveRevoked);
+        assert_eq!(of_permissions(&request, Some(&old), &[request.approval()]), Keep);
+    }
+
+    #[test]
+    fn attachments_are_approved_only_if_they_are_new_and_their_text_was_given() {
+        let application = &ApplicationId::new("shop", "web").unwrap();
+        let request = |all: &[Resolved]| AttachmentRequest {
+            application,
+            repository: "local",
+            package: "web",
+            references: references(all),
+        };
+        let inline = hook("new", None);
+        let referred = hook("new", Some(ScriptSource { name: "scripts".to_owned(), key: "tune.js".to_owned() }));
+        assert_eq!(of_attachments(&request(&inline), Some(&inline), &hook("old", None), &[]), Create);
+        assert_eq!(of_attachments(&request(&inline), Some(&inline), &inline, &[]), LeaveRevoked);
+        assert_eq!(of_attachments(&request(&inline), None, &[], &[]), LeaveUnseen);
+        assert_eq!(of_attachments(&request(&referred), Some(&referred), &[], &[]), LeaveUnseen);
+        assert_eq!(of_attachments(&request(&inline), None, &[], &[request(&inline).approval()]), Keep);
+    }
+}

@@ -1,0 +1,243 @@
+//! Internal. What the confirmation of a plan covers, and whether a later plan stays within it.
+//!
+//! A confirmation covers the inputs, the revision that the plan starts from, and each write that cannot be undone by applying the
+//! earlier input again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::Plan;
+use super::rendering::secret_data;
+use crate::event::Failure;
+use crate::identity::ObjectRef;
+use crate::reason::Code;
+
+#[cfg(test)]
+mod tests;
+
+/// Differences that a failure lists.
+const LISTED_MAX: usize = 20;
+
+/// Who applies a release.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum ReleaseOwner {
+    /// Helm or Flux.
+    Helm,
+    /// The operator.
+    Operator,
+    /// A command, without an operator.
+    CommandLine,
+}
+
+impl fmt::Display for ReleaseOwner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Helm => "Helm",
+            Self::Operator => "the operator",
+            Self::CommandLine => "the command line",
+        })
+    }
+}
+
+/// The newest revision of a release when a plan is made.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct BaseRevision {
+    /// Its number.
+    pub number: u32,
+    /// When the release was installed. The numbers begin again after an uninstall.
+    pub first_deployed: Option<String>,
+    /// Who made it.
+    pub owner: ReleaseOwner,
+}
+
+/// The digests of what a plan is made from. None of them allows testing guesses of a secret without access to the cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct InputDigests {
+    /// Of the package's files.
+    pub package: String,
+    /// Of the redacted attachments.
+    pub attachments: String,
+    /// Of the redacted values.
+    pub values: String,
+    /// Of the whole values and attachments, with the UID of the namespace as a key. `None` if that is unknown.
+    pub secrets: Option<String>,
+}
+
+/// A write that happens only if the confirmed plan has shown it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(tag = "action", rename_all = "camelCase", deny_unknown_fields)]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum GuardedWrite {
+    /// An object of the release is deleted.
+    Delete { object: ObjectRef },
+    /// An object is deleted and created again.
+    Recreate { object: ObjectRef },
+    /// A PVC, Namespace or CRD is deleted, also as a dependent of another object, or a CRD loses fields.
+    DeleteData { object: ObjectRef },
+    /// A key of a Secret gets another value or is removed.
+    ChangeSecretKey { object: ObjectRef, key: String },
+    /// A hook deletes an object.
+    HookDelete { hook: String, object: ObjectRef },
+    /// The record of a revision is deleted.
+    PruneRevision { revision: u32 },
+}
+
+impl fmt::Display for GuardedWrite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Delete { object } => write!(f, "delete {object}"),
+            Self::Recreate { object } => write!(f, "recreate {object}"),
+            Self::DeleteData { object } => write!(f, "delete the data of {object}"),
+            Self::ChangeSecretKey { object, key } => write!(f, "change the key {key} of {object}"),
+            Self::HookDelete { hook, object } => write!(f, "let hook '{hook}' delete {object}"),
+            Self::PruneRevision { revision } => write!(f, "delete revision {revision} from the history"),
+        }
+    }
+}
+
+/// What a user agrees to by confirming a plan. A plan file stores it, so a change needs a new format version there.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct PlanScope {
+    /// `NAMESPACE/NAME`.
+    pub release: String,
+    /// Who applies the plan.
+    pub applied_by: ReleaseOwner,
+    /// `None` if the release has no revision.
+    pub base: Option<BaseRevision>,
+    /// Empty for an uninstall.
+    pub inputs: InputDigests,
+    /// The permissions that the package and its attachments get, in words.
+    pub permissions: BTreeSet<String>,
+    /// The writes that cannot be undone.
+    pub writes: BTreeSet<GuardedWrite>,
+}
+
+impl PlanScope {
+    /// Checks a plan that was made after this one was shown. It may write and request less.
+    ///
+    /// # Errors
+    /// `PlanOutdated`, with each difference.
+    pub fn covers(&self, current: &Self) -> Result<(), Failure> {
+        let Self { release, applied_by, base, inputs, permissions, writes } = current;
+        let mut differences = Vec::new();
+        if *release != self.release {
+            return Err(outdated(&[format!("it is the plan of {}", self.release)]));
+        }
+        if *applied_by != self.applied_by {
+            differences.push(format!("it was made for {}, and {applied_by} would apply it", self.applied_by));
+        }
+        if *base != self.base {
+            differences.push(base_difference(self.base.as_ref(), base.as_ref()));
+        }
+        differences.extend(self.inputs.differences(inputs).into_iter().map(str::to_owned));
+        differences.extend(permissions.difference(&self.permissions).map(|it| format!("it would also allow: {it}")));
+        differences.extend(self.not_shown(writes));
+        if differences.is_empty() { Ok(()) } else { Err(outdated(&differences)) }
+    }
+
+    /// Checks writes that are about to be made. A release without a revision has nothing to lose: its first `afterHelm` hooks,
+    /// which no plan can run, may change what the same command has created.
+    ///
+    /// # Errors
+    /// `PlanOutdated`, with each write that was not shown.
+    pub fn allows(&self, writes: &BTreeSet<GuardedWrite>) -> Result<(), Failure> {
+        let differences = Vec::from_iter(self.not_shown(writes));
+        if differences.is_empty() || self.base.is_none() { Ok(()) } else { Err(outdated(&differences)) }
+    }
+
+    /// Checks the package that is about to be applied.
+    ///
+    /// # Errors
+    /// `PlanOutdated`.
+    pub fn allows_package(&self, digest: &str) -> Result<(), Failure> {
+        if self.inputs.package == digest { Ok(()) } else { Err(outdated(&[OTHER_PACKAGE.to_owned()])) }
+    }
+
+    fn not_shown<'a>(&'a self, writes: &'a BTreeSet<GuardedWrite>) -> impl Iterator<Item = String> + 'a {
+        writes.difference(&self.writes).map(|it| format!("it would also {it}"))
+    }
+}
+
+const OTHER_PACKAGE: &str = "the files of the package differ";
+
+impl InputDigests {
+    fn differences(&self, current: &Self) -> Vec<&'static str> {
+        let Self { package, attachments, values, secrets } = current;
+        let mut found = Vec::new();
+        found.extend((*package != self.package).then_some(OTHER_PACKAGE));
+        found.extend((*attachments != self.attachments).then_some("the attachments differ"));
+        found.extend((*values != self.values).then_some("the values differ"));
+        if found.is_empty() && self.secrets.is_some() && *secrets != self.secrets {
+            found.push(match secrets {
+                Some(_) => "a secret value differs, or the plan was made in another cluster",
+                None => "its secret values cannot be compared, because the namespace cannot be read",
+            });
+        }
+        found
+    }
+}
+
+fn base_difference(planned: Option<&BaseRevision>, current: Option<&BaseRevision>) -> String {
+    match (planned, current) {
+        (_, None) => "the release was uninstalled".to_owned(),
+        (None, Some(current)) => format!("the release was installed, and has revision {}", current.number),
+        (Some(planned), Some(current)) if planned.number != current.number => {
+            format!("it starts from revision {}, and the release has revision {}", planned.number, current.number)
+        }
+        (Some(planned), Some(current)) if planned.owner != current.owner => {
+            format!("the release now belongs to {}", current.owner)
+        }
+        (Some(_), Some(_)) => "the release was installed again".to_owned(),
+    }
+}
+
+/// The failure of a command whose plan no longer holds.
+#[must_use]
+pub fn outdated(differences: &[String]) -> Failure {
+    let mut lines = Vec::from_iter(differences.iter().take(LISTED_MAX).map(|it| format!("\n  {it}")));
+    if differences.len() > LISTED_MAX {
+        lines.push(format!("\n  and {} more", differences.len() - LISTED_MAX));
+    }
+    Code::PlanOutdated
+        .failure(format!("the plan no longer holds:{}", lines.concat()))
+        .hint("make and review a new plan")
+}
+
+/// The failure of a command that another one has overtaken.
+#[must_use]
+pub fn overtaken() -> Failure {
+    outdated(&["somebody else has changed the release".to_owned()])
+}
+
+/// The objects that a plan deletes from the release.
+pub fn deletions(plan: &Plan) -> impl Iterator<Item = GuardedWrite> {
+    plan.prune.iter().map(|it| GuardedWrite::Delete { object: it.clone() })
+}
+
+/// The keys that have a value in the Secrets of an earlier revision, and another or none after the plan.
+pub fn secret_changes<'a>(
+    plan: &Plan,
+    earlier: impl IntoIterator<Item = (&'a ObjectRef, &'a Value)>,
+) -> BTreeSet<GuardedWrite> {
+    let earlier = BTreeMap::from_iter(earlier.into_iter().filter(|(target, _)| target.gvk.is_core("Secret")));
+    let objects = plan.objects().map(|it| (&it.target, &it.object));
+    let hooks = plan.running_hooks().map(|(_, it)| (&it.target, &it.object));
+    let mut changes = BTreeSet::new();
+    for (target, wanted) in objects.chain(hooks) {
+        let Some(before) = earlier.get(target) else { continue };
+        let after = secret_data(wanted);
+        for (key, value) in secret_data(before) {
+            if !value.is_empty() && after.get(key) != Some(&value) {
+                changes.insert(GuardedWrite::ChangeSecretKey { object: target.clone(), key: key.to_owned() });
+            }
+        }
+    }
+    changes
+}

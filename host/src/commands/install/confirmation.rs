@@ -1,0 +1,33 @@
+//! Gets the user's consent to a plan, and makes sure that the plan still holds when it is given.
+
+use barbless_domain::reason::Code;
+use barbless_engine::report::Report;
+
+use super::preview::Preview;
+use super::{Request, terminal};
+
+/// Fails if `--plan` names another plan than this one.
+pub(super) fn check_saved(request: &Request<'_>, preview: &Preview) -> Result<(), Report> {
+    Ok(request.saved_plan.as_ref().map_or(Ok(()), |saved| saved.covers(&preview.scope))?)
+}
+
+/// Asks once, unless a flag answers. No flag but `--allow-data-loss` confirms a loss of data.
+///
+/// A prompt can stay open for any time, so the plan is made again after it.
+pub(super) async fn obtain(
+    request: &Request<'_>,
+    preview: Option<&Preview>,
+    plan_again: impl Future<Output = Result<Preview, Report>>,
+) -> Result<(), Report> {
+    let is_confirmed = request.args.yes || request.saved_plan.is_some();
+    let loses_data = preview.is_some_and(|it| it.data_loss.is_some());
+    if is_confirmed && loses_data && !request.args.allow_data_loss {
+        return Err(Report::new(Code::ApprovalRequired.as_str(), "this would delete data; nothing was changed")
+            .hint("check the values and the version, or add --allow-data-loss"));
+    }
+    terminal::confirm(if loses_data { "Apply, and delete this data?" } else { "Apply?" }, is_confirmed)?;
+    match preview {
+        Some(shown) if !is_confirmed => Ok(shown.scope.covers(&Box::pin(plan_again).await?.scope)?),
+        _ => Ok(()),
+    }
+}

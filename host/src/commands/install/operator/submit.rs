@@ -1,0 +1,100 @@
+//! Writes the approvals and the Application, so that a refused Application leaves neither.
+
+use barbless_cluster::{Cluster, crd, harmless};
+use barbless_domain::attachment;
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::install::Progress;
+use barbless_domain::reason::Code;
+use barbless_domain::release::scope;
+use barbless_domain::request::RETRY;
+use barbless_engine::report::Report;
+use serde_json::Value;
+
+use crate::commands::debug::Session;
+use crate::commands::install::application::Draft;
+use crate::commands::install::approvals::{self, Approvals};
+use crate::commands::install::release::Release;
+use crate::commands::install::{Request, ask};
+
+/// Returns the Application as it was written.
+pub(super) async fn write(
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    mut draft: Draft,
+    approvals: &Approvals<'_>,
+) -> Result<Value, Report> {
+    if release.application.as_ref().is_some_and(|it| Progress::of(it) != Progress::Applied) {
+        draft.annotations.insert(RETRY.to_owned(), jiff::Timestamp::now().to_string());
+    }
+    let mut created = Vec::new();
+    let attempt = async {
+        let dry_run = Cluster::new(harmless(session.cluster.client().clone()));
+        let stored = send(session, &dry_run, release, &draft).await?;
+        Box::pin(require_fields(session, request, &draft, &stored)).await?;
+        approvals.create(session, &mut created).await?;
+        send(session, &session.cluster, release, &draft).await
+    };
+    let report = match Box::pin(attempt).await {
+        Ok(written) => return Ok(written),
+        Err(report) => report,
+    };
+    let target = ObjectRef {
+        gvk: crd::gvk("Application"),
+        namespace: release.id.namespace().to_owned(),
+        name: release.id.name().to_owned(),
+    };
+    let live = ask(session, session.cluster.get(&target)).await.unwrap_or_else(|_| release.application.clone());
+    let is_changed = version_of(live.as_ref()) != version_of(release.application.as_ref());
+    let spec = live.map(|mut it| it["spec"].take()).unwrap_or_default();
+    // The write took effect after all, or an overlapping command needs the same approvals.
+    let is_same = |field: &str| spec[field] == draft.object["spec"][field];
+    if !(is_changed && is_same("packageVersion") && attachment::FIELDS.into_iter().all(is_same)) {
+        approvals::withdraw(session, &created).await;
+    }
+    Err(if is_changed && spec != draft.object["spec"] { scope::overtaken().into() } else { report })
+}
+
+/// What the preconditions of a write compare.
+fn version_of(application: Option<&Value>) -> Option<[&Value; 2]> {
+    application.map(|it| [&it["metadata"]["uid"], &it["metadata"]["generation"]])
+}
+
+async fn send(session: &Session, cluster: &Cluster, release: &Release, draft: &Draft) -> Result<Value, Report> {
+    match &release.application {
+        None => ask(session, cluster.create_for_user(&draft.object)).await,
+        Some(live) => ask(session, cluster.replace_spec(live, &draft.object["spec"], &draft.annotations)).await,
+    }
+}
+
+/// Fails if the API server drops a field of the draft that matters, because the operator's CRDs are older than this command.
+async fn require_fields(session: &Session, request: &Request<'_>, draft: &Draft, stored: &Value) -> Result<(), Report> {
+    let is_dropped = |field: &str| {
+        let pointer = format!("/spec/{}", field.replace('.', "/"));
+        let is_set = |value: &Value| !value.is_null() && value.as_array().is_none_or(|it| !it.is_empty());
+        stored.pointer(&pointer).is_none() && draft.object.pointer(&pointer).is_some_and(is_set)
+    };
+    let release_fields = draft.object["spec"]["release"].as_object().into_iter().flatten();
+    let release_fields = release_fields.map(|(key, _)| format!("release.{key}"));
+    let fields = ["dependsOn"].into_iter().chain(attachment::FIELDS).map(str::to_owned).chain(release_fields);
+    let mut dropped = Vec::from_iter(fields.filter(|it| is_dropped(it)));
+    if is_dropped("integerSettings") && !Box::pin(renders_same_with_floats(session, request, draft)).await {
+        dropped.push("integerSettings".to_owned());
+    }
+    if dropped.is_empty() {
+        return Ok(());
+    }
+    let message = format!("the operator's CRDs are older than this command, and lack spec.{}", dropped.join(", spec."));
+    Err(Report::new(Code::BadArguments.as_str(), message)
+        .hint("upgrade the operator and its CRDs, or use the command of its version"))
+}
+
+/// False if that is not known.
+async fn renders_same_with_floats(session: &Session, request: &Request<'_>, draft: &Draft) -> bool {
+    let mut floats = Draft { object: draft.object.clone(), annotations: draft.annotations.clone() };
+    floats.object["spec"]["integerSettings"] = Value::Array(Vec::new());
+    let Ok(wanted) = Box::pin(super::preview(session, request, draft)).await else { return false };
+    Box::pin(super::preview(session, request, &floats))
+        .await
+        .is_ok_and(|it| it.manifest_digest == wanted.manifest_digest)
+}

@@ -1,0 +1,39 @@
+//! The file of `plan --out` and `upgrade --plan`: a plan for people and tools to review, and what applying it may do.
+
+use std::path::Path;
+
+use barbless_domain::reason::Code;
+use barbless_domain::release::scope::PlanScope;
+use barbless_engine::report::{Exit, Report};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::preview::Preview;
+
+const KIND: &str = "Plan";
+const FORMAT_VERSION: u64 = 1;
+
+pub(super) fn write(path: &Path, preview: &Preview) -> Result<(), Report> {
+    let file = json!({"kind": KIND, "formatVersion": FORMAT_VERSION, "scope": preview.scope, "plan": preview.review});
+    std::fs::write(path, format!("{file:#}\n")).map_err(|error| {
+        Report::of(Code::BadArguments.as_str(), &error).at(path.display().to_string()).hint("check the path of --out")
+    })
+}
+
+pub(super) fn read(path: &Path) -> Result<PlanScope, Report> {
+    let refuse = |message: String| {
+        Report::new(Code::BadArguments.as_str(), message)
+            .at(path.display().to_string())
+            .hint("pass a file that `barbless plan --out FILE` of this version has saved")
+            .exit(Exit::Usage)
+    };
+    let bytes = std::fs::read(path).map_err(|error| refuse(format!("the plan cannot be read: {error}")))?;
+    let file: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+    if file["kind"] != KIND {
+        return Err(refuse("this is not a saved plan".to_owned()));
+    }
+    if file["formatVersion"] != FORMAT_VERSION {
+        return Err(refuse(format!("the plan has the format version {}, not {FORMAT_VERSION}", file["formatVersion"])));
+    }
+    PlanScope::deserialize(&file["scope"]).map_err(|error| refuse(format!("the plan is damaged: scope: {error}")))
+}

@@ -1,0 +1,84 @@
+//! The whole plan that commands show: a [`Document`], whose fields are frozen, and what has been added to it.
+
+use std::collections::BTreeSet;
+
+use barbless_domain::release::scope::GuardedWrite;
+use serde::Serialize;
+
+use super::document::{Change, Document};
+use super::steps::short;
+
+/// Internal. Everything in it may be shown.
+#[doc(hidden)]
+#[derive(Debug, Clone, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Review {
+    /// The hooks, the steps and the objects.
+    #[serde(flatten)]
+    pub document: Document,
+    /// The permissions that the package gets, in words. Only a release in a cluster has them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub permissions: Vec<String>,
+    /// Each attachment with its permissions. Only a release in a cluster has them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub attachments: Vec<String>,
+    /// The revisions whose records are deleted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pruned_revisions: Vec<u32>,
+    /// The keys of Secrets that get another value or are removed, each as `Secret/NAME: KEY`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changed_secret_keys: Vec<String>,
+    /// The PVCs, Namespaces and CRDs that are deleted, and the CRDs that lose fields.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub deleted_data: Vec<String>,
+    /// The writes that a confirmation of this plan covers.
+    #[serde(skip)]
+    pub(crate) writes: BTreeSet<GuardedWrite>,
+}
+
+impl Review {
+    /// `writes` are those that the gate has found. Each of them is shown.
+    pub(super) fn new(document: Document, writes: &BTreeSet<GuardedWrite>) -> Self {
+        let mut review = Self {
+            writes: writes.iter().cloned().chain(foreseen_writes(&document)).collect(),
+            document,
+            permissions: Vec::new(),
+            attachments: Vec::new(),
+            pruned_revisions: Vec::new(),
+            changed_secret_keys: Vec::new(),
+            deleted_data: Vec::new(),
+        };
+        for write in writes {
+            match write {
+                GuardedWrite::PruneRevision { revision } => review.pruned_revisions.push(*revision),
+                GuardedWrite::ChangeSecretKey { object, key } => {
+                    review.changed_secret_keys.push(format!("{}: {key}", short(object)));
+                }
+                GuardedWrite::DeleteData { object } => review.deleted_data.push(object.to_string()),
+                GuardedWrite::Delete { object } => {
+                    let is_restored = |it: &super::ObjectPart| {
+                        it.target == *object && matches!(it.change, Change::Change | Change::Unchanged)
+                    };
+                    if review.document.objects.iter().any(is_restored) {
+                        let note = format!("{} is deleted, and created again after an afterHelm hook", short(object));
+                        review.document.notes.push(note);
+                    }
+                }
+                GuardedWrite::Recreate { .. } | GuardedWrite::HookDelete { .. } => {}
+            }
+        }
+        review
+    }
+}
+
+/// The writes that only the dry runs on the API server reveal. A Helm hook is recreated whenever it runs.
+fn foreseen_writes(document: &Document) -> Vec<GuardedWrite> {
+    let recreated = document.objects.iter().filter(|it| it.change == Change::Recreate && it.events.is_empty());
+    let mut writes = Vec::from_iter(recreated.map(|it| GuardedWrite::Recreate { object: it.target.clone() }));
+    for run in &document.hooks {
+        let deleted = run.operations.iter().map(|it| &it.object).filter(|it| it.change == Change::Delete);
+        writes.extend(deleted.map(|it| GuardedWrite::HookDelete { hook: run.hook.clone(), object: it.target.clone() }));
+    }
+    writes
+}

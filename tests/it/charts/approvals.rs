@@ -1,0 +1,58 @@
+//! Which approvals `install` and `upgrade` create for the operator.
+
+use barbless_domain::grant::approval::Approval;
+use serde_json::json;
+
+use super::parity::operator_flags;
+use super::standalone::run;
+use super::{chart, write};
+use crate::support::OperatorEnv;
+
+async fn approvals(env: &OperatorEnv) -> Vec<Approval> {
+    let mut all = env.cluster.approvals().await.unwrap();
+    all.retain(|it| it.is_about("local", "web", env.api.namespace()));
+    all
+}
+
+async fn revoke(env: &OperatorEnv) {
+    let gvk = barbless_cluster::crd::gvk("ApplicationApproval");
+    for approval in env.cluster.list(&gvk, None, "").await.unwrap() {
+        if approval["spec"]["namespaces"] == json!([env.api.namespace()]) {
+            env.cluster.delete_for_user(&approval).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_approves_neither_a_pending_attachment_nor_what_was_revoked() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    chart(&env.path("packages"), "web", &[]);
+    let patches = |text: &str| json!({"patches": [{"target": {"kind": "ConfigMap"}, "patch": format!("data: {{note: {text}}}")}]});
+    write(&env.path("own.yaml"), patches("reviewed").to_string().as_bytes());
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true, "attachments": "Approved"}]));
+    let operator = env.operator(&[]).await;
+    operator.leads().await;
+    let upgrade = |flags: &str| format!("upgrade web packages/web --install --yes {flags} {}", operator_flags(&env));
+
+    // The schema of the Application refuses this dependency.
+    run(&env, &upgrade(&format!("--attach own.yaml --depends-on {}/db", "x".repeat(300))), 1).await;
+    assert_eq!(approvals(&env).await, []);
+
+    run(&env, &upgrade("--attach own.yaml"), 0).await;
+    let given = approvals(&env).await;
+    assert_eq!(given.len(), 2);
+
+    env.change("web", patches("unreviewed")).await;
+    let pending = run(&env, &upgrade("--set a=1"), 6).await;
+    assert!(pending.contains("was not given their text"), "{pending}");
+    assert_eq!(approvals(&env).await, given);
+    assert_eq!(env.config_map("web-config").await["data"]["note"], "reviewed");
+    let for_git = run(&env, &format!("upgrade web packages/web -o yaml {}", operator_flags(&env)), 0).await;
+    assert_eq!(for_git.matches("kind: ApplicationApproval").count(), 1, "{for_git}");
+
+    revoke(&env).await;
+    let revoked = run(&env, &upgrade("--attach own.yaml --set a=2"), 6).await;
+    assert_eq!(revoked.matches("the installed ones have no approval").count(), 2, "{revoked}");
+    assert_eq!(approvals(&env).await, []);
+}

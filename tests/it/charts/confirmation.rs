@@ -1,0 +1,171 @@
+//! A confirmation holds only for the plan that was shown.
+
+use std::process::Stdio;
+
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+use super::parity::{operator_flags, with_operator};
+use super::standalone::{new_env, run};
+use super::{chart, write};
+use crate::support::{OperatorEnv, eventually, text};
+
+const LOGIN: (&str, &str) = (
+    "templates/login.yaml",
+    "{apiVersion: v1, kind: Secret, metadata: {name: '{{ .Release.Name }}'}, stringData: {password: '{{ .Values.password }}'}}",
+);
+const NOTE: (&str, &str) = (
+    "templates/config.yaml",
+    "{apiVersion: v1, kind: ConfigMap, metadata: {name: '{{ .Release.Name }}-config'}, data: {note: '{{ .Values.note }}'}}",
+);
+const CLAIM: (&str, &str) = (
+    "templates/claim.yaml",
+    "{{ if .Values.disk }}{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: '{{ .Release.Name }}'}, \
+     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}{{ end }}",
+);
+/// Runs its arguments on a terminal.
+const ON_TERMINAL: &str = "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))";
+
+/// A command that waits at its question.
+struct Prompt(tokio::process::Child);
+
+impl Prompt {
+    async fn open(env: &OperatorEnv, line: &str) -> Self {
+        let program = env.program();
+        let mut command = tokio::process::Command::new("python3");
+        command.args(["-c", ON_TERMINAL]).arg(program.as_std().get_program()).args(line.split_whitespace());
+        for (name, value) in program.as_std().get_envs() {
+            match value {
+                Some(value) => command.env(name, value),
+                None => command.env_remove(name),
+            };
+        }
+        command.env("NO_PROXY", "127.0.0.1").current_dir(env.path("")).kill_on_drop(true);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut shown = Vec::new();
+        while !text(&shown).contains("[y/N]") {
+            let read = child.stdout.as_mut().unwrap().read_buf(&mut shown).await.unwrap();
+            assert_ne!(read, 0, "{line} asked nothing: {}", text(&shown));
+        }
+        Self(child)
+    }
+
+    /// Says yes, checks the exit code, and returns the rest of the output.
+    async fn confirm(mut self, code: i32) -> String {
+        let mut input = self.0.stdin.take().unwrap();
+        input.write_all(b"y\n").await.unwrap();
+        let output = self.0.wait_with_output().await.unwrap();
+        assert_eq!(output.status.code(), Some(code), "{}", text(&output.stdout));
+        text(&output.stdout)
+    }
+}
+
+async fn note(env: &OperatorEnv, release: &str) -> Value {
+    env.config_map(&format!("{release}-config")).await["data"]["note"].take()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_open_prompt_does_not_undo_or_remove_a_later_upgrade() {
+    let (env, _running) = with_operator(&[LOGIN, NOTE, CLAIM]).await;
+    for (release, own) in [("alone", "--no-operator".to_owned()), ("managed", operator_flags(&env))] {
+        let upgrade = |flags: &str| format!("upgrade {release} packages/web --install --reuse-values {flags} {own}");
+        run(&env, &upgrade("--set password=the-first-one,note=a --yes"), 0).await;
+        Prompt::open(&env, &upgrade("--set note=b")).await.confirm(0).await;
+        assert_eq!(note(&env, release).await, "b");
+
+        let slow = Prompt::open(&env, &upgrade("--set note=c")).await;
+        let uninstall = format!("uninstall {release} --operator-namespace {}", env.api.namespace());
+        let removal = Prompt::open(&env, &uninstall).await;
+        let later = run(&env, &upgrade("--set password=the-second-one,disk=true --yes"), 0).await;
+        assert!(later.contains(&format!("Secret keys that change\n  Secret/{release}: password\n")), "{later}");
+        let secret = env.object("v1", "Secret", release).await;
+
+        let refused = slow.confirm(1).await;
+        assert!(
+            refused.contains("PlanOutdated")
+                && refused.contains("starts from revision 2, and the release has revision 3"),
+            "{refused}"
+        );
+        let refused = removal.confirm(1).await;
+        assert!(refused.contains("would also delete the data of PersistentVolumeClaim"), "{refused}");
+        assert_eq!(env.object("v1", "Secret", release).await, secret);
+        assert_eq!(note(&env, release).await, "b");
+        let claim = env.object("v1", "PersistentVolumeClaim", release).await;
+        assert!(claim.is_object() && claim["metadata"]["deletionTimestamp"].is_null(), "{claim}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_saved_plan_applies_once_and_only_with_its_inputs() {
+    let (env, _running) = with_operator(&[LOGIN, NOTE]).await;
+    for (release, own) in [("alone", "--no-operator".to_owned()), ("managed", operator_flags(&env))] {
+        run(&env, &format!("install {release} packages/web --set password=the-first-one,note=a --yes {own}"), 0).await;
+        let values = "--set password=the-second-one,note=b";
+        run(&env, &format!("plan packages/web --name {release} {values} --out plan.json"), 3).await;
+        let saved = std::fs::read_to_string(env.path("plan.json")).unwrap();
+        for secret in ["the-first-one", "the-second-one", "dGhlLWZpcnN0LW9uZQ", "dGhlLXNlY29uZC1vbmU"] {
+            assert!(!saved.contains(secret), "{saved}");
+        }
+
+        let upgrade = |flags: &str| format!("upgrade {release} packages/web --plan plan.json {flags} {own}");
+        for (flags, difference) in [
+            ("--set password=the-second-one,note=c".to_owned(), "the values differ"),
+            ("--set password=the-third-one,note=b".to_owned(), "a secret value differs"),
+            (format!("{values} --attach patch.yaml"), "the attachments differ"),
+        ] {
+            let refused = run(&env, &upgrade(&flags), 1).await;
+            assert!(refused.contains("PlanOutdated") && refused.contains(difference), "{refused}");
+        }
+        write(&env.path("packages/web/extra.txt"), b"new");
+        assert!(run(&env, &upgrade(values), 1).await.contains("the files of the package differ"));
+        std::fs::remove_file(env.path("packages/web/extra.txt")).unwrap();
+        assert_eq!(note(&env, release).await, "a");
+
+        run(&env, &upgrade(values), 0).await;
+        assert_eq!(note(&env, release).await, "b");
+        assert!(run(&env, &upgrade(values), 1).await.contains("starts from revision 1"));
+    }
+    assert!(run(&env, "upgrade alone packages/web --plan values.yaml", 2).await.contains("not a saved plan"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_overlapping_upgrades_each_one_that_succeeds_keeps_its_value() {
+    let (env, own) = new_env().await;
+    let _server = env.serve(env.api.router()).await;
+    chart(&env.path(""), "web", &[]);
+    run(&env, &format!("install web web --yes {own}"), 0).await;
+    for round in 0..3 {
+        let upgrade = async |key: &str| {
+            let line = format!("upgrade web web --reuse-values --set {key}={round} --yes");
+            let mut program = env.program();
+            program.args(line.split_whitespace()).current_dir(env.path("")).output().await.unwrap()
+        };
+        let outputs = futures::future::join_all(["a", "b"].map(|key| upgrade(key))).await;
+        let config = env.config_map("web-config").await;
+        let values: Value = serde_json::from_str(config["data"]["values"].as_str().unwrap()).unwrap();
+        assert!(outputs.iter().any(|it| it.status.success()), "{outputs:?}");
+        for (key, output) in ["a", "b"].into_iter().zip(outputs) {
+            assert_eq!(output.status.success(), values[key] == round, "{key} in {values}: {output:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_names_the_claims_that_go_with_a_stateful_set() {
+    let set = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {serviceName: db, replicas: 1, \
+               persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}, selector: {matchLabels: {a: b}}, \
+               template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: example.com/c}]}}, \
+               volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}";
+    let (env, own) = new_env().await;
+    let _server = env.serve(env.api.router()).await;
+    chart(&env.path(""), "db", &[("templates/set.yaml", set)]);
+    run(&env, &format!("install db db --yes {own}"), 0).await;
+    let claim = async || env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
+    eventually("the claim", async || claim().await.is_object().then_some(()).ok_or_else(String::new)).await;
+
+    let shown = run(&env, "uninstall db --dry-run", 0).await;
+    let expected = format!("DATA IS DELETED\n  PersistentVolumeClaim {}/data-db-0\n", env.api.namespace());
+    assert!(shown.contains(&expected), "{shown}");
+    run(&env, "uninstall db --yes", 0).await;
+    assert_eq!(env.object("apps/v1", "StatefulSet", "db").await, json!(null));
+}
