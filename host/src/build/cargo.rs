@@ -158,10 +158,15 @@ fn find_module(stdout: impl Read, manifest: &Path) -> Option<PathBuf> {
     }
 }
 
+/// Cargo removes `..` from the paths that it reports.
+fn is_same_file(reported: &Path, given: &Path) -> bool {
+    reported == given || reported.canonicalize().is_ok_and(|it| given.canonicalize().is_ok_and(|given| given == it))
+}
+
 pub(super) fn module_in(message: &[u8], manifest: &Path) -> Option<PathBuf> {
     let message: serde_json::Value = serde_json::from_slice(message).ok()?;
     let is_artifact = message["reason"] == "compiler-artifact";
-    let is_ours = message["manifest_path"].as_str().is_some_and(|path| Path::new(path) == manifest);
+    let is_ours = message["manifest_path"].as_str().is_some_and(|path| is_same_file(Path::new(path), manifest));
     if !is_artifact || !is_ours {
         return None;
     }

@@ -136,6 +136,10 @@ fn the_module_is_found_among_the_messages_of_cargo() {
     assert_eq!(find(message("build-script-executed", "/x/Cargo.toml", "/t/x.wasm")), None);
     assert_eq!(find(message(artifact, "/x/Cargo.toml", "/t/x.so")), None);
     assert_eq!(find("no JSON".to_owned()), None);
+
+    let reported = message(artifact, concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"), "/t/x.wasm");
+    let given = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src/../Cargo.toml"));
+    assert_eq!(cargo::module_in(reported.as_bytes(), given), Some(PathBuf::from("/t/x.wasm")));
 }
 
 #[test]
