@@ -1,9 +1,9 @@
-//! Which approvals `install` and `upgrade` create for the operator.
+//! Which approvals `install` and `upgrade` create for the operator, and that a refused Application leaves none.
 
 use barbless_domain::grant::approval::Approval;
 use serde_json::json;
 
-use super::parity::operator_flags;
+use super::parity::{operator_flags, with_operator};
 use super::standalone::run;
 use super::{chart, write};
 use crate::support::OperatorEnv;
@@ -55,4 +55,27 @@ async fn an_upgrade_approves_neither_a_pending_attachment_nor_what_was_revoked()
     let revoked = run(&env, &upgrade("--attach own.yaml --set a=2"), 6).await;
     assert_eq!(revoked.matches("the installed ones have no approval").count(), 2, "{revoked}");
     assert_eq!(approvals(&env).await, []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_field_that_an_older_crd_lacks_stops_the_command_if_it_matters() {
+    let tag = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web-config}, data: {tag: '{{ .Values.tag }}'}}";
+    let (env, _running) = with_operator(&[("templates/config.yaml", tag)]).await;
+    let mut crd = barbless_cluster::crds().swap_remove(0);
+    let spec = &mut crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"];
+    spec.as_object_mut().unwrap().remove("integerSettings").unwrap();
+    spec["release"]["properties"].as_object_mut().unwrap().remove("historyLimit").unwrap();
+    let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/applications.deckhouse.io";
+    env.request("PATCH", path, &json!({"spec": {"versions": crd["spec"]["versions"]}})).await.unwrap();
+
+    let install = |flags: &str| format!("install web packages/web --yes {flags} {}", operator_flags(&env));
+    for (flags, field) in
+        [("--set tag=20261229", "spec.integerSettings"), ("--history-max 2", "spec.release.historyLimit")]
+    {
+        let refused = run(&env, &install(flags), 2).await;
+        assert!(refused.contains(&format!("older than this command, and lack {field}")), "{refused}");
+        assert_eq!(approvals(&env).await, []);
+    }
+    run(&env, &install("--set tag=3"), 0).await;
+    assert_eq!(env.config_map("web-config").await["data"]["tag"], "3");
 }
