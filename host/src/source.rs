@@ -6,7 +6,7 @@ mod helm_config;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use barbless_catalog::image::{Image, Part};
+use barbless_catalog::image::{Image, Part, digest};
 use barbless_catalog::pull;
 use barbless_catalog::registry::Registry;
 use barbless_domain::catalogue::chart_index::Entry;
@@ -40,6 +40,8 @@ pub(crate) struct Origin {
     pub(crate) package_name: String,
     /// `spec.packageVersion` of an Application.
     pub(crate) version: String,
+    /// The digest that an operator would pin: of the manifest in a registry, or of the archive of an index.
+    pub(crate) digest: String,
     /// The spec of a PackageRepository that offers the package, without credentials. For a Helm chart, `charts` has one
     /// entry, whose `versions` is exactly this version: a scan downloads every version in the range.
     pub(crate) repository: Value,
@@ -118,7 +120,7 @@ async fn from_registry(reference: &str, flags: &ChartSource) -> Result<Resolved,
     // A personal login must not be copied into a cluster that does not need it.
     let is_public = stored.is_some() && offers(&Registry::new(anonymous.clone())?).await == Ok(true);
     let access = if is_public { &anonymous } else { &registry.access };
-    let mut origin = Origin::new(&id, &format!("oci://{}", access.address()), access);
+    let mut origin = Origin::new(&id, &format!("oci://{}", access.address()), access, root.clone());
     if access.plain_http {
         origin.repository["registry"]["scheme"] = json!("HTTP");
     }
@@ -135,7 +137,8 @@ async fn from_index(repository: helm_config::Repository, name: &str, flags: &Cha
     let archive = Box::pin(client.chart_archive(&version.to_string(), &versions[version])).await?;
     let mut resolved = Resolved::of_archive(name, &archive)?;
     let id = resolved.identify().filter(|id| id.package() == package_name(name) && id.version() == version);
-    resolved.origin = id.map(|id| Origin::new(&id, &client.access.url(), &client.access).with_chart());
+    resolved.origin =
+        id.map(|id| Origin::new(&id, &client.access.url(), &client.access, digest(&archive)).with_chart());
     Ok(resolved)
 }
 
@@ -209,13 +212,19 @@ impl Resolved {
 }
 
 impl Origin {
-    fn new(id: &VersionId, repo: &str, access: &Access) -> Self {
+    fn new(id: &VersionId, repo: &str, access: &Access, digest: String) -> Self {
         let mut repository = json!({"registry": {"repo": repo}});
         if !access.ca.is_empty() {
             repository["registry"]["ca"] = json!(access.ca);
         }
         let credentials = access.credentials.clone().map(|it| (it.user, it.password));
-        Self { package_name: id.package().to_owned(), version: id.version().to_string(), repository, credentials }
+        Self {
+            package_name: id.package().to_owned(),
+            version: id.version().to_string(),
+            digest,
+            repository,
+            credentials,
+        }
     }
 
     fn with_chart(mut self) -> Self {

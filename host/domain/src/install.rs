@@ -124,6 +124,19 @@ pub fn offering(live: &Value, wanted: &Value) -> Result<Value, Failure> {
     Ok(spec)
 }
 
+/// Checks that the operator would install the content with the digest `planned`. `published` is the package version in its catalog.
+///
+/// # Errors
+/// `TagMoved`, if the catalog has pinned other content.
+pub fn check_pin(published: &Value, planned: &str) -> Result<(), Failure> {
+    match published["status"]["bundle"]["digest"].as_str() {
+        Some(pinned) if pinned != planned => Err(Code::TagMoved
+            .failure(format!("the version was published again as {planned}, and the operator installs {pinned}"))
+            .hint("publish the change as a new version")),
+        _ => Ok(()),
+    }
+}
+
 /// The hooks that run on a schedule or when objects change, and so need an operator.
 #[must_use]
 pub fn background_hooks(hooks: &[HookDeclaration]) -> Vec<&str> {

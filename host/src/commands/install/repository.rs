@@ -7,7 +7,7 @@ use barbless_cluster::crd;
 use barbless_domain::catalogue::usage::Kind;
 use barbless_domain::catalogue::{LOCAL, METADATA_LOADED, SCAN_ANNOTATION, VersionId};
 use barbless_domain::install::{
-    RepositoryChoice, choose_repository, is_same_source, offering, other_manager, repository_name,
+    RepositoryChoice, check_pin, choose_repository, is_same_source, offering, other_manager, repository_name,
 };
 use barbless_domain::reason::Code;
 use barbless_engine::format::{list, text_of};
@@ -96,7 +96,7 @@ impl Repository {
             (None, Some(own)) if request.chart.origin.is_none() => return Err(other(own)),
             (None, _) => {}
         }
-        let Origin { package_name, repository: wanted, .. } = origin(request)?;
+        let Origin { package_name, repository: wanted, digest, .. } = origin(request)?;
         let name = repository_name(&release.id, package_name, wanted);
         let all = ask(session, session.cluster.list(&crd::gvk("PackageRepository"), None, "")).await;
         let all = all.map_err(|report| report.hint("name a repository that has the chart with --repository"))?;
@@ -119,8 +119,11 @@ impl Repository {
         };
         let mut found = Self::existing(text_of(&live["metadata"]["name"]));
         let (spec, version) = (offering(&live["spec"], wanted)?, found.version(request)?);
-        let is_listed = ask_if_allowed(session, session.cluster.package_version(&version)).await? != Some(None);
-        if spec != live["spec"] || !is_listed {
+        let published = ask_if_allowed(session, session.cluster.package_version(&version)).await?;
+        if let Some(Some(published)) = &published {
+            check_pin(published, digest)?;
+        }
+        if spec != live["spec"] || published == Some(None) {
             found.change = Change::Extend { live: live.clone(), spec };
         }
         Ok(found)
@@ -232,7 +235,9 @@ impl Repository {
             let is_scanned =
                 status["observedGeneration"] == written["metadata"]["generation"] && *status != written["status"];
             let problem = match loaded {
-                Some(loaded) if loaded["status"] == "True" => break,
+                Some(loaded) if loaded["status"] == "True" => {
+                    return Ok(check_pin(&published, &origin(request)?.digest)?);
+                }
                 _ if !is_scanned => None,
                 Some(loaded) => Some(loaded),
                 None => list(&status["conditions"]).iter().find(|it| it["status"] == "False"),

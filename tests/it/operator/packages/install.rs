@@ -48,6 +48,14 @@ async fn one_command_writes_the_repository_the_approval_and_the_application() {
     let printed = run(&env, &format!("upgrade {chart} -o yaml"), 0).await;
     assert!(printed.contains("1.0.0 || 2.0.0"), "{printed}");
 
+    // The operator keeps the content that it has pinned.
+    let hotfix = archive("2.0.0", "hotfix");
+    server.put("/hotfix.tgz", hotfix.clone());
+    server.put("/index.yaml", index(&[entry("2.0.0", "hotfix.tgz", &hotfix)]));
+    let refused = run(&env, &format!("upgrade {chart} --yes"), 1).await;
+    assert!(refused.contains("TagMoved"), "{refused}");
+    server.put("/index.yaml", index(&entries));
+
     // `kubectl delete -f` on the printed objects deletes the approval first.
     let approvals = env.request("GET", &format!("/apis/{API}/applicationapprovals"), &json!({})).await.unwrap();
     let ours = approvals["items"].as_array().unwrap().iter().filter(|it| it["spec"]["packageRepositoryName"] == name);
