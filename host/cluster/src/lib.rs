@@ -40,6 +40,7 @@ mod review;
 mod seen;
 mod served;
 mod standalone;
+mod stateful_sets;
 mod trust;
 mod user_objects;
 mod watch;

@@ -113,7 +113,7 @@ impl Cluster {
     /// jq patch.
     ///
     /// # Guarantees
-    /// An object of another application, a release record or an object outside the application's namespace is not
+    /// An object of another release, a release record or an object outside the application's namespace is not
     /// changed, whatever the operation says; which namespaces a module reaches is up to its grant.
     /// A patch cannot change name, namespace or uid. Owner references lead to
     /// existing owners in the same namespace.
@@ -292,6 +292,8 @@ impl Work<'_> {
             let message = format!("{} has no subresource {:?}", self.operation.target.gvk, subresource.as_str());
             return Err(Refusal::bad(Code::SubresourceNotServed.as_str(), message));
         }
+        let sets = Box::pin(self.cluster.sets_of_claim(&self.operation.target)).await?;
+        grant::allows_claim(self.application, self.operation, &sets).into_result()?;
         let mut pause = CONFLICT_PAUSE;
         let mut in_doubt = false;
         match Box::pin(self.merge_into_watched_copy()).await {

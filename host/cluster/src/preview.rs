@@ -145,7 +145,8 @@ impl Cluster {
         let kept = plan.kept.iter().map(|target| look.kept(target).boxed());
         // Collected before they are polled: the compiler cannot prove that a stream of borrowing closures is `Send`.
         let work: Vec<Work<'_>> = definitions.chain(hooks).chain(objects).chain(prune).chain(kept).collect();
-        futures::stream::iter(work).buffered(PARALLEL).try_collect().await
+        let forecast: Vec<Foreseen> = futures::stream::iter(work).buffered(PARALLEL).try_collect().await?;
+        Box::pin(self.foresee_resizes(plan, &look.rules, forecast)).await
     }
 
     /// What an operation of a hook would do, by the same code that carries it out.

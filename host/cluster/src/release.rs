@@ -35,9 +35,11 @@ mod ownership;
 mod pods;
 mod precondition;
 mod remove;
+mod resize;
 mod waiter;
 
 pub(crate) use apply::{is_immutable, is_job};
+pub(crate) use data_loss::DataLossFinder;
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
 pub(crate) use ownership::{claimed_by, foreign_owner, must_be_ours, owner_before_deletion, with_creator};

@@ -16,13 +16,16 @@ use crate::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
 use crate::grant::needs::{self, MissingPermission};
 use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
 use crate::grant::{self, Grant};
-use crate::identity::ObjectRef;
+use crate::identity::{ApplicationId, ObjectRef};
 use crate::reason::Code;
 use crate::release::scope::{self, GuardedWrite, PlanScope};
 use crate::release::{HookEvent, Plan, ReleaseAction};
 
+mod operations;
 #[cfg(test)]
 mod tests;
+
+pub use operations::{AdmittedOperations, admit_operations};
 
 /// What the administrator allows today, for the package version that a plan comes from.
 #[derive(Debug, Clone)]
@@ -312,6 +315,15 @@ pub fn check_deletion(plan: &Plan, rule: DeletionRule, at_risk: DataAtRisk) -> R
         ReleaseAction::Uninstall => "suspension",
         action => action.as_str(),
     };
+    check_data_loss(operation, &plan.application, rule, at_risk)
+}
+
+fn check_data_loss(
+    operation: &'static str,
+    application: &ApplicationId,
+    rule: DeletionRule,
+    at_risk: DataAtRisk,
+) -> Result<DeletionVerdict, Answer> {
     let is_empty = at_risk.is_empty();
     let DataAtRisk { deleted, narrowed, annotation: given } = at_risk;
     let request = |generation| DeletionRequest::new(operation, generation, deleted).with_narrowed(generation, narrowed);
@@ -323,7 +335,7 @@ pub fn check_deletion(plan: &Plan, rule: DeletionRule, at_risk: DataAtRisk) -> R
             let request = request(generation);
             match request.accept(&given) {
                 Some(accepted) => Ok(DeletionVerdict::Approved { request, given, accepted }),
-                None => Err(PendingDecision::deletion(&request, &plan.application).into()),
+                None => Err(PendingDecision::deletion(&request, application).into()),
             }
         }
     }

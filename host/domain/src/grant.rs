@@ -45,6 +45,8 @@ mod webhook;
 #[doc(inline)]
 pub use barbless_api::permission::{Permission, Verb};
 pub(crate) use kinds::{is_built_in, is_host_kind, is_host_plural};
+#[doc(hidden)]
+pub use object::allows_claim;
 pub use object::{allows_object, check_result, other_owner};
 pub(crate) use object::{has_host_label, passes_for_record};
 pub use patch::check_patch;

@@ -18,6 +18,8 @@ use crate::reason::Code;
 
 mod accept;
 pub mod adoption;
+#[doc(hidden)]
+pub mod claims;
 pub mod conflict;
 pub mod data_loss;
 mod definition;
@@ -62,6 +64,8 @@ pub mod tracking;
 pub mod transition;
 mod unchanged;
 mod unquoted;
+#[doc(hidden)]
+pub mod volumes;
 mod workload;
 
 #[doc(hidden)]

@@ -34,6 +34,7 @@ mod development;
 mod document;
 mod module;
 mod request;
+mod resizes;
 mod review;
 mod steps;
 mod target;

@@ -432,7 +432,7 @@ reasons! {
             .fix("Render token Secrets in templates, and only for a ServiceAccount of the package."),
         ForeignNamespace(Denied, "The package refers to a namespace that it may not use.")
             .fix("Leave the namespace out."),
-        ForeignObject(Denied, "The object belongs to another application or module."),
+        ForeignObject(Denied, "The object belongs to another application, module or Helm release."),
         HostMetadata(Denied, "A hook sets or removes a label or annotation that Barbless manages.")
             .fix("Leave the label or annotation as it is."),
         HostObject(Denied, "The object belongs to Barbless itself, or is or refers to a release record."),

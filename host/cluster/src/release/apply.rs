@@ -7,7 +7,7 @@ use barbless_domain::release::conflict::{self, Settled};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
-    check_definition, is_permanent, stale, without_foreign_conversion,
+    check_definition, is_permanent, stale, volumes, without_foreign_conversion,
 };
 use serde_json::{Value, json};
 
@@ -20,7 +20,7 @@ use crate::record::helm_managers;
 use crate::request::{Target, metadata};
 
 /// Manager of the replicas that an object got when it was created.
-const INITIAL_MANAGER: &str = "barbless-initial";
+pub(super) const INITIAL_MANAGER: &str = "barbless-initial";
 /// Applies that taking a field needs: the first, one over a known resource version, and the forced one.
 const APPLIES_PER_ATTEMPT: u32 = 3;
 
@@ -57,6 +57,12 @@ impl Run<'_> {
                 (before, anew) = (None, true);
             }
             _ => {}
+        }
+        let resized;
+        if volumes::may_be_resized(self.plan, target, object, before) {
+            resized = Box::pin(self.resize_volumes(step, target, object, before)).await?;
+            anew |= uid(before) != uid(resized.as_ref());
+            before = resized.as_ref();
         }
         let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable) || is_job(target);
         let may_be_made_anew = asked && !policies.contains(&ResourcePolicy::SkipRecreate);

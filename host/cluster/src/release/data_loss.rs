@@ -7,12 +7,17 @@ use barbless_domain::release::Plan;
 use barbless_domain::release::data_loss::{
     Candidate, candidates, claim_ordinal, deletes_claims, holds_data, lost_ordinals, may_own_claims, names_owner,
 };
+use barbless_domain::release::volumes::may_be_resized;
 use serde_json::Value;
 
 use super::{is_immutable, owner_before_deletion};
 use crate::application::MANAGER;
 use crate::request::{Target, metadata};
 use crate::{Cluster, Error, harmless};
+
+mod operations;
+
+pub(crate) use operations::DataLossFinder;
 
 /// How many levels of owner references are followed from a PVC.
 const OWNER_DEPTH: usize = 4;
@@ -92,7 +97,12 @@ impl Cluster {
             }
         }
         for set in plan.objects().filter(|it| deletes_claims(&it.object, "whenScaled")) {
-            let Some(live) = self.get_any_version(&set.target).await? else { continue };
+            let mut live = self.get_any_version(&set.target).await?;
+            // The Pods of an interrupted replacement still run.
+            if live.is_none() && may_be_resized(plan, &set.target, &set.object, None) {
+                live = self.replaced_set(&plan.application, &set.target).await?.map(|it| it.stand_in(&set.object));
+            }
+            let Some(live) = live else { continue };
             for lost in lost_ordinals(&live, &set.object, MANAGER).into_iter().filter(|it| !it.is_empty()) {
                 owners.entry(&set.target.namespace).or_default().scaled.push((live.clone(), lost));
             }

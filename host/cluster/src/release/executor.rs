@@ -84,6 +84,9 @@ impl Cluster {
             let (asks, _asked) = mpsc::channel(1);
             let run = Run::new(self, plan, options, prepared.clone(), asks, ReleaseRecorder::default());
             prepared.live = run.in_time(run.owned_objects(take_over)).await?;
+            for it in &plan.objects {
+                super::resize::needs_replacement(plan, &it.target, &it.object, prepared.live.get(&it.target))?;
+            }
         }
         Ok(prepared)
     }

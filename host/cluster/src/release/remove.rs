@@ -2,6 +2,7 @@
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::Propagation;
+use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{Directives, Outcome, StepId, is_kept, is_permanent, why_kept};
 use serde_json::Value;
 
@@ -14,12 +15,17 @@ use crate::request::{Target, metadata};
 impl Run<'_> {
     /// Deletes an object that an earlier apply left, if it is still ours and nothing keeps it.
     pub(super) async fn delete(&self, target: &ObjectRef, propagation: Propagation) -> Result<Ended, ReleaseError> {
-        self.delete_if(target, propagation, |live| match owner_before_deletion(self.application(), target, live) {
+        let left = |live: &Value| match owner_before_deletion(self.application(), target, live) {
             Some(owner) => Some(format!("it belongs to {owner}")),
             None if is_kept(live) => Some("its resource policy keeps it".to_owned()),
             None => None,
-        })
-        .await
+        };
+        let ended = self.delete_if(target, propagation, left).await?;
+        // It may be absent because its replacement was interrupted.
+        if ended.outcome == Outcome::Done && is_stateful_set(&target.gvk) {
+            self.cluster.forget_replaced_set(self.application(), target).await?;
+        }
+        Ok(ended)
     }
 
     /// Deletes an object that this operation applied: the one with this uid. Without one, what is there is looked at.

@@ -10,6 +10,7 @@ use crate::identity::{ApplicationId, ObjectRef, can_hold_record, is_release_reco
 use crate::limits;
 use crate::operation::{Action, Operation, Subresource};
 use crate::reason::Code;
+use crate::release::claims::other_release;
 
 /// Name and value of the label that the objects of the host itself carry.
 pub(super) const HOST_LABEL: (&str, &str) = ("app.kubernetes.io/name", "barbless");
@@ -56,6 +57,19 @@ pub fn allows_object(application: &ApplicationId, operation: &Operation, object:
     touch(application, operation, object).into()
 }
 
+/// Internal. May an operation touch a PVC whose name comes from a claim template of these StatefulSets?
+#[doc(hidden)]
+#[must_use]
+pub fn allows_claim(application: &ApplicationId, operation: &Operation, sets: &[Value]) -> Decision {
+    let check = |set: &Value| {
+        let Some(other) = other_release(application, set) else { return Ok(()) };
+        let name = set["metadata"]["name"].as_str().unwrap_or_default();
+        let why = format!("the PVC belongs to StatefulSet {name} of {other}");
+        refuse(Code::ForeignObject.as_str(), operation, why, "use an object of this application")
+    };
+    sets.iter().try_for_each(check).into()
+}
+
 fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> Checked {
     if !object.is_object() {
         return refuse(Code::BadOperation.as_str(), operation, "the object is not a JSON object", "pass a JSON object");
@@ -76,8 +90,8 @@ fn touch(application: &ApplicationId, operation: &Operation, object: &Value) -> 
             );
         }
     }
-    if let Some(other) = other_owner(application, object) {
-        let why = format!("the object belongs to application '{other}'");
+    if let Some(other) = other_release(application, object) {
+        let why = format!("the object belongs to {other}");
         return refuse(Code::ForeignObject.as_str(), operation, why, "use an object of this application");
     }
     if passes_for_record(&operation.target, object) {

@@ -43,7 +43,7 @@ impl App {
         if matches!(answer, Answer::HookRan { .. }) {
             self.end_wait_for_hook();
         }
-        if self.ends_approval(&task, &answer) {
+        if self.ends_approval(&task, &answer) && self.hooks_awaiting_approval().next().is_none() {
             self.used_approval = self.input().and_then(|it| it.requests.deletion_approval.clone());
         }
         if matches!(answer, Answer::Rendered(_)) && self.detects_drift() {

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use super::App;
 use super::task::{DisableAt, Task};
-use crate::approval::{APPROVAL_REQUIRED, DELETION_CHECK_FAILED, PendingDeletion, PendingPermissions, PendingSubject};
+use crate::approval::{
+    APPROVAL_REQUIRED, DELETION_CHECK_FAILED, PendingDeletion, PendingPermissions, PendingSubject, requested_id,
+};
 use crate::effect::{Cause, Effect, Signal};
 use crate::event::Failure;
 use crate::grant::approval::AWAITING_APPROVAL;
@@ -53,7 +55,22 @@ impl App {
     /// Why an operation waits before it deletes data.
     pub(crate) fn awaited_approval(&self) -> Option<&Failure> {
         let failure = self.lifecycle.head().filter(|head| !head.cancelled).and_then(|head| head.failure.as_ref());
-        failure.filter(|it| it.reason == APPROVAL_REQUIRED).or(self.facts.postponed_suspension.as_ref())
+        let of_lifecycle =
+            failure.filter(|it| it.reason == APPROVAL_REQUIRED).or(self.facts.postponed_suspension.as_ref());
+        let mut all = of_lifecycle.into_iter().chain(self.hooks_awaiting_approval());
+        // If several wait, the message has to describe the request that `status.pendingDeletion` has.
+        let is_pending = |failure: &&Failure| match self.pending.as_deref() {
+            Some(PendingSubject::Deletion(pending)) => requested_id(&failure.message) == Some(&pending.id),
+            _ => false,
+        };
+        let first = all.next();
+        first.filter(is_pending).or_else(|| all.find(is_pending)).or(first)
+    }
+
+    /// The failures of the runs in hook queues that wait before they delete data.
+    pub(super) fn hooks_awaiting_approval(&self) -> impl Iterator<Item = &Failure> {
+        let heads = self.hooks.values().filter_map(|queue| queue.head()).filter(|head| !head.cancelled);
+        heads.filter_map(|head| head.failure.as_ref()).filter(|it| it.reason == APPROVAL_REQUIRED)
     }
 
     /// Takes a suspension that may not begin out of the queue. False for any other failure.

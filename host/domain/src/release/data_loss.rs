@@ -164,17 +164,35 @@ pub fn is_claim_of(
         })
 }
 
+/// Whether another field manager has the replicas of a workload, or gets them before the next apply.
+pub(super) fn is_scaled_by_other(live: &Value, manager: &str) -> bool {
+    field_managers(live).any(|it| it["manager"] != manager && has_replicas(it))
+        || super::volumes::has_kept_replicas(live)
+}
+
+/// Whether a workload keeps its replicas when `manager` leaves them out. They may have no manager at all: the API server does
+/// not record who writes the `scale` subresource while nobody has that field.
+fn keeps_replicas(live: &Value, manager: &str) -> bool {
+    let own = || field_managers(live).filter(|it| it["manager"] == manager);
+    is_scaled_by_other(live, manager) || (own().next().is_some() && !own().any(has_replicas))
+}
+
+fn field_managers(live: &Value) -> impl Iterator<Item = &Value> {
+    live["metadata"]["managedFields"].as_array().into_iter().flatten()
+}
+
+fn has_replicas(entry: &Value) -> bool {
+    entry["fieldsV1"]["f:spec"]["f:replicas"].is_object()
+}
+
 /// The ordinals that a StatefulSet loses when `manager` applies `wanted`.
 #[must_use]
 pub fn lost_ordinals(live: &Value, wanted: &Value, manager: &str) -> [Range<u64>; 2] {
     let start = |set: &Value| set["spec"]["ordinals"]["start"].as_u64().unwrap_or(0);
     let before = live["spec"]["replicas"].as_u64().unwrap_or(1);
-    let mut managers = live["metadata"]["managedFields"].as_array().into_iter().flatten();
-    let scaled_by_other =
-        managers.any(|it| it["manager"] != manager && it["fieldsV1"]["f:spec"]["f:replicas"].is_object());
     let given = wanted["spec"]["replicas"].as_u64().filter(|_| Directives::of(wanted).replicas_on_creation.is_none());
     // A field that its only manager leaves out goes back to the default.
-    let after = given.unwrap_or(if scaled_by_other { before } else { 1 });
+    let after = given.unwrap_or(if keeps_replicas(live, manager) { before } else { 1 });
     let end = start(live).saturating_add(before);
     [start(live)..start(wanted).min(end), start(wanted).saturating_add(after).max(start(live))..end]
 }

@@ -209,7 +209,8 @@ impl Directives {
     /// # Errors
     /// Every annotation whose value is wrong.
     pub fn read(object: &Value) -> Result<Self, Vec<BadAnnotation>> {
-        let (directives, bad) = Self::parse(object);
+        let (directives, mut bad) = Self::parse(object);
+        bad.extend(super::volumes::bad_annotation(object, &directives));
         if bad.is_empty() { Ok(directives) } else { Err(bad) }
     }
 

@@ -88,7 +88,7 @@ fn is_zero(value: &Value) -> bool {
     }
 }
 
-fn quantity(value: &Value) -> Option<f64> {
+pub(super) fn quantity(value: &Value) -> Option<f64> {
     let Some(text) = value.as_str() else { return value.as_f64() };
     let scaled = SUFFIXES.iter().find_map(|(suffix, factor)| Some((text.strip_suffix(suffix)?, *factor)));
     let (number, factor) = scaled.unwrap_or((text, 1.0));

@@ -7,9 +7,11 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, HookWriter};
+use barbless_domain::approval::PendingDecision;
 use barbless_domain::attachment::hidden;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
+use barbless_domain::gate::{AdmittedOperations, DeletionRule};
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::{RELEASE_SNAPSHOT, Trigger};
@@ -27,7 +29,7 @@ use tokio::time::Instant;
 use self::external::Granted;
 use super::bindings::Bindings;
 use super::environment::stop::Stop;
-use super::environment::{Environment, denied, locked};
+use super::environment::{Environment, denied, into_failure, locked};
 use super::gate::{Gate, permissions, policy};
 use super::package::jq::JqPatches;
 use super::package::values::{check_values, commit_values, sees_secrets, visible_to};
@@ -37,6 +39,7 @@ use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use crate::run_store::{Circumstances, Inputs, shown};
 
 pub(crate) mod after_render;
+pub(crate) mod data_loss;
 pub(crate) mod denial;
 pub(crate) mod external;
 mod foreground;
@@ -71,6 +74,7 @@ pub(crate) async fn run(
     hook: &str,
     trigger: Trigger,
     attempt: u32,
+    rule: DeletionRule,
     stop: &Stop,
 ) -> Result<Answer, Failure> {
     let (runner, package) = runner.of_hook(hook)?;
@@ -93,7 +97,7 @@ pub(crate) async fn run(
         }
     };
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
-    let (results, verdict) = settle(runner, &package, hook, &outcome, stop).await;
+    let (results, verdict) = settle(runner, &package, hook, &outcome, rule, stop).await;
     let denied_reads = std::mem::take(&mut *locked(&responder.denied_reads));
     let verdict = match verdict {
         Err(refusal) => Err(Box::pin(refusal.completed(runner, &package, hook, &outcome, denied_reads, stop)).await),
@@ -102,6 +106,7 @@ pub(crate) async fn run(
     let end = match &verdict {
         Err(Refusal::Output(what)) => RunEnd::BadOutput { what: what.message.clone() },
         Err(Refusal::Denied(what)) => RunEnd::Denied { what: what.message.clone() },
+        Err(Refusal::NeedsApproval(pending)) => RunEnd::Denied { what: pending.failure.message.clone() },
         Err(Refusal::Operation(what)) => RunEnd::OperationRefused { what: what.message.clone() },
         Err(Refusal::Late(what)) => RunEnd::Unsettled { what: what.message.clone() },
         Err(Refusal::Stopped(what)) => RunEnd::Unsettled { what: what.clone() },
@@ -114,6 +119,7 @@ pub(crate) async fn run(
     match verdict {
         Ok(values_changed) => Ok(Answer::HookRan { values_changed }),
         Err(Refusal::Stopped(_)) => Ok(Answer::Cancelled),
+        Err(Refusal::NeedsApproval(pending)) => Ok(Answer::NeedsApproval(pending)),
         Err(
             Refusal::Run(failure)
             | Refusal::Output(failure)
@@ -188,6 +194,8 @@ enum Refusal {
     Output(Failure),
     /// It asked for something that is not granted.
     Denied(Failure),
+    /// Its operations would delete data.
+    NeedsApproval(Box<PendingDecision>),
     /// The API server refused an operation.
     Operation(Failure),
     /// It took too long to carry out what it asked for.
@@ -253,6 +261,7 @@ async fn settle(
     package: &LoadedPackage,
     hook: &str,
     outcome: &RunOutcome,
+    rule: DeletionRule,
     stop: &Stop,
 ) -> (Results, Result<bool, Refusal>) {
     let RunEffects { operations, values, failure: failed, .. } = outcome.effects(hook);
@@ -296,6 +305,26 @@ async fn settle(
             }
         }
     }
+    let writer = policy::hook_writer(&runner.gate, package.origin());
+    let admitted = tokio::select! {
+        biased;
+        admitted = Box::pin(data_loss::admit(runner, &writer, hook, rule, &checked)) => admitted,
+        why = until.reached() => {
+            let results = skipped(&wanted);
+            let refusal = Refusal::unsettled(hook, &why, &results);
+            return (results, Err(refusal));
+        }
+    };
+    let admitted = match admitted {
+        Ok(admitted) => admitted,
+        Err(answer) => {
+            let refusal = match answer {
+                Answer::NeedsApproval(pending) => Refusal::NeedsApproval(pending),
+                answer => Refusal::Operation(into_failure(&answer)),
+            };
+            return (skipped(&wanted), Err(failed.map_or(refusal, Refusal::Run)));
+        }
+    };
     let _one_at_a_time = if !values.is_empty() {
         // Others hold it for as long as their own operations take, which is bounded.
         let held = tokio::select! {
@@ -314,7 +343,8 @@ async fn settle(
         None
     };
     let executor = OperationExecutor {
-        writer: policy::hook_writer(&runner.gate, package.origin()),
+        writer,
+        admitted,
         jq: JqPatches::new(&runner.packages),
         waits_on: package.follows_addon_operator(hook).then_some(&runner.env.cluster),
     };
@@ -434,6 +464,7 @@ trait Perform: Sync {
 /// Applies the operations of an application to its cluster.
 struct OperationExecutor<'a> {
     writer: HookWriter,
+    admitted: AdmittedOperations,
     jq: JqPatches<'a>,
     /// Set if foreground deletions are waited for.
     waits_on: Option<&'a Cluster>,
@@ -442,7 +473,7 @@ struct OperationExecutor<'a> {
 impl Perform for OperationExecutor<'_> {
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
         Box::pin(async move {
-            let result = self.writer.apply(operation, &self.jq).await;
+            let result = self.writer.apply(operation, &self.jq, &self.admitted).await;
             if let (Some(cluster), OperationResult::Done) = (self.waits_on, &result) {
                 foreground::wait_until_gone(cluster, operation).await;
             }

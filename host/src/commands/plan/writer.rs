@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use super::document::{
     Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Revision, Summary,
 };
-use super::steps;
+use super::{resizes, steps};
 use crate::difference::{self, Budget, Difference};
 
 const MODIFIED: &str = "it was modified in the cluster; nothing is applied while the manifests stay the same";
@@ -157,6 +157,9 @@ impl Writer {
             problems,
             summary: Summary::default(),
         };
+        if let Some(plan) = plan {
+            resizes::add_steps(&mut document, plan, foreseen);
+        }
         document.summary = document.count();
         document
     }
@@ -205,8 +208,6 @@ impl Writer {
         }
         for object in objects {
             match object.change {
-                // The hook may be waiting to replace this object, as `resize-volumes` does.
-                Change::Refused if rehearsal.waiting().next().is_some() => {}
                 Change::Refused => {
                     let message = object.notes.join(": ");
                     let reason = object.reason.clone().unwrap_or_default();

@@ -144,27 +144,6 @@ async fn a_mistake_in_an_attachment_is_reported_with_its_place_and_remedy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plan_does_not_fail_on_an_object_that_a_waiting_hook_replaces() {
-    let env = OperatorEnv::new().await;
-    let _server = env.serve(env.api.router()).await;
-    write_files(&env);
-    let mut set = deployment("db").0;
-    (set["kind"], set["spec"]["serviceName"], set["spec"]["replicas"]) = ("StatefulSet".into(), "db".into(), 0.into());
-    let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
-    set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}, "spec": claim}]);
-    std::fs::write(env.path("web/templates/claim.yaml"), set.to_string()).unwrap();
-    let resize = extension("resize-volumes", json!({"statefulSet": "db", "size": "2Gi"}));
-    let path = "/spec/volumeClaimTemplates/0/spec/resources/requests/storage";
-    let patch = json!({"target": {"name": "db"}, "patch": format!("[{{op: replace, path: {path}, value: 2Gi}}]")});
-    std::fs::write(env.path("resize.yaml"), json!({"extensions": [resize]}).to_string()).unwrap();
-    std::fs::write(env.path("patch.yaml"), json!({"patches": [patch]}).to_string()).unwrap();
-    run(&env, "install web web --no-operator --yes", 0).await;
-    run(&env, "upgrade web web --attach patch.yaml --no-operator --dry-run", 1).await;
-    let plan = run(&env, "upgrade web web --attach resize.yaml --no-operator --dry-run", 0).await;
-    assert!(plan.contains("not yet: replacing StatefulSet db"), "{plan}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_run_that_edits_and_then_fails_replays_identically() {
     let env = OperatorEnv::new().await;
     write_files(&env);

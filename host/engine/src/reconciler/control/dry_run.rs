@@ -11,7 +11,7 @@ use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::attachment::Resolved;
 use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::gate::DataAtRisk;
+use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::grant::{Permission, needs};
 use barbless_domain::hook::{HookDeclaration, Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
@@ -30,6 +30,7 @@ use crate::reconciler::bindings::listing;
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
 use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::hooks::data_loss::{self, PreviewCheck};
 use crate::reconciler::hooks::preview::{self, DryRunHook};
 use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_requirements;
@@ -84,6 +85,8 @@ pub(super) enum Goal {
 pub(super) struct DryRunPerformer {
     pub(super) parts: Arc<Parts>,
     pub(super) result: DryRun,
+    /// The first answer of the data check to a hook. The dry run continues as if that deletion were approved.
+    hook_refusal: Option<Answer>,
     goal: Goal,
     moment: Time,
     events: VecDeque<Event>,
@@ -108,6 +111,7 @@ impl DryRunLoop {
             moment: instance.now(),
             parts: Parts::without_inbox(services, instance),
             result: DryRun::default(),
+            hook_refusal: None,
             goal,
             events: [Event::Input(Box::new(input))].into_iter().chain(enabled).collect(),
             effects: VecDeque::new(),
@@ -151,7 +155,8 @@ impl DryRun {
 pub async fn dry_run(services: Arc<Services>, instance: Instance, input: ApplicationInput) -> DryRun {
     let mut run = DryRunLoop::new(services, instance, input, Goal::Plan);
     let mut failure = run.reconcile().await.err();
-    let (DryRunPerformer { parts, mut result, .. }, intent) = (run.performer, run.state.read(App::intent));
+    let (DryRunPerformer { parts, mut result, hook_refusal, .. }, intent) =
+        (run.performer, run.state.read(App::intent));
     if let Some(planned) = &result.planned {
         let admission = async {
             let assessment = planned.assess(&parts.release, &intent).await?;
@@ -167,6 +172,12 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
         {
             result.pending_deletion = Some(deletion);
         }
+    }
+    failure = failure.or_else(|| hook_refusal.as_ref().and_then(Answer::failure).cloned());
+    if let Some(Answer::NeedsApproval(pending)) = hook_refusal
+        && let PendingSubject::Deletion(deletion) = pending.subject
+    {
+        result.pending_deletion = Some(deletion);
     }
     result.hooks = run.state.read(|app| app.loaded().map(|it| it.hooks.clone()).unwrap_or_default());
     result.attachments = parts.packages.current().map(|it| it.attachments.resolved.to_vec()).unwrap_or_default();
@@ -243,7 +254,15 @@ impl DryRunPerformer {
             // A readiness probe would find nothing.
             Effect::RunHook { trigger: Trigger::Schedule(_), .. } if goal == Goal::Survey => Answer::Done,
             Effect::RunHook { hook, trigger, attempt, .. } => {
-                let run = Box::pin(preview::run(&parts.runner, &hook, trigger, attempt, &mut self.changed)).await?;
+                let rule = match goal {
+                    Goal::Plan => data_loss::rule(env, &intent, &trigger),
+                    Goal::Survey | Goal::Load => DeletionRule::Allowed,
+                };
+                let mut check = PreviewCheck::new(rule);
+                let run = Box::pin(preview::run(&parts.runner, &hook, trigger, attempt, &mut check, &mut self.changed))
+                    .await?;
+                self.result.guarded_writes.append(&mut check.writes);
+                self.hook_refusal = self.hook_refusal.take().or(check.refusal);
                 self.keep(run)
             }
             Effect::Render { maintenance, take_over, .. } => {

@@ -58,7 +58,8 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),
         Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
-            let answer = hooks::run(runner, &hook, trigger, attempt, stop).await.unwrap_or_else(Answer::Failed);
+            let rule = hooks::data_loss::rule(env, intent, &trigger);
+            let answer = hooks::run(runner, &hook, trigger, attempt, rule, stop).await.unwrap_or_else(Answer::Failed);
             if deletes && answer.failure().is_some() {
                 Box::pin(terminating::report(env, intent)).await;
             }

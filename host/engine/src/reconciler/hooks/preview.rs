@@ -12,6 +12,7 @@ use barbless_domain::run::{LogLine, RunInput};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
+use super::data_loss::PreviewCheck;
 use super::external::Granted;
 use super::{HookRunner, check, check_placeholders, input};
 use crate::reconciler::gate::policy;
@@ -60,6 +61,7 @@ pub(crate) async fn run(
     hook: &str,
     trigger: Trigger,
     attempt: u32,
+    data_check: &mut PreviewCheck,
     changed: &mut BTreeMap<ObjectRef, bool>,
 ) -> Result<DryRunHook, Failure> {
     let (runner, package) = runner.of_hook(hook)?;
@@ -73,6 +75,7 @@ pub(crate) async fn run(
     let (outcome, exchanges) = component.prepared.run_with(&input, &responder).await;
     let mut said = RunOutput::of(&outcome);
     let effects = outcome.effects(hook);
+    Box::pin(data_check.examine(runner, &package, hook, &effects.operations)).await;
     let mut operations = Vec::new();
     for operation in effects.operations {
         operations.push(fate(runner, &package, operation, changed).await);

@@ -1,0 +1,93 @@
+//! Passes the operations of a hook run through the gate's data check, before the first of them is applied.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use barbless_cluster::HookWriter;
+use barbless_domain::application::Intent;
+use barbless_domain::approval::APPROVE_DELETION;
+use barbless_domain::event::Answer;
+use barbless_domain::gate::{AdmittedOperations, DataAtRisk, DeletionRule, admit_operations};
+use barbless_domain::hook::{Stage, Trigger};
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::operation::Operation;
+use barbless_domain::release::ReleaseAction;
+use barbless_domain::release::scope::GuardedWrite;
+
+use super::{HookRunner, check};
+use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::gate::{self, policy};
+use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::package::jq::JqPatches;
+
+/// What happens if a run destroys data. A delete hook has the rule of its removal.
+pub(crate) fn rule(env: &Environment, intent: &Intent, trigger: &Trigger) -> DeletionRule {
+    let action = match trigger {
+        Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm) => ReleaseAction::Uninstall,
+        _ => ReleaseAction::Upgrade,
+    };
+    gate::deletion_rule(env, intent, action)
+}
+
+/// Admits operations that have passed the grant. An approval is bound to its objects before this returns.
+pub(super) async fn admit(
+    runner: &HookRunner,
+    writer: &HookWriter,
+    hook: &str,
+    rule: DeletionRule,
+    operations: &[Operation],
+) -> Result<AdmittedOperations, Answer> {
+    let deleted = match rule {
+        DeletionRule::Allowed => BTreeMap::new(),
+        _ => writer.endangered_by(operations, &JqPatches::new(&runner.packages)).await,
+    };
+    decide(&runner.env, hook, rule, deleted).await
+}
+
+async fn decide(
+    env: &Environment,
+    hook: &str,
+    rule: DeletionRule,
+    deleted: BTreeMap<ObjectRef, String>,
+) -> Result<AdmittedOperations, Answer> {
+    let mut at_risk = DataAtRisk { deleted, ..DataAtRisk::default() };
+    if matches!(rule, DeletionRule::NeedsApproval(_)) && !at_risk.is_empty() {
+        let mut annotations = env.cluster.application_annotations(&env.id).await.map_err(cluster_failure)?;
+        at_risk.annotation = annotations.remove(APPROVE_DELETION).unwrap_or_default();
+    }
+    let admitted = admit_operations(&env.id, hook, rule, at_risk)?;
+    gate::record_deletion(env, admitted.deletion()).await?;
+    Ok(admitted)
+}
+
+/// The check of one run of a preview, and its result.
+pub(crate) struct PreviewCheck {
+    rule: DeletionRule,
+    /// The data that the run deletes.
+    pub(crate) writes: BTreeSet<GuardedWrite>,
+    /// What would stop the run.
+    pub(crate) refusal: Option<Answer>,
+}
+
+impl PreviewCheck {
+    pub(crate) fn new(rule: DeletionRule) -> Self {
+        Self { rule, writes: BTreeSet::new(), refusal: None }
+    }
+
+    /// Examines the operations before the first is predicted, so that the request for approval is that of a real run.
+    pub(super) async fn examine(
+        &mut self,
+        runner: &HookRunner,
+        package: &LoadedPackage,
+        hook: &str,
+        wanted: &[&Operation],
+    ) {
+        let mut granted = Vec::new();
+        for operation in wanted {
+            granted.extend(check(&runner.env, package, operation).await.ok());
+        }
+        let writer = policy::hook_writer(&runner.gate, package.origin());
+        let deleted = writer.endangered_by(&granted, &JqPatches::new(&runner.packages)).await;
+        self.writes = deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }).collect();
+        self.refusal = decide(&runner.env, hook, self.rule, deleted).await.err();
+    }
+}
