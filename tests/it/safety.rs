@@ -19,5 +19,6 @@ pub(crate) mod permission_approval;
 mod pod_security;
 mod policy;
 mod records;
+mod removal_ownership;
 mod retention;
 mod settings_from;

@@ -4,9 +4,10 @@
 //! is down or busy never sees it. Before that, it removes the owner reference from every dependent. Each Application
 //! therefore has one dependent, an empty ControllerRevision, whose missing owner reference is the lasting evidence.
 
-use barbless_domain::application::{ApplicationInput, Retention, UnclaimedRelease};
+use barbless_domain::application::{ApplicationInput, ReleaseOwner, Retention, UnclaimedRelease};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
+use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::release::{RemovalInput, plan_removal};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
@@ -133,13 +134,29 @@ impl Cluster {
 
     async fn retention_of_earlier_release(&self, seen: &SeenApplication) -> Result<Option<Retention>, Error> {
         let SeenApplication { id, application, .. } = seen;
-        if application.status.as_ref().is_some_and(UnclaimedRelease::is_claimed)
-            || self.is_namespace_terminating(id).await.unwrap_or(false)
-        {
+        let is_begun = seen.deletion_step().is_some_and(|step| step != DeletionStep::Finalize);
+        if is_begun || self.is_namespace_terminating(id).await.unwrap_or(false) {
             return Ok(None);
         }
-        let history = self.release_history(id).await?;
-        let (Some(first), Some(last)) = (history.first(), history.last()) else { return Ok(None) };
+        let is_claimed = application.status.as_ref().is_some_and(UnclaimedRelease::is_claimed);
+        let history = match self.release_history(id).await {
+            // The uninstall fails on the same request, and shows that in the status.
+            Err(error) if is_claimed && is_refusal(&error) => return Ok(None),
+            history => history?,
+        };
+        // Also if it was claimed: Helm or the command line may have installed another release of this name since.
+        if let Some(owner) = Box::pin(self.other_release_owner(id, &history)).await? {
+            return Ok(Some(Retention::NotAdopted(owner)));
+        }
+        if is_claimed {
+            return Ok(None);
+        }
+        let (Some(first), Some(last)) = (history.first(), history.last()) else {
+            // Helm's records are still in the namespace that the adoption was to move them from.
+            let requests = seen.input().requests;
+            let is_elsewhere = requests.take_over && requests.take_over_from.is_some();
+            return Ok(is_elsewhere.then_some(Retention::NotAdopted(ReleaseOwner::Helm)));
+        };
         let name = format!("sh.helm.release.v1.{}.v{}", id.release_name(), first.revision);
         let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() };
         let secret =

@@ -17,7 +17,7 @@ use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::PARALLEL;
 use crate::record::{Record, helm_marks, hook_identity};
-use crate::release::foreign_owner;
+use crate::release::{foreign_owner, other_release};
 use crate::request::{Target, annotation, answered, metadata};
 
 /// What became of the orphans of an application.
@@ -339,6 +339,11 @@ impl Cluster {
             if metadata(&object, "deletionTimestamp").is_some()
                 || barbless_domain::grant::other_owner(application, &object).is_some()
             {
+                continue;
+            }
+            if let Some(owner) = other_release(application, &object) {
+                let text = format!("orphan {target} was not deleted: it belongs to {owner}");
+                report.say(PurgeLevel::Info, application, text);
                 continue;
             }
             if is_protected(&object) {

@@ -27,7 +27,7 @@ use crate::limits::PARALLEL;
 use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
 use crate::release::{
-    claimed_by, foreign_owner, is_immutable, is_job, must_be_ours, owner_before_deletion, with_creator,
+    claimed_by, foreign_owner, is_immutable, is_job, must_be_ours, other_release, owner_before_deletion, with_creator,
 };
 use crate::request::Target;
 use crate::{Cluster, helm_marks};
@@ -145,7 +145,8 @@ impl Cluster {
         let kept = plan.kept.iter().map(|target| look.kept(target).boxed());
         // Collected before they are polled: the compiler cannot prove that a stream of borrowing closures is `Send`.
         let work: Vec<Work<'_>> = definitions.chain(hooks).chain(objects).chain(prune).chain(kept).collect();
-        futures::stream::iter(work).buffered(PARALLEL).try_collect().await
+        let foreseen = futures::stream::iter(work).buffered(PARALLEL);
+        foreseen.map_ok(|seen| without_foreign_recreation(application, seen)).try_collect().await
     }
 
     /// What an operation of a hook would do, by the same code that carries it out.
@@ -471,6 +472,16 @@ fn by_policy(target: &ObjectRef, object: &Value, exists: bool) -> Option<Planned
         true if recreated => Some(PlannedChange::Recreated("its delete policy removes it first".to_owned())),
         _ => None,
     }
+}
+
+/// An object that another release has taken is not deleted to recreate it.
+fn without_foreign_recreation(application: &ApplicationId, mut seen: Foreseen) -> Foreseen {
+    if matches!(seen.outlook, PlannedChange::Recreated(_))
+        && let Some(owner) = seen.before.as_ref().and_then(|live| other_release(application, live))
+    {
+        seen.outlook = not_ours(&seen.target, &owner);
+    }
+    seen
 }
 
 fn unserved_hook() -> PlannedChange {

@@ -167,7 +167,8 @@ pub enum Answer {
     ApprovalCleared,
     /// The revision that [`crate::effect::Effect::PinRollback`] found.
     Revision(u32),
-    /// This step of a suspension is written down.
+    /// This step of a suspension is written down. None in place of the first step means that the release has another owner,
+    /// so that there is nothing to remove.
     Persisted(Option<DeletionStep>),
     /// Whether the webhooks of the module are registered now.
     Registered(bool),

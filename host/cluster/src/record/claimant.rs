@@ -1,14 +1,47 @@
-//! Finds the other Application that already has a release name. Creating the first record is what claims a name.
+//! Finds out who else has a release name. Creating the first record is what claims a name.
 
+use barbless_domain::application::ReleaseOwner;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::release::ReleaseStatus;
 
-use super::{store, suspended};
+use super::{Record, store, suspended};
 use crate::Cluster;
 use crate::error::Error;
 use crate::request::label;
 
+impl Record {
+    /// Internal. Who has the release of these records, if the application has not adopted it yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unadopted_owner(history: &[Self]) -> Option<ReleaseOwner> {
+        // An uninstall that has begun is finished: half a release is of no use to its owner.
+        let current = Self::awaiting_adoption(history).filter(|it| it.status != ReleaseStatus::Uninstalling)?;
+        Some(if current.is_standalone() { ReleaseOwner::CommandLine } else { ReleaseOwner::Helm })
+    }
+}
+
 impl Cluster {
+    /// Internal. Who has the release of an application with this history, unless it is the application itself or nobody.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn other_release_owner(
+        &self,
+        application: &ApplicationId,
+        history: &[Record],
+    ) -> Result<Option<ReleaseOwner>, Error> {
+        if !history.is_empty() {
+            return Ok(Record::unadopted_owner(history));
+        }
+        if self.release_claimant(application).await?.is_some() {
+            return Ok(Some(ReleaseOwner::OtherApplication));
+        }
+        let stored = self.stored_anywhere(application).await?;
+        Ok(stored.iter().any(|it| !it.ours && it.record.is_some()).then_some(ReleaseOwner::Helm))
+    }
+
     /// Internal. The name of another Application that has records or a saved state under this application's release name.
     ///
     /// # Errors

@@ -358,7 +358,9 @@ impl<'r> PlanExecutor<'r> {
             },
             Work::Delete { target, propagation, cause } => {
                 let uid = match cause {
-                    DeleteCause::Succeeded => self.applied.get(target).and_then(|it| metadata(it, "uid")),
+                    DeleteCause::Succeeded => (self.applied.get(target))
+                        .filter(|it| super::other_release(run.application(), it).is_none())
+                        .and_then(|it| metadata(it, "uid")),
                     DeleteCause::Dropped | DeleteCause::Removed => None,
                 };
                 let uid = uid.map(str::to_owned);

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::grant::{INSTANCE_LABEL, other_owner};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::release::helm_marks::{RELEASE_NAME, RELEASE_NAMESPACE};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     APPLICATION_ANNOTATION, CREATOR_ANNOTATION, Directives, Ownership, belongs_to_host, defined_by,
@@ -23,6 +24,7 @@ use futures::{FutureExt as _, StreamExt, TryStreamExt};
 use serde_json::Value;
 
 use super::{Foreign, ReleaseError, Run, Work, is_job};
+use crate::application::MANAGER;
 use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::{LIST_NAMES, LIST_OURS, OWN_PAGE_MORE, OWN_PAGES_MORE, PAGE, PARALLEL};
@@ -48,7 +50,11 @@ pub(crate) fn foreign_owner(
         Some(other) if other != application.label() => return Some(owner_of(other)),
         Some(_) => {}
         None if annotation(live, CREATOR_ANNOTATION) == Some(&creator(application)) => return None,
-        None if managed => {}
+        None if managed => {
+            if let Some(release) = other_release(application, live) {
+                return Some(release);
+            }
+        }
         None => return Some(format!("no label {INSTANCE_LABEL}")),
     }
     if let Some(id) = other_owner(application, live).filter(|_| !application.is_module()) {
@@ -66,6 +72,20 @@ pub(crate) fn foreign_owner(
 /// application deletes only what it has applied itself: Helm's marks are not enough.
 pub(crate) fn owner_before_deletion(application: &ApplicationId, target: &ObjectRef, live: &Value) -> Option<String> {
     foreign_owner(application, target, live, application.is_module() || target.namespace == application.namespace())
+        .or_else(|| other_release(application, live))
+}
+
+/// The other release that Helm's marks on a live object name. `helm install --take-ownership` rewrites the marks and leaves
+/// our label, so the label alone does not allow a deletion. Marks that only our own templates have set do not count.
+pub(crate) fn other_release(application: &ApplicationId, live: &Value) -> Option<String> {
+    let marks = helm_marks(live).filter(|it| !it.are_of(application))?;
+    let fields = [RELEASE_NAME, RELEASE_NAMESPACE].map(|key| format!("f:{key}"));
+    let has_marks =
+        |entry: &&Value| fields.iter().any(|it| entry["fieldsV1"]["f:metadata"]["f:annotations"].get(it).is_some());
+    let entries = live["metadata"]["managedFields"].as_array().into_iter().flatten();
+    let writers = Vec::from_iter(entries.filter(has_marks).map(|entry| &entry["manager"]));
+    let is_rendered = !writers.is_empty() && writers.iter().all(|manager| **manager == MANAGER);
+    (!is_rendered).then(|| format!("release {:?} in namespace {:?}", marks.release, marks.namespace))
 }
 
 /// Whose a live object is that belongs to nobody in particular, if somebody claims it: another application, or the host.

@@ -5,9 +5,9 @@ use barbless_domain::operation::Propagation;
 use barbless_domain::release::{Directives, Outcome, StepId, is_kept, is_permanent, why_kept};
 use serde_json::Value;
 
-use super::ownership::{foreign_owner, owner_before_deletion};
+use super::ownership::{foreign_owner, other_release, owner_before_deletion};
 use super::waiter::Goal;
-use super::{Ended, Progress, ReleaseError, Run};
+use super::{Ended, Foreign, Progress, ReleaseError, Run};
 use crate::error::Error;
 use crate::request::{Target, metadata};
 
@@ -35,7 +35,8 @@ impl Run<'_> {
         let Some(uid) = uid else {
             return self
                 .delete_if(target, propagation, |live| {
-                    let owner = foreign_owner(self.application(), target, live, false)?;
+                    let owner = foreign_owner(self.application(), target, live, false)
+                        .or_else(|| other_release(self.application(), live))?;
                     Some(format!("it belongs to {owner}"))
                 })
                 .await;
@@ -96,13 +97,16 @@ impl Run<'_> {
         Ok(Ended::left("it was replaced by another object"))
     }
 
-    /// Deletes what is to be made anew, and waits until it is gone. It is known to be ours.
+    /// Deletes what is to be made anew, and waits until it is gone. It is known to have our label.
     pub(super) async fn delete_and_wait(
         &self,
         step: StepId,
         target: &ObjectRef,
         live: &Value,
     ) -> Result<(), ReleaseError> {
+        if let Some(owner) = other_release(self.application(), live) {
+            return Err(ReleaseError::NotOurs { objects: vec![Foreign { target: target.clone(), owner }] });
+        }
         let propagation = Directives::of(live).propagation.unwrap_or(Propagation::Background);
         let failed = |why: String| ReleaseError::ObjectFailed { target: Box::new(target.clone()), why };
         if is_kept(live) && Directives::of(live).ownership == barbless_domain::release::Ownership::Release {

@@ -17,6 +17,34 @@ pub enum Retention {
     DefinitionDeleted,
     /// The release is that of an earlier Application, and this one never resumed it.
     NotResumed,
+    /// The release has another owner, and this Application never adopted it.
+    NotAdopted(ReleaseOwner),
+}
+
+/// Who has the release that an Application names, other than that Application.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReleaseOwner {
+    /// The command line installed it without an operator.
+    CommandLine,
+    /// Helm installed it.
+    Helm,
+    /// Another Application has the same release name.
+    OtherApplication,
+}
+
+impl ReleaseOwner {
+    /// The warning that a deletion or a suspension leaves the release alone.
+    #[must_use]
+    pub fn warning(self) -> Failure {
+        let cause = match self {
+            Self::CommandLine => "it was installed without an operator",
+            Self::Helm => "Helm installed it",
+            Self::OtherApplication => "it belongs to another Application",
+        };
+        Code::ReleaseKept.failure(format!(
+            "the release stays and no delete hook runs, because {cause} and this Application has not adopted it"
+        ))
+    }
 }
 
 /// What is known about the release of a deleted Application that has never applied its settings.
@@ -64,6 +92,7 @@ impl Retention {
             Self::Cascade => "the Application was deleted with --cascade=orphan",
             Self::DefinitionDeleted => "the CRD of Applications is being deleted",
             Self::NotResumed => "they belong to an earlier Application, and this one did not resume them",
+            Self::NotAdopted(owner) => return owner.warning(),
         };
         let message = format!(
             "the objects and release records stay because {cause}; an Application of the same name resumes them"

@@ -51,6 +51,11 @@ impl App {
             self.objects_touched(now);
         }
         match (task, answer) {
+            // The release has another owner: only the application's own hooks stop.
+            (Task::Disable(DisableAt::Bindings), Answer::Persisted(None)) => {
+                self.facts.postponed_suspension = None;
+                self.become_task(Task::Disable(DisableAt::Stop));
+            }
             // The step itself is still to be done.
             (_, Answer::Persisted(_) | Answer::Registered(_) | Answer::ApprovalCleared) | (Task::CheckDrift, _) => {}
             (Task::Deploy { .. }, _) => {

@@ -98,6 +98,13 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         }),
         Effect::PersistDeletion { step, .. } => Box::pin(persist_deletion(parts, step).map(done)),
         Effect::PersistSuspension { step, .. } => Box::pin(async move {
+            if step == Some(DeletionStep::BeforeHooks) {
+                match Box::pin(removal::has_other_owner(env, intent)).await {
+                    Ok(false) => {}
+                    Ok(true) => return Answer::Persisted(None),
+                    Err(failure) => return failure.into(),
+                }
+            }
             let skips_hooks = env.id.is_module() && intent.input.requests.skip_delete_hooks;
             if step == Some(DeletionStep::BeforeHooks)
                 && let Err(answer) = Box::pin(removal::check_data_loss(env, intent, skips_hooks)).await

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, Retention};
+use barbless_domain::application::{Intent, ReconcileMode, Retention};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule, PlanFindings};
@@ -36,6 +36,26 @@ async fn removal_plan(env: &Environment, history: &[Record], last: &Record, skip
         hooks: &last.hooks(),
         skip_hooks,
     }))
+}
+
+/// Whether the release has another owner, so that a removal must leave it alone. It warns if so.
+pub(crate) async fn has_other_owner(env: &Environment, intent: &Intent) -> Result<bool, Failure> {
+    if !checks_owner(env, intent) {
+        return Ok(false);
+    }
+    let found = async {
+        let history = env.cluster.release_history(&env.id).await?;
+        env.cluster.other_release_owner(&env.id, &history).await
+    };
+    let owner = Box::pin(found).await.map_err(|it| unknown_loss(&cluster_failure(it)))?;
+    let Some(owner) = owner else { return Ok(false) };
+    env.warn(owner.warning()).await;
+    Ok(true)
+}
+
+/// `uninstall` without an operator removes the release that its user has named and seen.
+fn checks_owner(env: &Environment, intent: &Intent) -> bool {
+    intent.mode == ReconcileMode::Continuous && !env.id.is_module()
 }
 
 /// Stops a suspension before its first hook if its uninstall would wait for approval.
@@ -79,6 +99,11 @@ pub(crate) async fn uninstall(
     }
     let (cluster, id) = (&release.env.cluster, &release.env.id);
     let history = records::history(&release.env, intent).await?;
+    // The removal began with the same check, but its hooks may have taken long.
+    if let Some(owner) = Record::unadopted_owner(&history).filter(|_| checks_owner(&release.env, intent)) {
+        release.env.warn(owner.warning()).await;
+        return Ok(());
+    }
     let Some(mut record) = history.last().cloned() else {
         // A suspension has saved the state. From now on, only the PVCs keep it.
         if intent.input.observed.is_deleting
@@ -199,6 +224,10 @@ pub(crate) async fn purge(release: &Release, intent: &Intent) -> Result<(), Fail
                 return Ok(());
             }
         };
+    // The objects of a release without an operator have the same label as the application's.
+    if !admitted.kinds().is_empty() && Box::pin(has_other_owner(&release.env, intent)).await? {
+        return Ok(());
+    }
     let report = executor::purge(&release.env.cluster, &release.env.id, &admitted).await;
     for line in report.lines() {
         release.env.progress(line);
