@@ -34,6 +34,7 @@ mod output;
 mod ownership;
 mod pods;
 mod precondition;
+mod recreate;
 mod remove;
 mod waiter;
 

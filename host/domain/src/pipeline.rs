@@ -40,6 +40,7 @@ mod hooks;
 pub mod inspect;
 mod not_yet;
 mod operations;
+mod postponed_hook;
 mod readiness;
 mod rollout;
 mod task;
@@ -135,6 +136,7 @@ pub struct App {
     next_drift: Option<Time>,
     drift_alerts: drift::Alerts,
     corrections: drift_correction::Corrections,
+    postponement: postponed_hook::Postponement,
     finished: bool,
     facts: Tracked<Facts>,
     cause: Cause,
@@ -209,7 +211,10 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         }
         Event::Unsettled(why) if !app.id.is_global() => app.facts.frozen = why,
         Event::Unsettled(why) => app.facts.converged(Code::GlobalValuesUnsettled.as_str(), why.as_ref()),
-        Event::Tick => app.tick(now),
+        Event::Tick => {
+            app.tick(now);
+            app.retry_postponed_hook(now);
+        }
     }
     app.pump(now, &mut out);
     app.follow_availability(now);
@@ -262,6 +267,7 @@ impl App {
             next_drift: None,
             drift_alerts: drift::Alerts::default(),
             corrections: drift_correction::Corrections::default(),
+            postponement: postponed_hook::Postponement::default(),
             finished: false,
             facts: Tracked::default(),
             cause: Cause::Scheduled,
@@ -352,6 +358,7 @@ impl App {
                 && (self.facts.deletion.is_some()
                     || self.input().is_some_and(|it| it.observed.deletion_step.is_some())),
             retention: self.retention,
+            is_change_waiting: self.corrections.is_change_waiting(),
         }
     }
 
@@ -360,11 +367,12 @@ impl App {
     pub fn wake(&self) -> Option<Time> {
         let moves = !self.lifecycle_waits() && (!self.is_held() || self.may_ask());
         let lifecycle = self.lifecycle.wake().filter(|at| moves && *at != Time::NEVER);
-        let drift = self.next_drift.filter(|_| self.lifecycle.is_empty());
+        let drift = self.next_drift.filter(|_| self.may_check_drift());
         self.hooks_wake()
             .into_iter()
             .chain(lifecycle)
             .chain(drift)
+            .chain(self.postponed_hook_wake())
             .chain(self.recheck_at.filter(|_| self.lifecycle.is_empty()))
             .chain(self.quiet_until)
             .chain(self.facts.availability.wake())
@@ -479,6 +487,7 @@ impl App {
         if old.is_none() {
             let recorded = &new.observed.recorded;
             self.facts.taken_over(recorded);
+            self.postponement.start(&new);
             self.suspension = recorded.suspension_step;
             // A disabled module has a status that stands, and no version.
             let shown = recorded.version.is_some() || (self.id.is_module() && recorded.generation > 0);

@@ -176,7 +176,7 @@ metadata:
     env.ready("web").await;
     let pruned = give_to_helm(&env, "pruned").await;
     let removed = give_to_helm(&env, "removed").await;
-    let plan = "plan web packages/shop/1.0.0 --set word=new";
+    let plan = "plan packages/shop/1.0.0 --name web --set word=new";
     let shown = run(&env, plan, 3).await;
     assert!(shown.contains("it belongs to release \"other\"") && !shown.contains("to delete"), "{shown}");
     env.change("web", json!({"settings": {"word": "new"}})).await;

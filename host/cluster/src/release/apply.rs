@@ -24,6 +24,26 @@ const INITIAL_MANAGER: &str = "barbless-initial";
 /// Applies that taking a field needs: the first, one over a known resource version, and the forced one.
 const APPLIES_PER_ATTEMPT: u32 = 3;
 
+impl crate::Cluster {
+    /// Gives the replica count of a new object to a manager of its own, so that later applies do not reset it.
+    pub(super) async fn hold_initial_replicas(
+        &self,
+        at: &Target<'_>,
+        created: &Value,
+        replicas: u32,
+    ) -> Result<Value, Error> {
+        let target = at.object;
+        let mut held = json!({
+            "apiVersion": target.gvk.api_version(), "kind": target.gvk.kind,
+            "metadata": {"name": target.name}, "spec": {"replicas": replicas},
+        });
+        if !target.namespace.is_empty() {
+            held["metadata"]["namespace"] = target.namespace.as_str().into();
+        }
+        self.apply_in(at, None, INITIAL_MANAGER, false, &only_over(Some(created), &held)).await
+    }
+}
+
 impl Run<'_> {
     /// Applies an object of the release, as its annotations say.
     pub(super) async fn apply(&self, step: StepId, object: &ReleaseObject) -> Result<Ended, ReleaseError> {
@@ -95,14 +115,7 @@ impl Run<'_> {
         let (outcome, created) = self.apply_object(step, target, &object, None, anew).await?;
         let resource = self.served(target).await?;
         let at = Target { resource: &resource, object: target };
-        let mut held = json!({
-            "apiVersion": target.gvk.api_version(), "kind": target.gvk.kind,
-            "metadata": {"name": target.name}, "spec": {"replicas": replicas},
-        });
-        if !target.namespace.is_empty() {
-            held["metadata"]["namespace"] = target.namespace.as_str().into();
-        }
-        let after = self.cluster.apply_in(&at, None, INITIAL_MANAGER, false, &only_over(Some(&created), &held)).await?;
+        let after = self.cluster.hold_initial_replicas(&at, &created, replicas).await?;
         Ok((outcome, after))
     }
 

@@ -46,6 +46,8 @@ pub struct Observed {
     pub deletion_step: Option<DeletionStep>,
     /// What its status says. It counts when a process sees the object for the first time.
     pub recorded: Recorded,
+    /// Whether its status says that a reconciliation of this generation has finished. It counts when `recorded` does.
+    pub is_reconciled: bool,
     /// The state of each entry of `spec.dependsOn`. Only the operator evaluates them, so nothing else waits.
     pub dependencies: Vec<DependencyStatus>,
     /// Why a deletion of the object does not uninstall the release.
@@ -97,6 +99,7 @@ impl ApplicationInput {
             generation,
             deletion_step: stored.and_then(status::deletion_step),
             recorded: stored.map(status::recorded).unwrap_or_default(),
+            is_reconciled: stored.is_some_and(|it| status::is_reconciled(it, generation)),
             ..Observed::default()
         };
         Self { spec, requests, observed, refused }
@@ -108,6 +111,7 @@ impl ApplicationInput {
         self.requests.rollback_to = None;
         self.observed.automatic_rollback = None;
         self.observed.recorded = Recorded::default();
+        self.observed.is_reconciled = false;
         self
     }
 

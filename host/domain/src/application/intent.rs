@@ -34,6 +34,8 @@ pub struct Intent {
     pub is_deletion_begun: bool,
     /// Set if the object is deleted and its release stays.
     pub retention: Option<Retention>,
+    /// Whether a drift check runs while a change waits for a hook. It then works with the deployed revision, and renders nothing.
+    pub is_change_waiting: bool,
 }
 
 impl Intent {

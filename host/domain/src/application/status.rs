@@ -126,6 +126,17 @@ pub fn recorded(status: &ApplicationStatus) -> Recorded {
     }
 }
 
+/// Whether a status says that the hooks have run and the objects were applied for this generation.
+#[must_use]
+pub fn is_reconciled(status: &ApplicationStatus, generation: i64) -> bool {
+    let condition = |kind: &str| status.conditions.iter().find(|it| it.kind == kind);
+    let is_applied = condition(Code::ConfigurationApplied.as_str())
+        .is_some_and(|it| it.status == "True" || it.reason == Code::RolledBack);
+    let unfinished = [Code::HookNotYet, Code::ApplyingManifests, Code::SettingsChanged];
+    let is_unfinished = condition("Reconciling").is_some_and(|it| unfinished.iter().any(|code| it.reason == *code));
+    status.observed_generation == Some(generation) && is_applied && !is_unfinished
+}
+
 /// The step of a deletion in a status. With a step that this version does not know, the deletion begins again, which is safe.
 #[must_use]
 pub fn deletion_step(status: &ApplicationStatus) -> Option<DeletionStep> {

@@ -35,7 +35,7 @@ impl App {
             return;
         }
         if let Some(mut failure) = failure_of(&answer) {
-            if !self.skip_hopeless_delete_hook(&task, &failure, out) && !self.wait_for_hook(&mut failure, now) {
+            if !self.skip_hopeless_delete_hook(&task, &failure, out) && !self.wait_for_hook(&mut failure, now, out) {
                 self.task_failed(&task, failure, now);
             }
             return;
@@ -49,6 +49,12 @@ impl App {
         if matches!(answer, Answer::Rendered(_)) && self.detects_drift() {
             // The rules may have changed.
             self.objects_touched(now);
+        }
+        if let Answer::Rendered(rendered) = &answer
+            && matches!(self.needed(rendered), Needed::Apply)
+            && self.delays_change(rendered, now)
+        {
+            return;
         }
         match (task, answer) {
             // The release has another owner: only the application's own hooks stop.
@@ -326,6 +332,7 @@ impl App {
     }
 
     pub(super) fn task_failed(&mut self, task: &Task, mut failure: Failure, now: Time) {
+        self.postponement.task_failed();
         if self.postpone_suspension(task, &failure, now) || self.await_approval(task, &failure, now) {
             return;
         }
@@ -392,6 +399,7 @@ impl App {
                 let version = self.loaded.as_ref().map(|loaded| loaded.version.clone()).unwrap_or_default();
                 let maintenance = self.maintenance();
                 self.facts.ran(version, maintenance);
+                self.reconciliation_finished(now);
                 self.probe_readiness(now);
                 self.plan_drift_check(now);
             }

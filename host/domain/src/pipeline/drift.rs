@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{App, Task};
-use crate::queue::Time;
+use crate::queue::{Position, Time};
 
 /// From a change that a watch reports to the check, so that one `kubectl delete` of many objects is one check.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -42,8 +42,12 @@ impl App {
         self.next_drift = Some(now.after(wait).min(self.drift_alerts.due.unwrap_or(Time::NEVER)));
     }
 
+    pub(super) fn may_check_drift(&self) -> bool {
+        self.lifecycle.is_empty() || self.is_change_waiting()
+    }
+
     pub(super) fn tick(&mut self, now: Time) {
-        if self.next_drift.is_none_or(|at| at > now) || !self.lifecycle.is_empty() {
+        if self.next_drift.is_none_or(|at| at > now) || !self.may_check_drift() {
             return;
         }
         if self.removing || self.maintenance() || !self.unmet().is_empty() {
@@ -52,8 +56,10 @@ impl App {
             self.next_drift = Some(now.after(Duration::from_secs(1)));
         } else {
             (self.next_drift, self.drift_alerts.due) = (None, None);
-            self.corrections.begin_check();
-            self.push(Task::CheckDrift, now);
+            self.corrections.begin_check(self.is_change_waiting());
+            if let Err(full) = self.lifecycle.insert(Position::Head, vec![Task::CheckDrift], now) {
+                self.facts.dropped = Some(full.to_string());
+            }
         }
     }
 }

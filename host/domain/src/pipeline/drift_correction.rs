@@ -24,6 +24,10 @@ pub(super) struct Corrections {
     pending: Vec<ObjectEdit>,
     /// When each object was corrected.
     recent: BTreeMap<ObjectRef, Vec<Time>>,
+    /// The check runs while a change waits for a hook, so no reconciliation can follow it.
+    is_change_waiting: bool,
+    /// The correction that is due or running also recreates missing objects.
+    recreates: bool,
 }
 
 impl Corrections {
@@ -36,8 +40,14 @@ impl Corrections {
     }
 
     /// Forgets a correction that was interrupted.
-    pub(super) fn begin_check(&mut self) {
+    pub(super) fn begin_check(&mut self, is_change_waiting: bool) {
         self.pending.clear();
+        self.recreates = false;
+        self.is_change_waiting = is_change_waiting;
+    }
+
+    pub(super) fn is_change_waiting(&self) -> bool {
+        self.is_change_waiting
     }
 
     /// Allows corrections again after a user's change or retry.
@@ -50,8 +60,9 @@ impl App {
     /// The check, or the correction that follows it.
     pub(super) fn drift_effect(&mut self) -> Effect {
         let ticket = self.ticket();
-        match Vec::from_iter(self.corrections.pending.iter().filter(|it| self.corrections.is_due(it)).cloned()) {
-            edits if edits.is_empty() => Effect::CheckDrift { ticket },
+        let is_due = |edit: &&ObjectEdit| self.corrects_drift() && self.corrections.is_due(edit);
+        match Vec::from_iter(self.corrections.pending.iter().filter(is_due).cloned()) {
+            edits if edits.is_empty() && !self.corrections.recreates => Effect::CheckDrift { ticket },
             edits => Effect::CorrectDrift { ticket, edits },
         }
     }
@@ -59,6 +70,7 @@ impl App {
     /// Takes any answer to [`Self::drift_effect`]. A failed check is repeated at the next regular time.
     pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
         let pending = std::mem::take(&mut self.corrections.pending);
+        let was_recreating = std::mem::take(&mut self.corrections.recreates);
         let reconciles = match answer {
             Answer::Missing(count) => count > 0,
             Answer::Drifted(DriftReport { missing, edits }) => {
@@ -70,7 +82,9 @@ impl App {
                     }
                     !times.is_empty()
                 });
-                if missing == 0 && self.corrects_drift() && edits.iter().any(|it| self.corrections.is_due(it)) {
+                self.corrections.recreates = missing > 0 && self.corrections.is_change_waiting;
+                let corrects = self.corrects_drift() && edits.iter().any(|it| self.corrections.is_due(it));
+                if self.corrections.recreates || (missing == 0 && corrects) {
                     self.corrections.pending = edits;
                     return;
                 }
@@ -93,14 +107,19 @@ impl App {
                 }
                 correction == Correction::RenderChanged
             }
-            Answer::Failed(failure) | Answer::Refused(failure) if !pending.is_empty() => {
+            Answer::Failed(failure) | Answer::Refused(failure) if !pending.is_empty() || was_recreating => {
                 self.report_edits(&pending, Some(&failure.reason), out);
+                if was_recreating {
+                    let message = format!("missing objects are not recreated: {}", failure.message);
+                    out.push(Effect::Warn(Failure { message, ..failure }));
+                }
                 false
             }
             _ => false,
         };
         self.lifecycle.pop();
-        if reconciles {
+        let is_change_waiting = std::mem::take(&mut self.corrections.is_change_waiting);
+        if reconciles && !is_change_waiting {
             self.reschedule(Cause::DriftDetected, now, out);
         } else {
             self.plan_drift_check(now);

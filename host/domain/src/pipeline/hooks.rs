@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::App;
 use super::answers::failure_of;
-use super::task::{HookTask, Task};
+use super::task::{HookTask, RunAt, Task};
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
 use crate::hook::{Change, FailurePolicy, HookDeclaration, RateLimit, Trigger};
@@ -387,7 +387,9 @@ impl App {
             self.hooks.remove(queue_name);
         }
         // A run of the lifecycle that has not begun reads these values anyway.
-        let read_later = awaited || self.lifecycle.iter().skip(1).any(|entry| matches!(entry.task, Task::Run { .. }));
+        let will_render = |entry: &Entry<Task>| matches!(entry.task, Task::Run { at: RunAt::Before(_), .. });
+        let read_later =
+            awaited || (!self.postponement.is_retrying() && self.lifecycle.iter().skip(1).any(will_render));
         if values_changed && (!read_later || self.id.is_global()) {
             self.reschedule(Cause::HookValuesChanged, now, out);
         }

@@ -1,9 +1,14 @@
 //! A lifecycle hook of an application that answers "not yet". It runs again after its delay, and fails only at the deadline.
+//!
+//! It delays only a change; see `postponed_hook`. Between its attempts, drift checks repair the deployed revision.
 
 use super::App;
+use super::task::Task;
+use crate::application::ReconcileMode;
+use crate::effect::Effect;
 use crate::event::Failure;
 use crate::limits::APPLY_DEADLINE;
-use crate::queue::Time;
+use crate::queue::{Entry, Time};
 use crate::reason::Code;
 
 /// The hook that the lifecycle waits for.
@@ -16,9 +21,15 @@ pub(crate) struct WaitingHook {
 
 impl App {
     /// Delays the head of the lifecycle queue. False if the failure is a real one, or has become one.
-    pub(super) fn wait_for_hook(&mut self, failure: &mut Failure, now: Time) -> bool {
+    pub(super) fn wait_for_hook(&mut self, failure: &mut Failure, now: Time, out: &mut Vec<Effect>) -> bool {
         let is_waiting = failure.reason == Code::HookNotYet && !self.id.is_module();
         let Some(hook) = self.next_lifecycle_hook().filter(|_| is_waiting) else { return false };
+        if self.postpone_hook(failure, now, out) {
+            return true;
+        }
+        if self.release && !self.maintenance() {
+            self.next_drift.get_or_insert(now);
+        }
         let since = self.facts.waiting.as_ref().filter(|it| it.hook == hook).map_or(now, |it| it.since);
         let timeout = self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE);
         let deadline = since.after(timeout);
@@ -39,6 +50,9 @@ impl App {
 
     /// The hook at the head of the lifecycle queue has succeeded.
     pub(super) fn end_wait_for_hook(&mut self) {
+        if let Some(head) = self.lifecycle.head() {
+            self.postponement.hook_succeeded(&head.task);
+        }
         if self.waiting_hook().is_some() {
             self.facts.waiting = None;
         }
@@ -47,6 +61,24 @@ impl App {
     /// What the hook at the head of the lifecycle queue waits for.
     pub(crate) fn waiting_hook(&self) -> Option<&str> {
         let waiting = self.facts.waiting.as_ref()?;
-        (self.next_lifecycle_hook()? == waiting.hook).then_some(&waiting.message)
+        let (stage, index) = self.current_operation()?.task.stage()?;
+        (self.hooks_at(stage).get(index) == Some(&waiting.hook) && !self.is_skipped(&waiting.hook))
+            .then_some(&waiting.message)
+    }
+
+    /// The head of the lifecycle queue, or the task behind a drift check.
+    pub(crate) fn current_operation(&self) -> Option<&Entry<Task>> {
+        self.lifecycle.iter().find(|it| it.task != Task::CheckDrift)
+    }
+
+    /// Whether a change of an installed release is between two attempts of the hook that it waits for. A command
+    /// writes only what its user has confirmed, so it repairs nothing meanwhile.
+    pub(super) fn is_change_waiting(&self) -> bool {
+        let Some(head) = self.lifecycle.head().filter(|it| it.running.is_none()) else { return false };
+        let is_overdue = head.failure.as_ref().is_some_and(|it| it.reason == Code::HookWaitTimedOut);
+        matches!(head.task, Task::Enable(_) | Task::Run { .. })
+            && self.release
+            && self.mode == ReconcileMode::Continuous
+            && (is_overdue || self.waiting_hook().is_some())
     }
 }

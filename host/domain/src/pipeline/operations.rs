@@ -195,6 +195,7 @@ impl App {
     fn stop_lifecycle(&mut self, cause: Cause, stays: fn(&Task) -> bool, out: &mut Vec<Effect>) {
         self.cause = cause;
         self.next_drift = None;
+        self.postponement.interrupt();
         if self.lifecycle.iter().any(|entry| stays(&entry.task) && !entry.cancelled) {
             self.lifecycle.retain_waiting(stays);
             if cause.is_wish() {

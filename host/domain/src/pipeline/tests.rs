@@ -26,6 +26,7 @@ mod rollout;
 mod suspension;
 mod unapproved;
 mod unloadable;
+mod waiting;
 
 fn id() -> ApplicationId {
     ApplicationId::new("demo", "web").unwrap()

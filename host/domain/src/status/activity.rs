@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{Blocker, Condition, Status, StatusCondition};
 use crate::effect::Cause;
 use crate::limits::BREAKER_FAILURES;
-use crate::pipeline::{App, Task};
+use crate::pipeline::App;
 use crate::reason::Code;
 
 /// Whether waiting helps; each with a stable reason.
@@ -32,7 +32,7 @@ pub struct Milestone {
 
 pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     let facts = app.facts();
-    let head = app.lifecycle().head().filter(|head| head.task != Task::CheckDrift);
+    let head = app.current_operation();
     let failure = head.and_then(|head| head.failure.as_ref());
     // One who fails and says when to come again is waiting for something.
     let waits =

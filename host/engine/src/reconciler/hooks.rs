@@ -44,6 +44,9 @@ pub(crate) mod preview;
 #[cfg(test)]
 mod tests;
 
+/// Objects that are remembered as written by lifecycle hooks.
+const WRITTEN_OBJECTS_MAX: usize = 10_000;
+
 /// What the runs of one application's hooks read and change.
 pub(crate) struct HookRunner {
     pub(crate) env: Arc<Environment>,
@@ -94,6 +97,11 @@ pub(crate) async fn run(
     };
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
     let (results, verdict) = settle(runner, &package, hook, &outcome, stop).await;
+    if matches!(input.trigger, Trigger::Lifecycle(_)) {
+        let written = &mut runner.packages.data().written_by_hooks;
+        let room = WRITTEN_OBJECTS_MAX.saturating_sub(written.len());
+        written.extend(results.iter().map(|(operation, _)| operation.target.clone()).take(room));
+    }
     let denied_reads = std::mem::take(&mut *locked(&responder.denied_reads));
     let verdict = match verdict {
         Err(refusal) => Err(Box::pin(refusal.completed(runner, &package, hook, &outcome, denied_reads, stop)).await),

@@ -1,6 +1,6 @@
 //! The loaded package of an application, and its values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use barbless_domain::application::Intent;
@@ -9,6 +9,7 @@ use barbless_domain::declaration::Hook;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::hook::HookDeclaration;
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
@@ -70,6 +71,8 @@ pub(crate) struct PackageData {
     pub(crate) unapproved: Option<Arc<[Resolved]>>,
     /// The last change of the release's version or settings.
     pub(crate) transition: Transition,
+    /// The objects that lifecycle hooks have written since the last apply.
+    pub(crate) written_by_hooks: BTreeSet<ObjectRef>,
 }
 
 impl Packages {

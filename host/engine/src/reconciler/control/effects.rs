@@ -19,7 +19,7 @@ use crate::reconciler::gate::clear_approval;
 use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_enabled;
 use crate::reconciler::package::values::configure;
-use crate::reconciler::release::{apply, comparison, crds, drift, remaining, removal, rollback, terminating};
+use crate::reconciler::release::{apply, comparison, crds, drift, remaining, removal, repair, rollback, terminating};
 use crate::reconciler::{bindings, hooks, webhooks};
 
 pub(super) fn done(result: Result<(), impl Into<Answer>>) -> Answer {
@@ -69,7 +69,18 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
                 .await
                 .map_or_else(Answer::Failed, Answer::Rendered)
         }),
-        Effect::Apply { .. } => Box::pin(apply::apply(release, intent, token).map(done)),
+        Effect::Apply { .. } => {
+            packages.data().written_by_hooks.clear();
+            Box::pin(apply::apply(release, intent, token).map(done))
+        }
+        Effect::CheckDrift { .. } if intent.is_change_waiting => {
+            Box::pin(repair::check(release, intent).map_ok_or_else(identity, Answer::Drifted))
+        }
+        Effect::CorrectDrift { edits, .. } if intent.is_change_waiting => {
+            Box::pin(
+                async move { repair::correct(release, intent, &edits).await.map_or_else(identity, Answer::Corrected) },
+            )
+        }
         Effect::CheckDrift { .. } => {
             Box::pin(drift::check(release, intent).map_ok_or_else(Answer::Failed, Answer::Drifted))
         }

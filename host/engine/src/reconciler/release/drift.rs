@@ -6,6 +6,7 @@ use barbless_domain::application::Intent;
 use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
+use barbless_domain::release::Plan;
 
 use super::planning::planned;
 use super::{Release, executor, lasting};
@@ -20,25 +21,27 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     let applied = planned.filter(|it| !it.facts().released.is_some_and(|last| last.holds_against(&it.plan.digest)));
     let Some(plan) = applied.map(|it| Arc::clone(&it.plan)) else { return Ok(report) };
     health::watch(&release.health, intent, &plan.digest, &plan.objects);
-    let rules = intent.drift_rules(&plan)?;
+    report.edits = edits(release, intent, &plan).await?;
+    Ok(report)
+}
+
+/// The objects of a deployed plan that were edited.
+pub(super) async fn edits(release: &Release, intent: &Intent, plan: &Plan) -> Result<Vec<ObjectEdit>, Failure> {
+    let rules = intent.drift_rules(plan)?;
+    let mut edits = Vec::new();
     for object in &plan.objects {
         match Box::pin(release.env.cluster.compare_object(&release.env.id, object, &rules)).await {
-            Ok(edit) => report.edits.extend(edit),
+            Ok(edit) => edits.extend(edit),
             // Its message may quote the edited values.
             Err(error) if matches!(error.code(), Some(400 | 403 | 422)) => {
                 let state = EditState::Rejected(error.reason().to_owned());
-                report.edits.push(ObjectEdit {
-                    target: object.target.clone(),
-                    fields: Vec::new(),
-                    fingerprint: 0,
-                    state,
-                });
+                edits.push(ObjectEdit { target: object.target.clone(), fields: Vec::new(), fingerprint: 0, state });
             }
             Err(error) => return Err(cluster_failure(error)),
         }
     }
-    report.edits.iter_mut().flat_map(|it| &mut it.fields).for_each(|field| release.env.instance.redactor.redact(field));
-    Ok(report)
+    edits.iter_mut().flat_map(|it| &mut it.fields).for_each(|field| release.env.instance.redactor.redact(field));
+    Ok(edits)
 }
 
 /// Renders again, and undoes edits without a new revision if the result is the deployed one.

@@ -5,7 +5,7 @@ use barbless_cluster::{
 };
 use barbless_domain::drift::ObjectEdit;
 use barbless_domain::gate::{AdmittedPlan, AdmittedPurge};
-use barbless_domain::identity::ApplicationId;
+use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::conflict::Rule;
 
@@ -43,6 +43,15 @@ pub(super) async fn undo_edit(
     let plan = admitted.plan();
     match plan.objects.iter().find(|it| it.target == edit.target) {
         Some(object) => cluster.undo_edit(&plan.application, object, rules, edit).await,
+        None => Ok(false),
+    }
+}
+
+/// Creates one missing object, and returns whether it did.
+pub(super) async fn recreate(cluster: &Cluster, admitted: &AdmittedPlan, target: &ObjectRef) -> Result<bool, Error> {
+    let plan = admitted.plan();
+    match plan.objects.iter().find(|it| it.target == *target) {
+        Some(object) => cluster.recreate_object(&plan.application, object).await,
         None => Ok(false),
     }
 }

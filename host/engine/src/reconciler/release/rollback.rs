@@ -188,6 +188,16 @@ async fn prepare_rollback<'a>(
     Ok(PreparedRollback { proposal, target, last, patches, restoring_rules })
 }
 
+/// The plan that applies the objects of a stored revision, with the authority of its version and attachments.
+pub(super) async fn proposal_of(
+    release: &Release,
+    intent: &Intent,
+    history: &[Record],
+    revision: u32,
+) -> Result<Proposal, Answer> {
+    Ok(Box::pin(prepare_rollback(release, intent, history, revision)).await?.proposal)
+}
+
 /// For a preview: the plan that restores a rollback that holds, in place of the rendered one.
 pub(crate) async fn restoration(
     release: &Release,

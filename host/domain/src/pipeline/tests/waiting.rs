@@ -1,0 +1,108 @@
+//! A hook that answers "not yet" delays a change, and not the installed release.
+
+use super::*;
+use crate::drift::{Correction, DriftReport};
+use crate::status::Activity;
+
+/// Answers all effects that follow without time passing. The run named `waiting` answers "not yet".
+fn run(world: &mut World, waiting: &str, missing: u32) -> Vec<String> {
+    while let Some((ticket, effect)) = world.flying.pop_first() {
+        let answer = match &effect {
+            _ if word(&effect) == waiting => Answer::Failed(Code::HookNotYet.failure("later")),
+            Effect::CheckDrift { .. } => Answer::Drifted(DriftReport { missing, edits: Vec::new() }),
+            Effect::CorrectDrift { .. } => {
+                assert!(world.app.intent().is_change_waiting);
+                Answer::Corrected(Correction::Applied(Vec::new()))
+            }
+            Effect::Render { .. } => {
+                Answer::Rendered(Rendered { digest: world.digest.clone(), released: world.released.clone(), missing })
+            }
+            effect => world.answer_of(effect),
+        };
+        world.send(Event::Answered(ticket, answer));
+    }
+    world.take_log()
+}
+
+fn wake(world: &mut World, waiting: &str, missing: u32) -> Vec<String> {
+    world.now = world.now.max(world.app.wake().unwrap());
+    world.send(Event::Tick);
+    run(world, waiting, missing)
+}
+
+fn has(log: &[String], effect: &str) -> bool {
+    log.iter().any(|it| it == effect)
+}
+
+fn is_waiting(world: &World) -> bool {
+    world.app.status().activity == Activity::Reconciling("HookNotYet".to_owned())
+}
+
+fn restarted(is_reconciled: bool) -> World {
+    let mut world = World { released: installed().released, ..World::new() };
+    let mut input = ApplicationInput::from(desired("1.0.0"));
+    input.observed.is_reconciled = is_reconciled;
+    world.send(Event::Input(Box::new(input)));
+    world
+}
+
+#[test]
+fn a_missing_object_is_recreated_and_the_later_hooks_follow_the_waiting_one() {
+    let mut world = installed();
+    let log = wake(&mut world, "beforeHelm a", 1);
+    assert_eq!(log[log.len() - 5..], ["beforeHelm a", "warn HookNotYet", "Render", "Apply", "afterHelm a"]);
+    assert!(world.app.is_idle() && !is_waiting(&world));
+    assert_eq!(wake(&mut world, "beforeHelm a", 0), ["beforeHelm a"]);
+    assert_eq!(wake(&mut world, "", 0), ["beforeHelm a", "beforeHelm b", "Render", "afterHelm a"]);
+    assert_eq!(wake(&mut world, "", 0), ["CheckDrift"]);
+}
+
+#[test]
+fn a_restart_waits_only_if_the_earlier_process_had_not_finished() {
+    for hook in ["onStartup d", "beforeHelm a", "afterHelm a"] {
+        let mut world = restarted(true);
+        assert!(!has(&run(&mut world, hook, 0), "Apply"));
+        assert!(world.app.is_idle() && !is_waiting(&world), "{hook}");
+        assert_eq!(wake(&mut world, hook, 0), [hook]);
+        assert_eq!(wake(&mut world, "", 0).last().unwrap(), "afterHelm a");
+        assert_eq!(wake(&mut world, "", 0), ["CheckDrift"]);
+
+        let mut world = restarted(false);
+        run(&mut world, hook, 0);
+        assert!(is_waiting(&world), "{hook}");
+    }
+}
+
+#[test]
+fn a_change_that_only_the_render_shows_waits() {
+    for hook in ["onStartup d", "beforeHelm a", "afterHelm a"] {
+        let mut world = restarted(true);
+        world.digest = "d2".into();
+        assert_eq!(has(&run(&mut world, hook, 0), "Apply"), hook == "afterHelm a");
+        assert!(is_waiting(&world), "{hook}");
+        world.settle();
+        assert_eq!(world.released.unwrap().digest, "d2");
+    }
+}
+
+#[test]
+fn the_deployed_revision_is_repaired_while_a_change_waits_also_past_the_deadline() {
+    let hook = "beforeHelm a";
+    let mut world = installed();
+    world.send(Event::Observed(Desired { generation: 2, settings: json!({"a": 1}), ..desired("1.0.0") }));
+    assert!(!has(&run(&mut world, hook, 0), "Render"));
+    assert_eq!(wake(&mut world, hook, 1), ["CheckDrift", "CorrectDrift"]);
+    assert!(is_waiting(&world));
+
+    world.now = world.now.after(limits::APPLY_DEADLINE);
+    wake(&mut world, hook, 0);
+    assert_eq!(world.app.status().activity, Activity::Stalled("HookFailed".to_owned()));
+    world.now = world.now.after(limits::APPLY_DEADLINE);
+    let log = wake(&mut world, hook, 1);
+    assert!(has(&log, "CorrectDrift") && !has(&log, "Render"), "{log:?}");
+
+    // Taking the change back ends the wait.
+    world.send(Event::Observed(Desired { generation: 3, ..desired("1.0.0") }));
+    run(&mut world, hook, 0);
+    assert!(world.app.is_idle() && !is_waiting(&world));
+}
