@@ -18,6 +18,7 @@ mod neighbours;
 pub(crate) mod permission_approval;
 mod pod_security;
 mod policy;
+mod predicted_writes;
 mod records;
 mod removal_ownership;
 mod retention;

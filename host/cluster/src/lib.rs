@@ -29,6 +29,7 @@ mod limits;
 mod module;
 mod perform;
 mod policy;
+mod predicted;
 mod preview;
 mod rbac;
 mod recent;
@@ -72,6 +73,8 @@ pub use module::{MODULE, MODULE_CONFIG, SeenModule};
 pub use perform::{Jq, JqFailure, WriteCheck};
 #[doc(hidden)]
 pub use policy::stored_exemptions;
+#[doc(hidden)]
+pub use predicted::PredictedWrites;
 pub use preview::{ForeseenOperation, harmless};
 #[doc(hidden)]
 pub use record::ListedRelease;
@@ -110,6 +113,8 @@ pub struct Cluster {
     record_key: record::CurrentKey,
     /// See [`Self::with_write_check`].
     write_check: Option<Arc<dyn WriteCheck>>,
+    /// See [`Self::with_predicted_writes`].
+    predicted: Option<PredictedWrites>,
 }
 
 struct Inner {
@@ -143,6 +148,7 @@ impl Cluster {
             revision_fence: None,
             record_key: record::CurrentKey::default(),
             write_check: None,
+            predicted: None,
             inner: Arc::new(Inner {
                 client: retry::with_retries(&client),
                 plain: client,

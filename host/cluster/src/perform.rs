@@ -371,7 +371,8 @@ impl Work<'_> {
         if !is_merged || self.cluster.write_check.is_none() || !policy::is_checked_as_whole(&self.operation.target) {
             return self.check_write(live, object).await;
         }
-        let dry_run = Cluster::new(crate::harmless(self.cluster.client().clone()));
+        let mut dry_run = Cluster::new(crate::harmless(self.cluster.client().clone()));
+        dry_run.predicted.clone_from(&self.cluster.predicted);
         match dry_run.apply_in(&self.target(), None, self.manager, false, object).await {
             Ok(merged) => self.check_write(live, &merged).await,
             Err(error) if error.is_not_found() => Err(lost_race(&self.operation.target)),

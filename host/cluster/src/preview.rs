@@ -161,7 +161,9 @@ impl Cluster {
         jq: &dyn Jq,
     ) -> ForeseenOperation {
         let Performed { result, before, after } = self.perform_seen(application, manager, operation, jq).await;
-        ForeseenOperation { result, before, after }
+        let foreseen = ForeseenOperation { result, before, after };
+        self.predict(operation, &foreseen).await;
+        foreseen
     }
 }
 

@@ -18,6 +18,7 @@ use crate::Cluster;
 use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::{LISTS_ANEW, PAGE, PAGES_MAX, REQUEST_WAIT};
+use crate::predicted::{ListQuery, Prediction, scale_of};
 use crate::retry::MaybeApplied;
 use crate::write_recovery;
 
@@ -106,6 +107,9 @@ impl Cluster {
     /// Reads an object; nothing if there is none.
     pub(crate) async fn get_in(&self, target: &Target<'_>) -> Result<Option<Value>, Error> {
         const ACTION: &str = "get";
+        if let Some(prediction) = self.prediction(target.object) {
+            return Ok(prediction.into_object());
+        }
         let request = target.requests(ACTION)?.get(&target.object.name, &GetParams::default());
         match self.send(ACTION, target.object, request).await {
             Ok(object) => Ok(Some(object)),
@@ -228,10 +232,7 @@ impl Cluster {
             }
             let token = answer.pointer("/metadata/continue").and_then(Value::as_str).unwrap_or_default().to_owned();
             if let Some(Value::Array(items)) = answer.get_mut("items").map(Value::take) {
-                let is_kept = |item: &Value| {
-                    selection.only.is_none_or(|only| metadata(item, "name").is_some_and(|name| only.contains(name)))
-                };
-                let kept = items.into_iter().filter(is_kept);
+                let kept = items.into_iter().filter(|it| selection.keeps(it));
                 listed.objects.extend(kept.map(|item| identified(item, resource, selection)));
             }
             if token.is_empty() {
@@ -240,6 +241,18 @@ impl Cluster {
             }
             params = params.continue_token(&token);
         }
+        if let Some(writes) = &self.predicted {
+            let api = &resource.api;
+            let gvk = &Gvk { group: api.group.clone(), version: api.version.clone(), kind: api.kind.clone() };
+            if writes.has_kind(gvk) {
+                listed.objects.retain(|it| !writes.replaces(gvk, it));
+                let predicted = writes.selected(&ListQuery { gvk, namespace, labels: selection.labels, fields });
+                let kept = predicted.into_iter().filter(|it| selection.keeps(it));
+                listed.objects.extend(kept.map(|item| identified(item, resource, selection)));
+                let key = |it: &Value| ["namespace", "name"].map(|field| metadata(it, field).map(str::to_owned));
+                listed.objects.sort_by_cached_key(key);
+            }
+        }
         Ok(listed)
     }
 
@@ -247,6 +260,9 @@ impl Cluster {
     /// for.
     pub(crate) async fn create_in(&self, target: &Target<'_>, manager: &str, object: &Value) -> Result<Value, Error> {
         const ACTION: &str = "create";
+        if let Some(prediction) = self.prediction(target.object) {
+            return self.create_predicted(target, prediction, manager, object).await;
+        }
         let params = PostParams { dry_run: false, field_manager: Some(manager.to_owned()) };
         let request = target.writes(ACTION)?.create(&params, Self::body(ACTION, target.object, object)?);
         match self.send(ACTION, target.object, request).await {
@@ -267,6 +283,9 @@ impl Cluster {
         object: &Value,
     ) -> Result<Value, Error> {
         const ACTION: &str = "update";
+        if let Some(Prediction::Created(created)) = self.prediction(target.object) {
+            return self.replace_created(target, created, subresource, manager, object).await;
+        }
         let params = PostParams { dry_run: false, field_manager: Some(manager.to_owned()) };
         let requests = target.writes(ACTION)?;
         let body = Self::body(ACTION, target.object, object)?;
@@ -285,6 +304,9 @@ impl Cluster {
         subresource: &str,
     ) -> Result<Option<Value>, Error> {
         const ACTION: &str = "get";
+        if let Some(prediction) = self.prediction(target.object).filter(|_| subresource == "scale") {
+            return Ok(prediction.into_object().as_ref().map(scale_of));
+        }
         let request = target.requests(ACTION)?.get_subresource(subresource, &target.object.name);
         match self.send(ACTION, target.object, request).await {
             Ok(object) => Ok(Some(object)),
@@ -303,6 +325,9 @@ impl Cluster {
         object: &Value,
     ) -> Result<Value, Error> {
         const ACTION: &str = "apply";
+        if let Some(prediction) = self.prediction(target.object) {
+            return self.apply_predicted(target, prediction, subresource, manager, force, object).await;
+        }
         let params =
             PatchParams { dry_run: false, force, field_manager: Some(manager.to_owned()), field_validation: None };
         self.patch_with(ACTION, target, subresource, &params, &Patch::Apply(object)).await
@@ -371,6 +396,9 @@ impl Cluster {
         uid: Option<&str>,
     ) -> Result<bool, Error> {
         const ACTION: &str = "delete";
+        if matches!(self.prediction(target.object), Some(Prediction::Created(_))) {
+            return Ok(true);
+        }
         let propagation = match propagation {
             Propagation::Foreground => PropagationPolicy::Foreground,
             Propagation::Background => PropagationPolicy::Background,
@@ -388,6 +416,9 @@ impl Cluster {
     /// Evicts the Pod with this uid; false if there is no Pod.
     pub(crate) async fn evict_in(&self, target: &Target<'_>, uid: Option<&str>) -> Result<bool, Error> {
         const ACTION: &str = "evict";
+        if matches!(self.prediction(target.object), Some(Prediction::Created(_))) {
+            return Ok(true);
+        }
         let ObjectRef { namespace, name, .. } = target.object;
         let eviction = serde_json::json!({
             "apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"namespace": namespace, "name": name},
@@ -422,6 +453,12 @@ pub(crate) struct Selection<'a> {
     pub(crate) page: u32,
     /// Pages that are asked for.
     pub(crate) pages: usize,
+}
+
+impl Selection<'_> {
+    fn keeps(&self, item: &Value) -> bool {
+        self.only.is_none_or(|only| metadata(item, "name").is_some_and(|name| only.contains(name)))
+    }
 }
 
 /// What a list has shown.

@@ -259,7 +259,7 @@ impl Backoff for Pauses {
 }
 
 /// The selector of the fields; one name is the server's work, several are ours.
-fn field_selector(spec: &WatchSpec) -> String {
+pub(crate) fn field_selector(spec: &WatchSpec) -> String {
     let mut terms: Vec<String> = Vec::new();
     if let [name] = spec.names.as_slice() {
         terms.push(format!("metadata.name={}", escaped(name)));

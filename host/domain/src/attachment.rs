@@ -22,7 +22,7 @@ pub mod draft;
 pub mod hidden;
 pub mod patch;
 pub mod policy;
-mod selector;
+pub mod selector;
 mod strategic_merge;
 #[cfg(test)]
 mod tests;

@@ -164,7 +164,7 @@ pub(crate) async fn predict(
     let foreseen = match &rehearsal.planned {
         Some(planned) => {
             let rules = [settings.rules.as_slice(), &rehearsal.rules].concat();
-            cluster.foresee_release(&planned.plan, &rules, take_over).await?
+            cluster.with_predicted_writes(&rehearsal.writes).foresee_release(&planned.plan, &rules, take_over).await?
         }
         None => Vec::new(),
     };

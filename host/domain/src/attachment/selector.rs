@@ -97,7 +97,8 @@ impl Selector {
 }
 
 /// Reads a selector in the syntax of `kubectl --selector`.
-fn parse_selector(selector: &str) -> Option<json::Selector> {
+#[must_use]
+pub fn parse_selector(selector: &str) -> Option<json::Selector> {
     if selector.trim().is_empty() {
         return Some(json::Selector::default());
     }

@@ -199,7 +199,6 @@ impl Writer {
                             problems.push(self.problem(&failure));
                         }
                     }
-                    PredictedResult::AfterAnother => {}
                 }
             }
         }
@@ -268,10 +267,6 @@ impl Writer {
         let mut denied = None;
         match fate {
             PredictedResult::Denied(failure) => denied = Some(self.problem(failure)),
-            PredictedResult::AfterAnother => {
-                object.change = Change::Unknown;
-                object.notes.push("an earlier operation changes the same object".to_owned());
-            }
             PredictedResult::Foreseen(foreseen) => match &foreseen.result {
                 OperationResult::Failed { reason, message } => {
                     object.reason = Some(reason.clone());

@@ -41,6 +41,24 @@ pub(crate) async fn snapshots(bindings: &Bindings) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Lists those snapshots of a hook again whose kind an earlier hook of the preview would have written.
+pub(crate) async fn follow_predicted_writes(
+    bindings: &Bindings,
+    package: &Arc<LoadedPackage>,
+    hook: &str,
+) -> Result<(), Failure> {
+    let Some(writes) = bindings.env.cluster.predicted_writes() else { return Ok(()) };
+    let Some(hook) = package.declaration(hook) else { return Ok(()) };
+    for binding in hook.kubernetes() {
+        let is_started = locked(&bindings.snapshots).get(&hook.name).is_some_and(|it| it.contains_key(&binding.name));
+        if is_started && Gvk::parse(&binding.api_version, &binding.kind).is_ok_and(|gvk| writes.has_kind(&gvk)) {
+            let store = listed(bindings, package, hook, binding).await?;
+            locked(&bindings.snapshots).entry(hook.name.clone()).or_default().insert(binding.name.clone(), store);
+        }
+    }
+    Ok(())
+}
+
 /// The snapshot of a binding with what is there now.
 pub(crate) async fn listed(
     bindings: &Bindings,

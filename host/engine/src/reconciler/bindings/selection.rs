@@ -80,6 +80,11 @@ impl Selection {
             (None, Sharing::Shared) => cluster.observe(spec).boxed(),
             (None, Sharing::Alone) => cluster.observe_alone(spec).boxed(),
         };
+        // Whether the namespace of a predicted object has the labels is not known here.
+        let all = match cluster.predicted_writes().filter(|_| self.namespace_labels.is_none()) {
+            Some(writes) => writes.over_list(&self.spec, all),
+            None => all,
+        };
         let selected = all.filter_map(move |seen| {
             std::future::ready(match seen {
                 Observation::Listed(object) if !self.has(env, &object) => None,

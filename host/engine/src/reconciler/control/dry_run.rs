@@ -1,11 +1,12 @@
 //! Performs effects without changing the release, one at a time and at one moment.
 //!
 //! Hooks run for real and are told that it is a dry run. The values that they set reach the next hook, and their operations
-//! are checked and tried. A plan is kept instead of applied.
+//! are checked and tried. Later steps read what those would have written. A plan is kept instead of applied.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use barbless_cluster::PredictedWrites;
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::attachment::Resolved;
@@ -14,7 +15,6 @@ use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::gate::DataAtRisk;
 use barbless_domain::grant::{Permission, needs};
 use barbless_domain::hook::{HookDeclaration, Stage, Trigger};
-use barbless_domain::identity::ObjectRef;
 use barbless_domain::pipeline::{App, Order, Turn};
 use barbless_domain::queue::{Ticket, Time};
 use barbless_domain::reason::Code;
@@ -43,6 +43,8 @@ use crate::state::{Changes, State};
 pub struct DryRun {
     /// Runs of hooks, in order.
     pub runs: Vec<DryRunHook>,
+    /// What their operations would have written. The dry run of the plan starts from that.
+    pub writes: PredictedWrites,
     /// Hooks that run after the apply.
     pub after: Vec<String>,
     /// The plan is carried out: there is something to apply.
@@ -88,8 +90,6 @@ pub(super) struct DryRunPerformer {
     moment: Time,
     events: VecDeque<Event>,
     effects: VecDeque<Effect>,
-    /// Whether each object that an operation has changed exists afterwards.
-    changed: BTreeMap<ObjectRef, bool>,
 }
 
 /// A loop that a command drives.
@@ -111,7 +111,6 @@ impl DryRunLoop {
             goal,
             events: [Event::Input(Box::new(input))].into_iter().chain(enabled).collect(),
             effects: VecDeque::new(),
-            changed: BTreeMap::new(),
         };
         Self { state, performer }
     }
@@ -149,6 +148,9 @@ impl DryRun {
 /// # Assumptions
 /// The cluster of the services cannot be written to, see `barbless_cluster::harmless`.
 pub async fn dry_run(services: Arc<Services>, instance: Instance, input: ApplicationInput) -> DryRun {
+    let writes = PredictedWrites::default();
+    let cluster = services.cluster.with_predicted_writes(&writes);
+    let services = Arc::new(Services { cluster, ..Services::clone(&services) });
     let mut run = DryRunLoop::new(services, instance, input, Goal::Plan);
     let mut failure = run.reconcile().await.err();
     let (DryRunPerformer { parts, mut result, .. }, intent) = (run.performer, run.state.read(App::intent));
@@ -174,7 +176,7 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
         result.granted = needs::consolidate(&auto_grant.findings().granted);
     }
     let Computed { values, settings, .. } = parts.packages.documents();
-    DryRun { failure, values, settings, ..result }
+    DryRun { writes, failure, values, settings, ..result }
 }
 
 impl Performer for DryRunPerformer {
@@ -243,7 +245,7 @@ impl DryRunPerformer {
             // A readiness probe would find nothing.
             Effect::RunHook { trigger: Trigger::Schedule(_), .. } if goal == Goal::Survey => Answer::Done,
             Effect::RunHook { hook, trigger, attempt, .. } => {
-                let run = Box::pin(preview::run(&parts.runner, &hook, trigger, attempt, &mut self.changed)).await?;
+                let run = Box::pin(preview::run(&parts.runner, &hook, trigger, attempt)).await?;
                 self.keep(run)
             }
             Effect::Render { maintenance, take_over, .. } => {

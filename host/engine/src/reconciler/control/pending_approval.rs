@@ -129,6 +129,7 @@ impl Handle {
         let mut run = Box::pin(dry_run(services, instance, input)).await;
         let foreseen = match &run.planned {
             Some(planned) => {
+                let cluster = cluster.with_predicted_writes(&run.writes);
                 cluster.foresee_release(&planned.plan, &run.rules, take_over).await.map_err(cluster_failure)?
             }
             None => Vec::new(),
@@ -141,7 +142,7 @@ impl Handle {
                 .iter()
                 .map(|(operation, _)| PlannedOperation { hook: run.hook.clone(), operation: operation.to_string() })
         });
-        // A hook that runs for several bindings repeats its operations, because none is applied.
+        // A hook that runs for several bindings may repeat its operations.
         let mut seen = std::collections::BTreeSet::new();
         let operations = operations.filter(|it| seen.insert((it.hook.clone(), it.operation.clone())));
         run.failure.iter_mut().for_each(|it| parts.env.instance.redactor.redact_failure(it));

@@ -1,19 +1,18 @@
 //! Runs a hook for a dry run: its values are kept, and its operations are checked and tried, but not applied.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::ForeseenOperation;
 use barbless_domain::event::Failure;
 use barbless_domain::hook::Trigger;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::{Action, Operation, OperationResult};
+use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::run::{LogLine, RunInput};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use super::external::Granted;
 use super::{HookRunner, check, check_placeholders, input};
+use crate::reconciler::bindings::listing;
 use crate::reconciler::gate::policy;
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::jq::JqPatches;
@@ -50,8 +49,6 @@ pub enum PredictedResult {
     Foreseen(Box<ForeseenOperation>),
     /// It is not allowed.
     Denied(Failure),
-    /// An operation before it is about the same object, so what it would find is not there yet.
-    AfterAnother,
 }
 
 /// Runs a hook, keeps its values, and foresees its operations.
@@ -60,10 +57,10 @@ pub(crate) async fn run(
     hook: &str,
     trigger: Trigger,
     attempt: u32,
-    changed: &mut BTreeMap<ObjectRef, bool>,
 ) -> Result<DryRunHook, Failure> {
     let (runner, package) = runner.of_hook(hook)?;
     let (runner, component) = (&runner, package.component(hook)?);
+    Box::pin(listing::follow_predicted_writes(&runner.bindings, &package, hook)).await?;
     // Not the seed of the run that follows, but the same in each plan: a plan that is made twice is the same twice.
     let seed = Sha256::digest(format!("plan of {}, hook {hook}, {}", runner.env.id, trigger.as_str())).into();
     let input = RunInput { dry_run: true, seed, ..input(runner, &package, hook, trigger.clone(), attempt).0 };
@@ -75,7 +72,7 @@ pub(crate) async fn run(
     let effects = outcome.effects(hook);
     let mut operations = Vec::new();
     for operation in effects.operations {
-        operations.push(fate(runner, &package, operation, changed).await);
+        operations.push(fate(runner, &package, operation).await);
     }
     let mut failure = effects.failure.or_else(|| {
         let checked = check_placeholders(&runner.env, &package, hook, &outcome);
@@ -90,7 +87,6 @@ pub(crate) async fn run(
                     said.add(message);
                 }
             }
-            PredictedResult::AfterAnother => {}
         }
     }
     let told = [told(&input, package.declaration(hook), &said), told_of_responses(&exchanges, &said)].concat();
@@ -100,33 +96,12 @@ pub(crate) async fn run(
 }
 
 /// What would come of an operation.
-async fn fate(
-    runner: &HookRunner,
-    package: &LoadedPackage,
-    operation: &Operation,
-    changed: &mut BTreeMap<ObjectRef, bool>,
-) -> (Operation, PredictedResult) {
+async fn fate(runner: &HookRunner, package: &LoadedPackage, operation: &Operation) -> (Operation, PredictedResult) {
     let checked = match check(&runner.env, package, operation).await {
         Ok(checked) => checked,
         Err(failure) => return (operation.clone(), PredictedResult::Denied(failure)),
     };
-    match changed.get(&checked.target) {
-        None => {}
-        // It exists by then, whatever it looks like.
-        Some(true) if matches!(checked.action, Action::CreateIfNotExists { .. }) => {
-            let result = OperationResult::Unchanged;
-            return (
-                checked,
-                PredictedResult::Foreseen(Box::new(ForeseenOperation { result, before: None, after: None })),
-            );
-        }
-        Some(_) => return (checked, PredictedResult::AfterAnother),
-    }
     let foreseen =
         policy::hook_writer(&runner.gate, package.origin()).foresee(&checked, &JqPatches::new(&runner.packages)).await;
-    if !matches!(foreseen.result, OperationResult::Failed { .. } | OperationResult::Skipped) {
-        let exists = !matches!(checked.action, Action::Delete { .. });
-        changed.insert(checked.target.clone(), exists);
-    }
     (checked, PredictedResult::Foreseen(Box::new(foreseen)))
 }
