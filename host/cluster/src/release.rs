@@ -34,6 +34,7 @@ mod output;
 mod ownership;
 mod pods;
 mod precondition;
+mod recreate;
 mod remove;
 mod resize;
 mod waiter;
@@ -42,7 +43,9 @@ pub(crate) use apply::{is_immutable, is_job};
 pub(crate) use data_loss::DataLossFinder;
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
-pub(crate) use ownership::{claimed_by, foreign_owner, must_be_ours, owner_before_deletion, with_creator};
+pub(crate) use ownership::{
+    claimed_by, foreign_owner, must_be_ours, other_release, owner_before_deletion, with_creator,
+};
 pub use pods::PodTrouble;
 
 use deploy::ReleaseRecorder;

@@ -3,6 +3,7 @@
 mod commands;
 mod extensions;
 mod volumes;
+mod waiting;
 
 use barbless_domain::package::PackageSource;
 use barbless_domain::request::{ROLLBACK_TO, SKIP_DELETE_HOOKS, SKIP_HOOKS};

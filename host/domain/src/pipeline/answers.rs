@@ -35,7 +35,7 @@ impl App {
             return;
         }
         if let Some(mut failure) = failure_of(&answer) {
-            if !self.skip_hopeless_delete_hook(&task, &failure, out) && !self.wait_for_hook(&mut failure, now) {
+            if !self.skip_hopeless_delete_hook(&task, &failure, out) && !self.wait_for_hook(&mut failure, now, out) {
                 self.task_failed(&task, failure, now);
             }
             return;
@@ -50,7 +50,18 @@ impl App {
             // The rules may have changed.
             self.objects_touched(now);
         }
+        if let Answer::Rendered(rendered) = &answer
+            && matches!(self.needed(rendered), Needed::Apply)
+            && self.delays_change(rendered, now)
+        {
+            return;
+        }
         match (task, answer) {
+            // The release has another owner: only the application's own hooks stop.
+            (Task::Disable(DisableAt::Bindings), Answer::Persisted(None)) => {
+                self.facts.postponed_suspension = None;
+                self.become_task(Task::Disable(DisableAt::Stop));
+            }
             // The step itself is still to be done.
             (_, Answer::Persisted(_) | Answer::Registered(_) | Answer::ApprovalCleared) | (Task::CheckDrift, _) => {}
             (Task::Deploy { .. }, _) => {
@@ -321,6 +332,7 @@ impl App {
     }
 
     pub(super) fn task_failed(&mut self, task: &Task, mut failure: Failure, now: Time) {
+        self.postponement.task_failed();
         if self.postpone_suspension(task, &failure, now) || self.await_approval(task, &failure, now) {
             return;
         }
@@ -387,6 +399,7 @@ impl App {
                 let version = self.loaded.as_ref().map(|loaded| loaded.version.clone()).unwrap_or_default();
                 let maintenance = self.maintenance();
                 self.facts.ran(version, maintenance);
+                self.reconciliation_finished(now);
                 self.probe_readiness(now);
                 self.plan_drift_check(now);
             }

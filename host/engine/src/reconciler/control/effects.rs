@@ -19,7 +19,7 @@ use crate::reconciler::gate::clear_approval;
 use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_enabled;
 use crate::reconciler::package::values::configure;
-use crate::reconciler::release::{apply, comparison, crds, drift, remaining, removal, rollback, terminating};
+use crate::reconciler::release::{apply, comparison, crds, drift, remaining, removal, repair, rollback, terminating};
 use crate::reconciler::{bindings, hooks, webhooks};
 
 pub(super) fn done(result: Result<(), impl Into<Answer>>) -> Answer {
@@ -70,7 +70,18 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
                 .await
                 .map_or_else(Answer::Failed, Answer::Rendered)
         }),
-        Effect::Apply { .. } => Box::pin(apply::apply(release, intent, token).map(done)),
+        Effect::Apply { .. } => {
+            packages.data().written_by_hooks.clear();
+            Box::pin(apply::apply(release, intent, token).map(done))
+        }
+        Effect::CheckDrift { .. } if intent.is_change_waiting => {
+            Box::pin(repair::check(release, intent).map_ok_or_else(identity, Answer::Drifted))
+        }
+        Effect::CorrectDrift { edits, .. } if intent.is_change_waiting => {
+            Box::pin(
+                async move { repair::correct(release, intent, &edits).await.map_or_else(identity, Answer::Corrected) },
+            )
+        }
         Effect::CheckDrift { .. } => {
             Box::pin(drift::check(release, intent).map_ok_or_else(Answer::Failed, Answer::Drifted))
         }
@@ -99,6 +110,13 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         }),
         Effect::PersistDeletion { step, .. } => Box::pin(persist_deletion(parts, step).map(done)),
         Effect::PersistSuspension { step, .. } => Box::pin(async move {
+            if step == Some(DeletionStep::BeforeHooks) {
+                match Box::pin(removal::has_other_owner(env, intent)).await {
+                    Ok(false) => {}
+                    Ok(true) => return Answer::Persisted(None),
+                    Err(failure) => return failure.into(),
+                }
+            }
             let skips_hooks = env.id.is_module() && intent.input.requests.skip_delete_hooks;
             if step == Some(DeletionStep::BeforeHooks)
                 && let Err(answer) = Box::pin(removal::check_data_loss(env, intent, skips_hooks)).await
