@@ -559,6 +559,7 @@ impl Cluster {
         record.signature = self.record_key.get().map_or(Signature::Unchecked, Signature::Valid);
         if let Some(identity) = identity {
             record.set_identity(identity);
+            record.set_copied_secrets(&identity.copied_secrets);
         }
         let payload = record.fitting()?;
         if payload.len() > RECORD_BYTES {

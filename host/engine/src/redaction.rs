@@ -21,6 +21,7 @@ pub mod logs;
 pub(crate) mod patterns;
 pub mod revisions;
 pub mod secrets;
+pub mod sources;
 #[cfg(test)]
 mod tests;
 
@@ -216,13 +217,6 @@ impl Redactor {
 
     pub fn redact_failure(&self, failure: &mut Failure) {
         failure.hint.iter_mut().chain([&mut failure.message]).for_each(|text| self.redact(text));
-    }
-
-    /// Adds the secret settings and Secrets of a revision.
-    pub fn add_record(&self, record: &barbless_cluster::Record, package: Option<&Package>) {
-        self.add_paths(record.identity().map(|it| it.secret_settings).unwrap_or_default());
-        self.add_settings(&record.settings, package);
-        self.add_revision(&record.settings, record.objects.iter().map(|it| &it.object));
     }
 
     /// Redacts all free text on its way to the status, Events and queue views.

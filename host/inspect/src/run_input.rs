@@ -9,6 +9,7 @@ use barbless_domain::values;
 use barbless_engine::documents::{HookRequest, Run, SnapshotProjection, Usage, ValueDiff};
 use barbless_engine::reconciler::Inspection;
 use barbless_engine::redaction::secrets::Secrets;
+use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::run_store::{Recording, shown};
 
 use super::query::Options;
@@ -27,9 +28,13 @@ pub(super) fn add(
     let (Some(input), Recording { record, exchanges, .. }) = (recording.input(), recording) else { return };
     let secrets = match options.show_secrets {
         true => Secrets::shown(),
-        false => Secrets::of(exchanges.iter().flat_map(Exchange::objects), [&*input.values, &*input.settings])
-            .union(&shown::secrets_of(record, false))
-            .union(known),
+        false => SecretSources {
+            objects: exchanges.iter().flat_map(Exchange::objects).collect(),
+            documents: vec![&*input.values, &*input.settings],
+            known: Some(&shown::secrets_of(record, false).union(known)),
+            ..SecretSources::default()
+        }
+        .secrets(),
     };
     let limits = recording.limits.apply(GuestLimits::default());
     document.limits = Some(Usage {

@@ -7,7 +7,7 @@ use barbless_domain::limits::HEALTH_RESOURCES;
 use barbless_domain::release::ReleaseStatus;
 use barbless_engine::documents::{ApplicationSummary, Status, convert};
 use barbless_engine::health::{Assessor, summarize};
-use barbless_engine::redaction::revisions::recorded_secrets;
+use barbless_engine::redaction::sources::SecretSources;
 use barbless_health::Verdict;
 use serde_json::Value;
 
@@ -105,7 +105,7 @@ async fn live_health(cluster: &Cluster, record: &Record, show_secrets: bool) -> 
     // Messages are not truncated, because that could cut a secret in two.
     let mut health = summarize(assessed.iter(), assessor.compatibility(), HEALTH_RESOURCES, usize::MAX);
     if !show_secrets && health.resources.iter().any(|it| !it.message.is_empty()) {
-        let secrets = recorded_secrets(std::slice::from_ref(record));
+        let secrets = SecretSources { records: std::slice::from_ref(record), ..SecretSources::default() }.secrets();
         for resource in &mut health.resources {
             resource.message = secrets.mask_text(&resource.message);
         }

@@ -11,6 +11,7 @@ use barbless_engine::documents::{
 };
 use barbless_engine::format::{list, text_of};
 use barbless_engine::redaction::secrets::Secrets;
+use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::Report;
 use futures::StreamExt as _;
 use jiff::Timestamp;
@@ -267,14 +268,18 @@ async fn read_tree(cluster: &Cluster, id: &ApplicationId, status: &Status) -> tr
 fn status_secrets(release: &Release, show_secrets: bool) -> Secrets {
     match release {
         _ if show_secrets => Secrets::shown(),
-        Release::Application(object) => Secrets::of([], [object]),
+        Release::Application(object) => SecretSources { documents: vec![object], ..SecretSources::default() }.secrets(),
         // Its messages are redacted already.
         Release::Standalone(_) => Secrets::default(),
     }
 }
 
 fn tree_secrets(release: &Release, tree: &tree::Tree, show_secrets: bool) -> Secrets {
-    if show_secrets { Secrets::shown() } else { Secrets::of(&tree.rendered, release.settings()) }
+    if show_secrets {
+        return Secrets::shown();
+    }
+    let documents = Vec::from_iter(release.settings());
+    SecretSources { records: &tree.history, documents, ..SecretSources::default() }.secrets()
 }
 
 /// The document of an Application or Module, without `operator`.

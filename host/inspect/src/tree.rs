@@ -36,8 +36,8 @@ const DEPTH: usize = 8;
 pub struct Tree {
     pub(super) roots: Vec<Node>,
     pub(super) notes: Vec<String>,
-    /// The objects as the release has them, to learn secrets from.
-    pub(super) rendered: Vec<Value>,
+    /// The release records, for redaction.
+    pub(super) history: Vec<Record>,
     /// What attachments did in the last revision.
     pub(super) changes: Vec<Change>,
     pub(super) next_hook: Option<super::held_hooks::NextHook>,
@@ -153,13 +153,7 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
     }));
     let next_hook = super::held_hooks::NextHook::of(&history);
     let changes = history.last().and_then(Record::identity).map(|it| it.attachments.changes).unwrap_or_default();
-    Tree {
-        roots,
-        notes,
-        next_hook,
-        changes,
-        rendered: history.iter().flat_map(Record::rendered).map(|it| it.object).collect(),
-    }
+    Tree { roots, notes, next_hook, changes, history }
 }
 
 /// The labelled objects of each kind and namespace of which the release has many. The caller gets all others one by one,

@@ -179,8 +179,8 @@ pub(crate) async fn predict(
         }
     }
     warnings.extend(rehearsal.waiting());
-    let secrets = redactor.secrets();
-    let writer = Writer::new(settings.show_secrets, &rehearsal, &foreseen, &secrets);
+    let writer = Writer::new(settings.show_secrets, &rehearsal, &foreseen, &redactor.secrets());
+    let secrets = Arc::clone(&writer.secrets);
     let mut document = writer.document(&subject, &rehearsal, &foreseen, &warnings);
     document.summary.hooks += after_render.len();
     Ok(Prediction { document, run: rehearsal, secrets })

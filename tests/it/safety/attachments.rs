@@ -1,6 +1,7 @@
 //! Patches, inline hooks and extensions in the operator. See `docs/reference/attachments.md`.
 
 mod commands;
+mod copied_secrets;
 mod extensions;
 
 use barbless_domain::package::PackageSource;

@@ -17,8 +17,21 @@ use crate::request::label;
 const FILE: &str = "barbless-release.json";
 /// The revision for which the files were written. In a copy that `helm rollback` made, it is an older one.
 const ORIGIN_FILE: &str = "barbless-revision.json";
+/// Written once, with the manifests and notes that it is about.
+const COPIED_SECRETS_FILE: &str = "barbless-copied-secrets.json";
 
 impl Record {
+    pub(super) fn set_copied_secrets(&mut self, texts: &[String]) {
+        chart_files::write(&mut self.document, COPIED_SECRETS_FILE, (!texts.is_empty()).then(|| json!(texts)).as_ref());
+    }
+
+    /// Internal. The secrets that templates or hooks copied into its notes, its values, or objects other than Secrets.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn copied_secrets(&self) -> Vec<String> {
+        chart_files::read(&self.document, COPIED_SECRETS_FILE).unwrap_or_default()
+    }
+
     pub(super) fn set_identity(&mut self, identity: &ReleaseIdentity) {
         chart_files::write(&mut self.document, FILE, Some(&json!(identity)));
         chart_files::write(&mut self.document, ORIGIN_FILE, Some(&json!(self.revision)));

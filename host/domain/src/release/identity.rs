@@ -85,6 +85,11 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(skip)]
     pub chart_values: Map<String, Value>,
+    /// Internal. The secrets that a new revision has outside of its Secrets. They are stored beside the identity, because
+    /// they are not passed on to the next revision.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub copied_secrets: Vec<String>,
     /// Internal. Whether the command line applied this revision, without an operator.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -150,6 +155,7 @@ impl ReleaseIdentity {
             package_hooks: None,
             hook_object_names: ObjectNames::Undecided,
             chart_values: Map::new(),
+            copied_secrets: Vec::new(),
             is_standalone: false,
             uninstall_needs_package: false,
             attachments: AppliedAttachments::default(),

@@ -1,6 +1,6 @@
 //! Redaction of the objects in release records.
 //!
-//! A record does not say which of its strings came from a Secret that a template looked up or a hook watched, or from
+//! A record of Helm, or of 0.1.2 or earlier, does not say which of its strings came from a Secret that a template looked up or a hook watched, or from
 //! registry credentials. Once those are rotated and the operator has restarted, nothing knows the old values. So for a
 //! package that can read such secrets, a line of a recorded object is shown only if its origin is known.
 
@@ -11,9 +11,10 @@ use std::sync::Arc;
 use barbless_cluster::Record;
 use barbless_domain::grant::{Permission, Verb};
 use barbless_domain::release::HERITAGE;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::secrets::{self, LEARNT_BYTES_MIN, Secrets};
+use super::sources::SecretSources;
 use super::{REDACTED, Redactor};
 
 /// Lines that are remembered for each application. Forgetting one only redacts more.
@@ -46,23 +47,6 @@ pub(crate) fn reads_objects(permissions: &[Permission]) -> bool {
     permissions.iter().any(|it| it.verbs.contains(&Verb::Watch))
 }
 
-/// The secrets that release records name: in their objects, settings, generated values and values of hooks.
-pub fn recorded_secrets(history: &[Record]) -> Arc<Secrets> {
-    let recorded = Redactor::default();
-    for record in history {
-        recorded.add_record(record, None);
-        let generated = record.identity().and_then(|it| it.generated_values);
-        let generated: Option<barbless_template::GeneratedValues> =
-            generated.and_then(|it| serde_json::from_value(it).ok());
-        recorded.add_texts(generated.iter().flat_map(|it| it.secrets()));
-        for change in record.patches.entries().iter().map(|it| &it.change) {
-            let name = change.pointer.rsplit('/').next().unwrap_or_default();
-            recorded.add_found(&Secrets::of([], [&json!({name: change.value})]));
-        }
-    }
-    recorded.secrets()
-}
-
 /// Masks the objects of the revisions of one release.
 pub struct RevisionMask {
     secrets: Secrets,
@@ -84,7 +68,8 @@ impl RevisionMask {
             |it: &Record| it.identity().and_then(|it| it.requested_permissions).is_none_or(|it| reads_objects(&it));
         let reads_secrets = reads_secrets || history.iter().any(reads);
         let origins = reads_secrets.then(|| LineOrigins::new(history, Arc::clone(&redactor.known().rendered)));
-        Self { secrets: known.union(&recorded_secrets(history)), origins }
+        let sources = SecretSources { records: history, known: Some(known), ..SecretSources::default() };
+        Self { secrets: sources.secrets(), origins }
     }
 
     /// The secrets of the application and of its records.
@@ -180,7 +165,7 @@ impl LineOrigins {
 }
 
 /// Collects the strings and numbers that are at the same place in both documents.
-fn pair_settings(earlier: &Value, last: &Value, pairs: &mut Vec<(String, String)>) {
+pub(super) fn pair_settings(earlier: &Value, last: &Value, pairs: &mut Vec<(String, String)>) {
     match (earlier, last) {
         (Value::Object(earlier), Value::Object(last)) => {
             for (earlier, last) in earlier.iter().filter_map(|(key, value)| Some((value, last.get(key)?))) {
@@ -198,6 +183,8 @@ fn pair_settings(earlier: &Value, last: &Value, pairs: &mut Vec<(String, String)
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

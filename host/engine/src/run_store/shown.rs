@@ -6,6 +6,7 @@ use barbless_domain::run::{Measurement, RunEnd, RunRecord, ValuesChange};
 use serde_json::{Map, Value, json};
 
 use crate::redaction::secrets::Secrets;
+use crate::redaction::sources::nested;
 
 /// What was asked for, and where in it things stand that may be secret.
 pub fn operation(operation: &Operation) -> Value {
@@ -95,14 +96,6 @@ pub(crate) fn change(change: &ValuesChange) -> Value {
         Some(value) => json!({"set": change.pointer, "value": value}),
         None => json!({"remove": change.pointer}),
     }
-}
-
-/// The document that a change makes of nothing: what the names of its fields say about secrets is said here too.
-fn nested(change: &ValuesChange) -> Value {
-    let value = change.value.clone().unwrap_or_default();
-    change.pointer.split('/').skip(1).collect::<Vec<_>>().into_iter().rev().fold(value, |inner, segment| {
-        Value::Object(Map::from_iter([(segment.replace("~1", "/").replace("~0", "~"), inner)]))
-    })
 }
 
 /// Two versions of a change, ready to be shown.

@@ -114,9 +114,9 @@ pub(super) async fn apply(
         output::tell("you may not approve attachments; an administrator has to, if the grant requires it");
     }
     let written = write(session, release, draft).await?;
-    let confirmed = preview.and_then(|it| it.data_loss).map(|it| it.objects);
+    let confirmed = preview.as_ref().and_then(|it| it.data_loss.as_ref()).map(|it| it.objects.clone());
     Box::pin(follow(session, release, &written, confirmed, request.timeout())).await?;
-    terminal::succeeded(session, request, release).await
+    terminal::succeeded(session, request, release, preview.as_ref().map(|it| &*it.secrets)).await
 }
 
 /// The operator has RBAC permissions and a grant of its own, and waits for the dependencies that bring a kind. A hook can fail

@@ -102,8 +102,9 @@ pub(super) async fn apply(
     });
     let instance = Instance::launch(role, release.id.clone(), bundles, grants);
     let input = draft.seen()?.input();
-    Box::pin(reconcile(session, instance, draft.object, input, request.timeout(), preview.secrets)).await?;
-    terminal::succeeded(session, request, release).await
+    Box::pin(reconcile(session, instance, draft.object, input, request.timeout(), Arc::clone(&preview.secrets)))
+        .await?;
+    terminal::succeeded(session, request, release, Some(&preview.secrets)).await
 }
 
 /// Shows progress until the input is reconciled. After a failure, it prints what `why` would.

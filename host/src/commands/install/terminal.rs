@@ -5,6 +5,7 @@ use barbless_domain::grant::difference::describe;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_engine::redaction::secrets::Secrets;
+use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::{Exit, Report, printable};
 
 use super::preview::Preview;
@@ -64,8 +65,13 @@ pub(super) fn confirm(question: &str, is_confirmed: bool) -> Result<(), Report> 
         .hint("to go on without a prompt, add --yes"))
 }
 
-/// Prints the result, and the chart's notes without the secrets in them.
-pub(super) async fn succeeded(session: &Session, request: &Request<'_>, release: &Release) -> Result<Exit, Report> {
+/// Prints the result, and the chart's notes without the secrets in them. `known` are those of the preview.
+pub(super) async fn succeeded(
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    known: Option<&Secrets>,
+) -> Result<Exit, Report> {
     let history = ask(session, session.cluster.release_history(&release.id)).await.unwrap_or_default();
     let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
     let revision = deployed.map(|it| format!(" as revision {}", it.revision)).unwrap_or_default();
@@ -74,8 +80,8 @@ pub(super) async fn succeeded(session: &Session, request: &Request<'_>, release:
         request.manifest.name, request.manifest.version
     ))?;
     if let Some(record) = deployed.filter(|it| !request.args.hide_notes && !it.notes.trim().is_empty()) {
-        let objects = record.objects.iter().map(|it| &it.object).chain(record.hooks.iter().map(|it| &it.hook.object));
-        let notes = Secrets::of(objects, [&record.settings]).mask_text(record.notes.trim());
+        let secrets = SecretSources { records: &history, known, ..SecretSources::default() }.secrets();
+        let notes = secrets.mask_text(record.notes.trim());
         output::print(&format!("\nNOTES:\n{}\n", printable(&notes, true)))?;
     }
     Ok(Exit::Ok)

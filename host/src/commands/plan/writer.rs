@@ -1,5 +1,7 @@
 //! Describes a dry run as a [`Document`].
 
+use std::sync::Arc;
+
 use barbless_cluster::{Foreseen, PlannedChange, Record, Role};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
@@ -10,6 +12,7 @@ use barbless_domain::release::upgrade_needed;
 use barbless_domain::request::FIELD_CONFLICTS;
 use barbless_engine::reconciler::{DryRun, DryRunHook, Planned, PredictedResult};
 use barbless_engine::redaction::secrets::Secrets;
+use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::shown::object_of;
 use serde_json::Value;
@@ -40,14 +43,14 @@ pub(super) struct Subject {
 
 /// Writes the document: everything goes through the masks first.
 pub(super) struct Writer {
-    secrets: Secrets,
+    pub(super) secrets: Arc<Secrets>,
     budget: Budget,
 }
 
 impl Writer {
     pub(super) fn new(show_secrets: bool, rehearsal: &DryRun, foreseen: &[Foreseen], known: &Secrets) -> Self {
         if show_secrets {
-            return Self { secrets: Secrets::shown(), budget: Budget::default() };
+            return Self { secrets: Arc::new(Secrets::shown()), budget: Budget::default() };
         }
         let mut objects: Vec<&Value> = Vec::new();
         objects.extend(foreseen.iter().flat_map(|it| [&it.before, &it.after]).flatten());
@@ -55,7 +58,6 @@ impl Writer {
             let plan = &planned.plan;
             objects.extend(plan.objects.iter().map(|it| &it.object));
             objects.extend(plan.hooks.values().flatten().map(|it| &it.object));
-            objects.extend(planned.last.iter().flat_map(|last| &last.objects).map(|it| &it.object));
         }
         let mut documents: Vec<&Value> = vec![&rehearsal.values, &rehearsal.settings];
         for run in &rehearsal.runs {
@@ -67,9 +69,14 @@ impl Writer {
                 }
             }
         }
-        documents.extend(rehearsal.planned.iter().filter_map(|it| it.last.as_ref()).map(|last| &last.settings));
-        let told = rehearsal.runs.iter().flat_map(|run| &run.told);
-        Self { secrets: Secrets::of(objects, documents).with(told).union(known), budget: Budget::default() }
+        let sources = SecretSources {
+            records: rehearsal.planned.as_ref().map(|it| it.last.as_slice()).unwrap_or_default(),
+            objects,
+            documents,
+            of_runs: rehearsal.runs.iter().flat_map(|run| &run.told).collect(),
+            known: Some(known),
+        };
+        Self { secrets: Arc::new(sources.secrets()), budget: Budget::default() }
     }
 
     pub(super) fn document(

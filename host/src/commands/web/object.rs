@@ -6,8 +6,8 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::live_difference::difference;
 use barbless_engine::documents::{List, ObjectDifference, ObjectEvent, ObjectManifest, PodContainer, Redacted};
 use barbless_engine::format::{list, text_of};
-use barbless_engine::redaction::revisions::recorded_secrets;
 use barbless_engine::redaction::secrets::Secrets;
+use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::errors::refusal;
 use serde::Deserialize;
@@ -58,7 +58,13 @@ pub(super) async fn document(session: &Session, query: &ObjectQuery) -> Result<R
     }
     let listed = Box::pin(namespace_secrets(cluster, scope.namespace(), &target)).await;
     let listed = unless_forbidden(listed, "the list of Secrets", &mut notes)?;
-    let secrets = Secrets::of(&listed, release.settings()).union(&recorded_secrets(&history));
+    let sources = SecretSources {
+        records: &history,
+        objects: listed.iter().collect(),
+        documents: Vec::from_iter(release.settings()),
+        ..SecretSources::default()
+    };
+    let secrets = sources.secrets();
     let live = async || cluster.get(&target).await.map_err(refusal);
     Ok(match query.part {
         Part::Manifest => {

@@ -32,6 +32,7 @@ use crate::reconciler::release::planning::planned;
 use crate::reconciler::release::rollback;
 use crate::redaction::revisions::{RevisionMask, reads_objects};
 use crate::redaction::secrets::Secrets;
+use crate::redaction::sources::SecretSources;
 use crate::run_store::shown;
 
 /// The queue system of modules.
@@ -127,9 +128,16 @@ impl Inspection {
             }
         }
         let documents = [&*self.values, &*self.settings].into_iter().chain(self.app.input().map(|it| it.settings()));
-        Secrets::of(objects.into_iter().chain(&filtered), documents)
-            .with(runs.iter().flat_map(|run| &run.told))
-            .union(&self.parts.env.instance.redactor.secrets())
+        let known = self.parts.env.instance.redactor.secrets();
+        let sources = SecretSources {
+            // The redactor has the secrets of the records.
+            records: &[],
+            objects: objects.into_iter().chain(&filtered).collect(),
+            documents: documents.collect(),
+            of_runs: runs.iter().flat_map(|run| &run.told).collect(),
+            known: Some(&known),
+        };
+        sources.secrets()
     }
 
     /// Masks the objects of its release records. `known` is [`Self::secrets`].

@@ -19,6 +19,7 @@ use super::progress::{MANAGER, reporting_options};
 use super::{Release, executor, lasting};
 use crate::reconciler::package::transition;
 use crate::reconciler::{health, records};
+use crate::redaction::sources::copied_secrets;
 
 /// What a new revision stores beside its objects, and how they are applied. See [`NewRevision`] for the fields.
 pub(super) struct RevisionContent<'a> {
@@ -118,9 +119,12 @@ pub(super) async fn deploy(
         identity.secret_settings = redactor.paths();
         identity.exemptions = Some(release.gate.exemptions());
     }
-    let identity = identity.as_ref();
     redactor.add_settings(revision.settings, None);
     redactor.add_revision(revision.settings, plan.objects().map(|it| &it.object));
+    if let Some(identity) = &mut identity {
+        identity.copied_secrets = copied_secrets(&revision, &redactor.secrets());
+    }
+    let identity = identity.as_ref();
     let settings = release.packages.data().public_settings(intent, revision.settings, identity);
     let (is_rollback, holds) = (revision.rollback_of.is_some(), revision.set_aside.is_some());
     let state = transition::applied(redactor, revision.package_version, revision.settings);

@@ -217,6 +217,10 @@ async fn apply_rollback(
 ) -> Result<(), Answer> {
     let PreparedRollback { proposal, target, last, patches, restoring_rules } =
         Box::pin(prepare_rollback(release, intent, history, revision)).await?;
+    // A rollback can precede the first load of the package, which registers the records.
+    for record in [target, last] {
+        release.env.instance.redactor.add_record(record, None);
+    }
     let plan = &proposal.plan;
     let data = Box::pin(gate::data_at_risk(&release.env, intent, plan, &[], DataAtRisk::default())).await?;
     let admitted = Box::pin(proposal.admit(&release.gate, data)).await?;

@@ -91,7 +91,7 @@ impl RunOutput {
         }
     }
 
-    fn document(&mut self, value: &Value) {
+    pub(crate) fn document(&mut self, value: &Value) {
         match value {
             Value::Object(map) => map.iter().for_each(|(key, value)| {
                 self.add(key);
