@@ -5,6 +5,7 @@ mod attachments;
 mod canaries;
 mod crds;
 mod discovery;
+mod failing_rollback;
 mod foreign_objects;
 mod full_disk;
 mod generated;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::reason::Code;
-use barbless_domain::release::history::{self, Action, Owner, Refusal, Revision};
+use barbless_domain::release::history::{self, Action, Owner, Refusal, Revision, RevisionObjects};
 use barbless_domain::release::revisions::StoredRevision;
 use barbless_domain::release::{
     HelmHook, HookEvent, InventoryItem, MAINTENANCE_LABEL, Plan, ReleaseIdentity, ReleaseObject, ReleaseStatus,
@@ -235,6 +235,14 @@ impl Record {
     #[must_use]
     pub fn revision(&self) -> Revision {
         Revision { number: self.revision, status: self.status, owner: self.owner.clone(), begun: self.last_deployed }
+    }
+
+    /// Internal. What [`history::pruned`] needs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn revision_objects(&self) -> RevisionObjects<'_> {
+        let objects = self.objects.iter().map(|it| &it.target).collect();
+        RevisionObjects { number: self.revision, status: self.status, objects }
     }
 
     /// Internal. What decisions about rollbacks and maintenance need.
@@ -523,8 +531,8 @@ impl Cluster {
 
     /// Begins a revision: writes it as pending. Everything that forbids it is found out before anything is written.
     ///
-    /// The revisions beyond those that are kept go, but never the newest deployed one. A pending revision whose process
-    /// is dead becomes failed.
+    /// The revisions beyond those that are kept go, but never the newest deployed one or the target of a rollback. A pending
+    /// revision whose process is dead becomes failed.
     ///
     /// # Errors
     /// See [`RecordError`].
@@ -576,7 +584,8 @@ impl Cluster {
             // Either nobody works on it any more, or this is the way out of it.
             self.give_up(last, facts, new.now).await?;
         }
-        for old in history::surplus(&known, new.kept_revisions) {
+        let revisions = Vec::from_iter(stored.iter().map(store::Stored::revision_objects));
+        for old in history::pruned(&revisions, new.kept_revisions, new.rollback_of) {
             self.delete_secret(&store::secret_ref(application, old)).await?;
         }
         // Creation is the lock: of two processes one gets an existing object.

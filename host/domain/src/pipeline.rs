@@ -35,6 +35,7 @@ mod approval;
 mod depends_on;
 mod drift;
 mod drift_correction;
+mod failed_rollback;
 mod freeze;
 mod hooks;
 pub mod inspect;

@@ -8,7 +8,7 @@ use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::history::{Owner, Refusal, Revision};
+use barbless_domain::release::history::{Owner, Refusal, Revision, RevisionObjects};
 use barbless_domain::request::KEEP_SECRETS;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -68,6 +68,13 @@ impl Stored {
         let status = status.unwrap_or(ReleaseStatus::Unknown);
         let copied_from = (read && record.is_none()).then(|| codec::copied_from(application, &holder)).flatten();
         Some(Self { revision, ours, status, record, copied_from, holder: (!ours).then_some(holder) })
+    }
+
+    pub(super) fn revision_objects(&self) -> RevisionObjects<'_> {
+        match &self.record {
+            Some(record) => record.revision_objects(),
+            None => RevisionObjects { number: self.revision, status: self.status, objects: Vec::new() },
+        }
     }
 
     /// What the decisions about a history need to know.

@@ -348,6 +348,7 @@ impl App {
         if let Some(hook) = self.next_lifecycle_hook() {
             failure = again_and_again(failure, &hook, attempts);
         }
+        let failure = self.name_rollback(task, failure);
         self.facts.failed(task, &failure);
         // A stage is repeated from its first hook; a run from its beginning, because afterHelm hooks may have changed
         // what was rendered.

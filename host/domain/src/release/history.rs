@@ -2,11 +2,13 @@
 //!
 //! The stored records are read and written elsewhere; here is only what follows from them.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::Timestamp;
 
 use super::ReleaseStatus;
+use crate::identity::ObjectRef;
 use crate::reason::Code;
 
 #[cfg(test)]
@@ -19,6 +21,8 @@ pub const OWNER_STALE: Duration = Duration::from_secs(60);
 pub const CLOCK_AHEAD: Duration = Duration::from_secs(5 * 60);
 /// Revisions that are kept, as many as Helm keeps.
 pub const KEPT_REVISIONS: usize = 10;
+/// Failed revisions that outlast older good ones because only they list an object.
+const FAILED_REVISIONS_SPARED: usize = 3;
 
 /// What a new revision does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -281,14 +285,67 @@ pub fn last_good(history: &[Revision], failed: u32) -> Option<u32> {
 
 /// The revisions that go before a new one is created, oldest first, so that with it there are at most `kept`; 0 keeps all.
 /// The deployed one never goes.
+#[deprecated(
+    since = "0.1.3",
+    note = "it does not know the target of a rollback; `Cluster::begin_release` prunes the history"
+)]
 #[must_use]
 pub fn surplus(history: &[Revision], kept: usize) -> Vec<u32> {
-    if kept == 0 {
+    let known = history.iter().map(|it| RevisionObjects { number: it.number, status: it.status, objects: Vec::new() });
+    pruned(&Vec::from_iter(known), kept, None)
+}
+
+/// Internal. A revision and the objects that its record lists.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct RevisionObjects<'a> {
+    /// Its number.
+    pub number: u32,
+    /// Its status.
+    pub status: ReleaseStatus,
+    /// Empty if the record cannot be read.
+    pub objects: Vec<&'a ObjectRef>,
+}
+
+/// Internal. The revisions that are deleted before a new one is created, oldest first, so that with it there are at most
+/// `kept`; 0 keeps all. The deployed revision and the target of a rollback stay even above that limit.
+///
+/// Failed revisions go first, so that retries do not push good ones out. Exceptions are the last revision, which has the
+/// newest generated values, and a few that are the only record of an object that they may have created.
+#[doc(hidden)]
+#[must_use]
+pub fn pruned(history: &[RevisionObjects<'_>], kept: usize, rollback_target: Option<u32>) -> Vec<u32> {
+    let count = (history.len() + 1).saturating_sub(kept);
+    if kept == 0 || count == 0 {
         return Vec::new();
     }
-    let deployed = deployed(history);
-    let mut numbers: Vec<u32> = history.iter().map(|it| it.number).collect();
+    let last = history.iter().map(|it| it.number).max();
+    let deployed = history.iter().filter(|it| it.status == ReleaseStatus::Deployed).map(|it| it.number).max();
+    let mut candidates = Vec::from_iter(history);
+    candidates.sort_by_key(|it| std::cmp::Reverse(it.number));
+
+    let of_deployed = history.iter().filter(|it| Some(it.number) == deployed);
+    let mut listed: BTreeSet<&ObjectRef> = of_deployed.flat_map(|it| it.objects.iter().copied()).collect();
+    let mut expendable = BTreeSet::new();
+    let mut spared = 0;
+    for revision in &candidates {
+        let number = Some(revision.number);
+        let known_objects = listed.len();
+        listed.extend(revision.objects.iter().copied());
+        if revision.status != ReleaseStatus::Failed || number == last {
+            continue;
+        }
+        let is_only_record = number > deployed && listed.len() > known_objects;
+        if is_only_record && spared < FAILED_REVISIONS_SPARED {
+            spared += 1;
+        } else {
+            expendable.insert(revision.number);
+        }
+    }
+
+    candidates.retain(|it| Some(it.number) != deployed && Some(it.number) != rollback_target);
+    candidates.sort_by_key(|it| (!expendable.contains(&it.number), it.number));
+    let mut numbers = Vec::from_iter(candidates.iter().take(count).map(|it| it.number));
     numbers.sort_unstable();
-    let surplus = (numbers.len() + 1).saturating_sub(kept);
-    numbers.into_iter().filter(|number| Some(*number) != deployed).take(surplus).collect()
+    numbers
 }

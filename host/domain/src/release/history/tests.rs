@@ -127,6 +127,44 @@ fn a_rollback_goes_to_the_number_before_unless_told() {
     assert_eq!(last_good(&history(&[Failed, Failed]), 2), None);
 }
 
+#[expect(deprecated, reason = "released programs call it")]
+fn surplus(history: &[Revision], kept: usize) -> Vec<u32> {
+    super::surplus(history, kept)
+}
+
+/// The numbers that are left after this many failed attempts. `name_of` names the one object of each revision.
+fn after_failures(good: u32, attempts: u32, kept: usize, target: Option<u32>, name_of: fn(u32) -> u32) -> Vec<u32> {
+    let object =
+        |number| serde_json::json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": format!("p{number}")}});
+    let objects = Vec::from_iter((0..=good + attempts).map(|it| ObjectRef::of(&object(name_of(it))).expect("named")));
+    let mut history: Vec<RevisionObjects<'_>> = Vec::new();
+    for number in 1..=good + attempts {
+        let gone = pruned(&history, kept, target);
+        history.retain(|it| !gone.contains(&it.number));
+        let status = match number.cmp(&good) {
+            std::cmp::Ordering::Less => Superseded,
+            std::cmp::Ordering::Equal => Deployed,
+            std::cmp::Ordering::Greater => Failed,
+        };
+        history.push(RevisionObjects { number, status, objects: vec![&objects[number as usize]] });
+    }
+    history.iter().map(|it| it.number).collect()
+}
+
+#[test]
+fn repeated_failures_replace_each_other_and_not_the_good_revisions() {
+    assert_eq!(after_failures(3, 30, 6, None, |_| 0), [1, 2, 3, 31, 32, 33]);
+    assert_eq!(after_failures(6, 30, 6, None, |_| 0), [3, 4, 5, 6, 35, 36]);
+    assert_eq!(after_failures(6, 30, 6, Some(1), |_| 0), [1, 4, 5, 6, 35, 36]);
+    assert_eq!(after_failures(2, 30, 2, Some(1), |_| 0), [1, 2, 32], "the target stays above the limit");
+}
+
+#[test]
+fn a_few_failed_revisions_stay_if_only_they_list_an_object() {
+    assert_eq!(after_failures(3, 30, 6, None, |it| u32::from(it == 4)), [1, 2, 3, 4, 32, 33]);
+    assert_eq!(after_failures(10, 30, 10, None, |it| it), [6, 7, 8, 9, 10, 36, 37, 38, 39, 40]);
+}
+
 #[test]
 fn the_oldest_go_but_never_the_deployed_one() {
     let four = history(&[Superseded, Superseded, Deployed]);

@@ -34,8 +34,10 @@ fn a_failure_stays_until_a_retry_succeeds() {
         (Scene::installing(), hook, apply, "Failed", "HookFailed"),
         (outdated().then(updated()), hook, apply, "Failed", "HookFailed"),
     ] {
-        let expected = format!("{state} | Broken: it broke | Stalled({reason:?})");
         let failed = scene.until(fails_at).fails("Broken");
+        let is_requested = failed.app.input().is_some_and(|it| it.rollback_to().is_some());
+        let what = if is_requested { "the rollback to revision 1 failed: " } else { "" };
+        let expected = format!("{state} | Broken: {what}it broke | Stalled({reason:?})");
         assert_eq!(shown(&failed), expected);
         let conditions = failed.app.status().published_conditions();
         let retrying = failed.later().until(retried_until).then(tracking());
