@@ -13,6 +13,7 @@ mod histories;
 mod lifecycle;
 mod local_failures;
 mod local_files;
+mod missing_package;
 mod mistakes;
 mod namespaces;
 mod neighbours;

@@ -81,6 +81,9 @@ pub enum Event {
     /// Internal. The application is being deleted together with its namespace.
     #[doc(hidden)]
     NamespaceTerminating,
+    /// Internal. What the release records say that an uninstall needs the package for. It comes before a failure to get it.
+    #[doc(hidden)]
+    UninstallWork(crate::release::uninstall_work::UninstallWork),
     /// An effect came to its end. Each effect that carries a ticket is answered exactly once.
     Answered(Ticket, Answer),
     /// The requirements were evaluated again; one line for each that is not met. For a module: why it is disabled.

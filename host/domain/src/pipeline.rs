@@ -27,6 +27,7 @@ use crate::pace::RateLimiter;
 use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::reason::Code;
 use crate::release::tracking::Tracking;
+use crate::release::uninstall_work::UninstallWork;
 use crate::status::{Facts, Probe, Status, StatusCondition};
 
 mod acts;
@@ -106,6 +107,8 @@ pub struct App {
     /// The ModuleConfig of this module has `enabled: false`.
     is_switched_off: bool,
     is_namespace_terminating: bool,
+    /// Known only once a deletion has failed to get the package, and only if the records say it.
+    uninstall_work: Option<UninstallWork>,
     loaded: Tracked<Option<Loaded>>,
     candidate: Option<Loaded>,
     unmet: Tracked<Option<Vec<String>>>,
@@ -179,6 +182,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             return (app, out);
         }
         Event::NamespaceTerminating => app.is_namespace_terminating = true,
+        Event::UninstallWork(work) => app.uninstall_work = Some(work),
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
         Event::Requirements(unmet) if app.id.is_module() => app.decided(unmet),
         Event::Requirements(unmet) if *app.paused => app.unmet_meanwhile = Some(unmet),
@@ -241,6 +245,7 @@ impl App {
             package_conditions: Tracked::default(),
             is_switched_off: false,
             is_namespace_terminating: false,
+            uninstall_work: None,
             loaded: Tracked::default(),
             candidate: None,
             unmet: Tracked::default(),

@@ -59,6 +59,8 @@ pub mod tracking;
 #[doc(hidden)]
 pub mod transition;
 mod unchanged;
+#[doc(hidden)]
+pub mod uninstall_work;
 mod unquoted;
 mod workload;
 

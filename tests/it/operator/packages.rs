@@ -219,7 +219,8 @@ async fn a_deletion_waits_for_its_registry_until_the_delete_hooks_are_skipped() 
     let Some(mut registry) = Registry::start().await else { return };
     let env = OperatorEnv::new().await;
     let (name, all) = (&format!("r-{}", env.api.namespace()), format!("/apis/{API}/packagerepositories"));
-    registry.push(&shop(name, "1.0.0", "first"), "").await;
+    let hook = "{apiVersion: v1, kind: ConfigMap, metadata: {name: backup, annotations: {helm.sh/hook: pre-delete}}}";
+    registry.push(&shop(name, "1.0.0", "first").with("templates/hook.yaml", hook), "").await;
     let _scanner = scanner(&env).await;
     let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": {"registry": registry.spec()}});
     env.request("POST", &all, &repository).await.unwrap();

@@ -4,6 +4,7 @@ use super::{App, DeletionStep, Task};
 use crate::event::Failure;
 use crate::limits::{REMOVAL_LOAD_ATTEMPTS, TERMINATING_HOOK_ATTEMPTS};
 use crate::reason::Code;
+use crate::release::uninstall_work::UninstallWork;
 use crate::request::SKIP_DELETE_HOOKS;
 
 /// Reasons of a fetch that was answered, with "there is no such thing".
@@ -18,14 +19,15 @@ const NOT_IN_CATALOGUE: [&str; 5] = [
 const NAMESPACE_TERMINATING: &str = Code::NamespaceTerminating.as_str();
 
 impl App {
-    /// Why an installed application is deleted without its package, unless the user asked to skip the delete hooks.
+    /// Why an installed application is deleted without its package, unless nothing is lost or the user asked for it.
     #[must_use]
     pub fn deleted_without_package(&self) -> Option<&Failure> {
-        self.facts.removed_without_package.as_ref().filter(|_| self.facts.installed && !self.skips_delete_hooks())
+        self.facts.removed_without_package.as_ref().filter(|_| self.facts.installed && !self.needs_no_package())
     }
 
-    fn skips_delete_hooks(&self) -> bool {
-        self.input().is_some_and(|input| input.requests.skip_delete_hooks)
+    fn needs_no_package(&self) -> bool {
+        self.uninstall_work == Some(UninstallWork::Nothing)
+            || self.input().is_some_and(|input| input.requests.skip_delete_hooks)
     }
 
     /// Decides whether a deletion continues without the package. If it waits instead, `failure` gets a hint.
@@ -33,7 +35,7 @@ impl App {
         if !self.removing || !matches!(task, Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_)) {
             return false;
         }
-        if self.skips_delete_hooks() {
+        if self.needs_no_package() {
             return true;
         }
         // Kubernetes deletes the objects in any case, and the namespace waits for the finalizer.
@@ -43,7 +45,8 @@ impl App {
         // Neither an outage nor a typo in a grant or a key may skip a backup hook. This includes suspended applications: after a
         // restart, their status is that of any other deletion.
         let is_hook_step = |task: &Task| matches!(task, Task::Remove { step, .. } if *step <= DeletionStep::AfterHooks);
-        if self.facts.installed && self.lifecycle.iter().any(|it| is_hook_step(&it.task)) {
+        let may_have_hooks = self.uninstall_work.is_none_or(|it| it == UninstallWork::DeleteHooks);
+        if self.facts.installed && may_have_hooks && self.lifecycle.iter().any(|it| is_hook_step(&it.task)) {
             let known = failure.hint.take().map(|hint| format!("{hint}; ")).unwrap_or_default();
             failure.hint = Some(format!(
                 "{known}the deletion waits for the package's delete hooks; to skip them, set the annotation \

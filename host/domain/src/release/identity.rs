@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::adoption::PinnedAnnotation;
 use super::object_names::ObjectNames;
 use super::rendering::RenderContext;
+use super::uninstall_work::UninstallWork;
 use crate::attachment::Resolved;
 use crate::attachment::draft::Change;
 use crate::grant::Permission;
@@ -98,6 +99,10 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub uninstall_needs_package: bool,
+    /// Internal. What its package does in an uninstall, beside Helm hooks. Absent in the records of 0.1.2 and earlier.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uninstall_work: Option<UninstallWork>,
     /// Internal. The attachments that the objects of this revision were made with.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "AppliedAttachments::is_empty")]
@@ -158,6 +163,7 @@ impl ReleaseIdentity {
             copied_secrets: Vec::new(),
             is_standalone: false,
             uninstall_needs_package: false,
+            uninstall_work: None,
             attachments: AppliedAttachments::default(),
             after_render_seed: None,
             integer_settings: BTreeSet::new(),

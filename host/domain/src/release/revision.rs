@@ -8,6 +8,7 @@ use super::adoption::{apply_pins, without_taken_back};
 use super::history::{self, Revision};
 use super::object_names::ObjectNames;
 use super::rendering::RenderContext;
+use super::uninstall_work::UninstallWork;
 use super::{AppliedAttachments, ReleaseAction, ReleaseIdentity, Rendered, data_loss, helm_marks};
 use crate::application::{Intent, ReconcileMode};
 use crate::attachment::Resolved;
@@ -56,7 +57,7 @@ pub struct RevisionSource<'a> {
     /// Whether the objects of those hooks get a name prefix.
     pub object_names: ObjectNames,
     /// Whether it has a delete hook or `orphanResources`.
-    pub acts_on_uninstall: bool,
+    pub uninstall_work: UninstallWork,
     /// The permissions that it requests.
     pub requested: &'a [Permission],
     /// The attachments, in order.
@@ -103,7 +104,8 @@ pub fn rendered_identity(
     // They are large and shared, so they are added only when a record is written.
     identity.chart_values = Map::new();
     identity.is_standalone = intent.mode == ReconcileMode::Once;
-    identity.uninstall_needs_package = identity.is_standalone && source.acts_on_uninstall;
+    identity.uninstall_needs_package = identity.is_standalone && source.uninstall_work != UninstallWork::Nothing;
+    identity.uninstall_work = Some(source.uninstall_work);
     if identity.is_standalone {
         identity.helm_values = without_taken_back(&identity.helm_values, intent.input.settings());
     }
@@ -198,8 +200,11 @@ pub fn kept_identity(
         Standing::Unchanged => planned.chart_values = recorded_values,
         Standing::HeldBack => {
             planned.chart_values = recorded_values;
+            let recorded = recorded();
+            let recorded_work = recorded.as_ref().and_then(|it| it.uninstall_work);
+            planned.uninstall_work = UninstallWork::of_all([planned.uninstall_work, recorded_work]);
             // They made the objects of the record, and the gate checks them when those are restored.
-            planned.attachments = recorded().map(|it| it.attachments).unwrap_or_default();
+            planned.attachments = recorded.map(|it| it.attachments).unwrap_or_default();
         }
     }
     Some(planned)

@@ -35,6 +35,7 @@ pub(crate) mod removal;
 pub(crate) mod rollback;
 mod stored;
 pub(crate) mod terminating;
+pub(crate) mod unavailable;
 
 /// The release of one application.
 pub(crate) struct Release {

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::event::Recorded;
+use crate::release::uninstall_work::UninstallWork;
 
 /// `is_restart` is a process that finds the status of the deletion, in which `Installed` is false.
 fn deleted(is_restart: bool, deletion_step: Option<DeletionStep>) -> (World, Desired) {
@@ -56,6 +57,22 @@ fn a_terminating_namespace_or_finished_hooks_end_the_wait() {
         let (mut world, _) = deleted(true, step);
         assert_eq!(attempts(&mut world, reason), expected, "{step:?}");
         assert_eq!(world.app.deleted_without_package().is_some(), expected.is_some());
+        world.settle();
+        assert!(world.app.is_finished());
+    }
+}
+
+#[test]
+fn only_delete_hooks_make_the_deletion_wait_without_end() {
+    for (work, expected) in [
+        (UninstallWork::Nothing, Some(1)),
+        (UninstallWork::Purge, Some(limits::REMOVAL_LOAD_ATTEMPTS)),
+        (UninstallWork::DeleteHooks, None),
+    ] {
+        let (mut world, _) = deleted(true, None);
+        world.send(Event::UninstallWork(work));
+        assert_eq!(attempts(&mut world, "RegistryUnavailable"), expected, "{work:?}");
+        assert_eq!(world.app.deleted_without_package().is_some(), work == UninstallWork::Purge);
         world.settle();
         assert!(world.app.is_finished());
     }

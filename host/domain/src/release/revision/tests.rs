@@ -9,7 +9,7 @@ fn source() -> RevisionSource<'static> {
         uses_helm_values: true,
         hooks: Vec::new(),
         object_names: ObjectNames::Undecided,
-        acts_on_uninstall: true,
+        uninstall_work: UninstallWork::DeleteHooks,
         requested: &[],
         attachments: &[],
         attachments_have_delete_hooks: false,

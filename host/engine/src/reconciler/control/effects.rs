@@ -19,7 +19,9 @@ use crate::reconciler::gate::clear_approval;
 use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_enabled;
 use crate::reconciler::package::values::configure;
-use crate::reconciler::release::{apply, comparison, crds, drift, remaining, removal, rollback, terminating};
+use crate::reconciler::release::{
+    apply, comparison, crds, drift, remaining, removal, rollback, terminating, unavailable,
+};
 use crate::reconciler::{bindings, hooks, webhooks};
 
 pub(super) fn done(result: Result<(), impl Into<Answer>>) -> Answer {
@@ -43,11 +45,11 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
     let (Parts { env, packages, bindings, runner, release, .. }, token) = (parts, &stop.token);
     match effect {
         Effect::Deploy { version, .. } => Box::pin(async move {
-            terminating::mark_unavailable_package(env, intent, done(load::deploy(packages, &version).await)).await
+            unavailable::report(env, intent, &version, done(load::deploy(packages, &version).await)).await
         }),
         Effect::Load { version, .. } => Box::pin(async move {
             let answer = load::load(packages, intent, &version).await.map_or_else(identity, Answer::Loaded);
-            terminating::mark_unavailable_package(env, intent, answer).await
+            unavailable::report(env, intent, &version, answer).await
         }),
         Effect::Adopt { .. } => {
             release.cache().planned = None;

@@ -14,6 +14,7 @@ use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
 use barbless_domain::release::spec::is_create_only;
+use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_domain::release::{
     self, Plan, PlanInput, ReleaseIdentity, ReleaseStatus, conflict, data_loss, revisions, schema_fields,
 };
@@ -246,12 +247,19 @@ pub(crate) async fn planned(
 fn source_of<'a>(release: &Release, package: &'a Arc<LoadedPackage>) -> RevisionSource<'a> {
     let has_hook = |stage| package.all_hooks().any(|(_, it)| it.declaration.order_at(stage).is_some());
     let has_orphans = || orphan_kinds(&release.packages.documents().values).is_ok_and(|it| !it.is_empty());
+    let uninstall_work = if has_hook(Stage::BeforeDeleteHelm) || has_hook(Stage::AfterDeleteHelm) {
+        UninstallWork::DeleteHooks
+    } else if has_orphans() {
+        UninstallWork::Purge
+    } else {
+        UninstallWork::Nothing
+    };
     RevisionSource {
         version: package.package.manifest.version.to_string(),
         uses_helm_values: package.package.uses_helm_values(),
         hooks: package.all_hooks().map(|(_, it)| it.name().to_owned()).collect(),
         object_names: package.object_names,
-        acts_on_uninstall: has_hook(Stage::BeforeDeleteHelm) || has_hook(Stage::AfterDeleteHelm) || has_orphans(),
+        uninstall_work,
         requested: &package.requested,
         attachments: &package.attachments.resolved,
         attachments_have_delete_hooks: package.attachments.have_delete_hooks(),

@@ -11,6 +11,7 @@ use barbless_domain::gate::DataAtRisk;
 use barbless_domain::reason::Code;
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
+use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_domain::release::{
     Plan, PlanInput, ReleaseAction, ReleaseStatus, Rendered, conflict, data_loss, history, rendering,
 };
@@ -233,6 +234,8 @@ async fn apply_rollback(
     let mut identity = Record::identity_of(history);
     if let Some(identity) = &mut identity {
         identity.requested_permissions = Some(proposal.origin.requested.clone());
+        let target_work = target.identity().and_then(|it| it.uninstall_work);
+        identity.uninstall_work = UninstallWork::of_all([identity.uninstall_work, target_work]);
         identity.chart_values = target.chart_values();
         identity.attachments = target.identity().map(|it| it.attachments).unwrap_or_default();
     }

@@ -33,7 +33,7 @@ pub(crate) async fn report(env: &Environment, intent: &Intent) {
 }
 
 /// Tells the pipeline that a package is unavailable in a terminating namespace, where a deletion must not wait for it.
-pub(crate) async fn mark_unavailable_package(env: &Environment, intent: &Intent, answer: Answer) -> Answer {
+pub(super) async fn mark_unavailable_package(env: &Environment, intent: &Intent, answer: Answer) -> Answer {
     let Some(failure) = answer.failure() else { return answer };
     let (id, is_deleted) = (&env.id, intent.is_uninstalling());
     if !is_deleted || id.is_module() || !env.cluster.is_namespace_terminating(id).await.unwrap_or(false) {
