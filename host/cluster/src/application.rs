@@ -282,6 +282,18 @@ impl Cluster {
         self.delete_in(&at, barbless_domain::operation::Propagation::Background, None).await
     }
 
+    /// Internal. Deletes an Application as `kubectl delete --cascade=orphan` does, which keeps its release.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn orphan_application(&self, id: &ApplicationId, uid: &str) -> Result<(), Error> {
+        let target = reference(id);
+        let resource = self.resolve(&target.gvk).await?;
+        let at = Target { resource: &resource, object: &target };
+        self.delete_in(&at, barbless_domain::operation::Propagation::Orphan, Some(uid)).await.map(drop)
+    }
+
     /// Sets or removes an annotation of an Application.
     ///
     /// # Errors

@@ -35,15 +35,15 @@ pub(crate) async fn command(args: &Eject) -> Result<Exit, Report> {
         return session.within(nothing_to_eject(cluster, &id, application.is_some())).await.map_err(|it| it.at(place));
     }
     match &application {
-        Some(application) => check_not_uninstalling(application),
+        Some(application) => Box::pin(check_not_uninstalling(cluster, application)).await,
         None => check_idle(&history),
     }
     .map_err(|it| it.at(&place))?;
 
     // Missing permissions must show while the Application still exists.
     let dry_run = Cluster::new(harmless(cluster.client().clone()));
-    if application.is_some() {
-        Box::pin(delete_keeping_release(&dry_run, &id)).await?;
+    if let Some(application) = &application {
+        Box::pin(delete_keeping_release(&dry_run, application, args)).await?;
     }
     Box::pin(dry_run.eject_release(&id)).await.map_err(refusal)?;
     output::print(&consequences(&id, application.as_ref(), &history))?;
@@ -55,8 +55,17 @@ pub(crate) async fn command(args: &Eject) -> Result<Exit, Report> {
     }
 
     if let Some(application) = &application {
-        Box::pin(delete_keeping_release(cluster, &id)).await?;
+        let kept_by = Box::pin(delete_keeping_release(cluster, application, args)).await?;
+        if kept_by == KeptBy::Cascade {
+            // The webhook is not called for an Application that is being deleted. Unlike the cascade, the policy lasts.
+            Box::pin(delete_keeping_release(cluster, application, args)).await?;
+        }
         Box::pin(wait_until_gone(cluster, application, args)).await.map_err(|it| it.at(&place))?;
+        if kept_by == KeptBy::Cascade
+            && let Err(error) = Box::pin(cluster.delete_marker(&id, &application.uid)).await
+        {
+            tracing::warn!(error = error.chain(), "cannot delete the ControllerRevision of the Application");
+        }
         check_idle(&cluster.release_history(&id).await.map_err(refusal)?).map_err(|it| it.at(&place))?;
     }
     Box::pin(cluster.eject_release(&id)).await.map_err(refusal)?;
@@ -114,10 +123,10 @@ async fn nothing_to_eject(cluster: &Cluster, id: &ApplicationId, has_application
 }
 
 /// An uninstall that has begun is always finished.
-fn check_not_uninstalling(seen: &SeenApplication) -> Result<(), Report> {
-    let application = &seen.application;
-    let is_kept = application.spec.deletion_policy == Some(DeletionPolicy::Orphan)
-        && matches!(seen.deletion_step(), None | Some(DeletionStep::Finalize));
+async fn check_not_uninstalling(cluster: &Cluster, seen: &SeenApplication) -> Result<(), Report> {
+    let is_kept = seen.is_deleting()
+        && matches!(seen.deletion_step(), None | Some(DeletionStep::Finalize))
+        && cluster.retention(seen).await.is_ok_and(|it| it.is_some());
     if (seen.is_deleting() && !is_kept) || seen.recorded().suspension_step.is_some() {
         return Err(Report::new(Code::ReleaseInProgress.as_str(), "the Application is being deleted or suspended")
             .hint("wait for that to finish; if the release is kept, run this command again"));
@@ -133,11 +142,29 @@ fn check_idle(records: &[Record]) -> Result<(), Report> {
     })
 }
 
-async fn delete_keeping_release(cluster: &Cluster, id: &ApplicationId) -> Result<(), Report> {
+/// What keeps the release of a deleted Application.
+#[derive(PartialEq, Eq)]
+enum KeptBy {
+    /// `spec.deletionPolicy: Orphan`.
+    Policy,
+    /// The propagation policy of the delete request.
+    Cascade,
+}
+
+async fn delete_keeping_release(cluster: &Cluster, seen: &SeenApplication, args: &Eject) -> Result<KeptBy, Report> {
+    let id = &seen.id;
     let policy = json!({"deletionPolicy": DeletionPolicy::Orphan});
     let patched = match cluster.patch_application(id, &policy).await {
         // The operator has just finished what an earlier command began.
-        Err(error) if error.code() == Some(404) => return Ok(()),
+        Err(error) if error.code() == Some(404) => return Ok(KeptBy::Policy),
+        // The API server answers so if it cannot call the operator's webhook, which does not check deletions.
+        Err(error) if error.code() == Some(500) => {
+            if !args.remove_finalizer {
+                return Err(refusal(error).hint("if no operator is running, add --remove-finalizer"));
+            }
+            cluster.orphan_application(id, &seen.uid).await.map_err(refusal)?;
+            return Ok(KeptBy::Cascade);
+        }
         patched => patched.map_err(refusal)?,
     };
     // An older CRD drops the field, and the deletion would uninstall the release.
@@ -145,7 +172,8 @@ async fn delete_keeping_release(cluster: &Cluster, id: &ApplicationId) -> Result
         return Err(Report::new(Code::FieldHasNoEffect.as_str(), "the cluster did not store spec.deletionPolicy")
             .hint("upgrade the operator and its CRDs first"));
     }
-    cluster.delete_application(id).await.map(drop).map_err(refusal)
+    cluster.delete_application(id).await.map_err(refusal)?;
+    Ok(KeptBy::Policy)
 }
 
 async fn wait_until_gone(cluster: &Cluster, deleted: &SeenApplication, args: &Eject) -> Result<(), Report> {

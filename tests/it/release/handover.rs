@@ -191,6 +191,45 @@ async fn an_interrupted_ejection_is_finished_without_the_operator_and_keeps_the_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_release_is_ejected_while_the_webhook_of_the_operator_is_unreachable() {
+    let (env, _server) = new_env("helm").await;
+    let operator = env.operator(&[]).await;
+    env.install("shop", "shop", json!({})).await;
+    env.ready("shop").await;
+    operator.stop().await;
+    let before = running(&env).await;
+    // As with the chart's webhook, only an Application that is being deleted can be changed.
+    let cluster = env.cluster.clone();
+    let id = env.id("shop");
+    let webhook = axum::middleware::from_fn(move |request: Request, next: Next| {
+        let cluster = cluster.clone();
+        let id = id.clone();
+        async move {
+            let is_update = request.method() == Method::PATCH && request.uri().path().contains("/applications/");
+            if is_update && cluster.application(&id).await.unwrap().is_some_and(|it| !it.is_deleting()) {
+                let status = json!({
+                    "apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 500, "reason": "InternalError",
+                    "message": "Internal error occurred: failed calling webhook",
+                });
+                return (StatusCode::INTERNAL_SERVER_ERROR, status.to_string()).into_response();
+            }
+            next.run(request).await
+        }
+    });
+    let _unreachable = env.serve(env.api.router().layer(webhook)).await;
+
+    let refused = eject(&env, &["shop", "--yes"]).await;
+    assert!(text(&refused.stderr).contains("--remove-finalizer"), "{}", text(&refused.stderr));
+    ejected(&env, &["shop", "--dry-run", "--remove-finalizer"]).await;
+    assert!(!env.cluster.application(&env.id("shop")).await.unwrap().unwrap().is_deleting());
+    assert!(ejected(&env, &["shop", "--yes", "--remove-finalizer"]).await.contains("now belongs to Helm"));
+    assert_eq!(env.object("deckhouse.io/v1alpha1", "Application", "shop").await, Value::Null);
+    assert_eq!(env.object("apps/v1", "ControllerRevision", "barbless.shop").await, Value::Null);
+    helm(&env, "upgrade shop ./shop --reuse-values --set step=3").await;
+    assert_eq!(running(&env).await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn adoption_and_ejection_follow_the_release_name() {
     const NAME: &str = "a-release-name-of-more-than-24-characters";
     let (env, _server) = new_env("helm").await;
