@@ -4,9 +4,25 @@ use serde::{Deserialize, Serialize};
 
 use super::{Blocker, Condition, Status, StatusCondition};
 use crate::effect::Cause;
+use crate::event::Failure;
 use crate::limits::BREAKER_FAILURES;
 use crate::pipeline::{App, Task};
 use crate::reason::Code;
+
+/// Failures that are checked again soon, although only a person can end them.
+const NEEDS_DECISION: [Code; 6] = [
+    Code::RecordNotAuthentic,
+    Code::ReleaseNotAdopted,
+    Code::ReleaseOfApplication,
+    Code::ReleaseOfHelm,
+    Code::ReleaseOfOtherNamespace,
+    Code::ValuesOfAnotherPackage,
+];
+
+/// Whether a failure says when to try again because it waits for something that comes by itself.
+fn is_wait(failure: &Failure) -> bool {
+    failure.retry_after_ms.is_some() && !NEEDS_DECISION.iter().any(|code| failure.reason == code.as_str())
+}
 
 /// Whether waiting helps; each with a stable reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,9 +50,7 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     let facts = app.facts();
     let head = app.lifecycle().head().filter(|head| head.task != Task::CheckDrift);
     let failure = head.and_then(|head| head.failure.as_ref());
-    // One who fails and says when to come again is waiting for something.
-    let waits =
-        failure.is_some_and(|it| it.retry_after_ms.is_some()) && head.is_some_and(|it| it.failures < BREAKER_FAILURES);
+    let waits = failure.is_some_and(is_wait) && head.is_some_and(|it| it.failures < BREAKER_FAILURES);
     let reconciling = |reason: &str| Activity::Reconciling(reason.to_owned());
     let stalled = |reason: &str| Activity::Stalled(reason.to_owned());
     if app.is_removing() {
@@ -53,7 +67,7 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     // What failed for an earlier wish says nothing of the one that is being tried.
     let new_wish = head.is_some() && facts.reconciled != facts.generation;
     // A hook's new values or a change of the platform replace the task that failed, but not the spec.
-    let has_failed = failure.is_some() || facts.last_failure.as_ref().is_some_and(|it| it.retry_after_ms.is_none());
+    let has_failed = failure.is_some() || facts.last_failure.as_ref().is_some_and(|it| !is_wait(it));
     let untried = new_wish && !has_failed && facts.failing_hooks.is_empty();
     match (blockers.first(), facts.unhealthy()) {
         (Some(blocker), _) if waits || untried => reconciling(&blocker.reason),

@@ -77,3 +77,16 @@ fn only_delete_hooks_make_the_deletion_wait_without_end() {
         assert!(world.app.is_finished());
     }
 }
+
+#[test]
+fn a_record_that_needs_a_decision_stalls_at_the_first_attempt() {
+    for (reason, is_stalled) in [("RecordNotAuthentic", true), ("ReleaseNotAdopted", true), ("ApiTimedOut", false)] {
+        let mut world = World::new();
+        world.send(Event::Observed(desired("1.0.0")));
+        world.answer();
+        let (ticket, _) = world.flying.pop_first().unwrap();
+        let failure = crate::event::Failure { retry_after_ms: Some(5_000), ..crate::event::Failure::new(reason, "no") };
+        world.send(Event::Answered(ticket, Answer::Failed(failure)));
+        assert_eq!(matches!(world.app.status().activity, crate::status::Activity::Stalled(_)), is_stalled, "{reason}");
+    }
+}
