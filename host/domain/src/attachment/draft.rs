@@ -174,7 +174,12 @@ impl<'a> Draft<'a> {
 
     fn charge(&mut self, object: &Value) -> Result<(), String> {
         let bytes = weight(object, DEPTH_MAX).filter(|it| *it <= OBJECT_BYTES);
-        self.work_bytes += bytes.ok_or("the object would be too large or nested too deeply")?;
+        self.work_bytes += bytes.ok_or_else(|| {
+            format!(
+                "the object would be too large or nested too deeply; the limits are {} MiB and {DEPTH_MAX} levels",
+                OBJECT_BYTES >> 20
+            )
+        })?;
         if self.work_bytes > WORK_BYTES {
             return Err(format!("the edits add up to more than {} MiB; make fewer of them", WORK_BYTES >> 20));
         }

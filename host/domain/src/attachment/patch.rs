@@ -39,6 +39,9 @@ impl Patch {
     pub(super) fn parse(&self) -> Result<Parsed, String> {
         // The parser's message can quote the text, which may be secret.
         let mut documents = Document::parse_all("", &self.patch).map_err(|problems| {
+            if let Some(limit) = problems.iter().find(|it| it.reason == Code::FileTooLarge.as_str()) {
+                return format!("`patch` {}", limit.message);
+            }
             let line = problems.first().and_then(|it| it.line).map(|line| format!(" in line {line}"));
             format!("`patch` is not valid YAML{}", line.unwrap_or_default())
         })?;
@@ -120,4 +123,20 @@ fn merge(draft: &mut Draft<'_>, index: usize, patch: &Value) -> Result<(), Failu
         }
         strategic_merge::apply(object, &patch)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_patch_that_is_nested_too_deeply_names_the_limit() {
+        let flow = |depth: usize| format!("{}1{}", "{a: ".repeat(depth), "}".repeat(depth));
+        let block = |depth: usize| (0..depth).map(|level| " ".repeat(level) + "a:\n").collect::<String>();
+        let error = |patch: String| Patch { patch, target: None, optional: false }.parse().err().unwrap();
+        for text in [flow(101), flow(5_000), block(101)] {
+            assert_eq!(error(text), "`patch` is nested more than 100 levels deep");
+        }
+        assert!(error(flow(100)).starts_with("without a `target`"));
+    }
 }

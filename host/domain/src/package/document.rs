@@ -9,7 +9,9 @@ use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
-use serde_saphyr::{DuplicateKeyPolicy, Options, Spanned};
+use serde_saphyr::budget::BudgetBreach;
+use serde_saphyr::granit_parser::ErrorKind;
+use serde_saphyr::{DuplicateKeyPolicy, ExternalMessageSource, Options, Spanned};
 
 use crate::json::merge_owned;
 use crate::json::pointer::push;
@@ -91,12 +93,17 @@ impl Document {
     /// Internal. The values of all documents of a text that are not empty.
     ///
     /// # Errors
-    /// As [`Self::parse_lenient`].
+    /// As [`Self::parse_lenient`]. A problem about the size or the nesting has the reason `FileTooLarge`, and quotes no text.
     #[doc(hidden)]
     pub fn parse_all(file: &str, text: &str) -> Result<Vec<Value>, Vec<Problem>> {
         check_size(file, text, HELM_FILE_BYTES)?;
-        let nodes = on_deep_stack(|| barbless_yaml::from_multiple(text, options()))
-            .map_err(|error| malformed(file, text, &error))?;
+        let nodes =
+            on_deep_stack(|| barbless_yaml::from_multiple(text, options())).map_err(|error| {
+                match is_too_deep(&error) {
+                    true => vec![Problem::new(Code::FileTooLarge.as_str(), file, "", too_deep())],
+                    false => malformed(file, text, &error),
+                }
+            })?;
         Ok(nodes.into_iter().map(|node| Self::empty(file).take(node, &mut String::new(), &mut Vec::new())).collect())
     }
 
@@ -190,9 +197,25 @@ fn options() -> Options {
     options
 }
 
+fn is_too_deep(error: &serde_saphyr::Error) -> bool {
+    match error.without_snippet() {
+        serde_saphyr::Error::Budget { breach, .. } => matches!(breach, BudgetBreach::Depth { .. }),
+        // The scanner reads ahead, and has a higher limit of its own.
+        serde_saphyr::Error::ExternalMessage { source, .. } => {
+            matches!(&**source, ExternalMessageSource::Parser(it) if matches!(it.kind(), ErrorKind::RecursionLimitExceeded))
+        }
+        _ => false,
+    }
+}
+
+fn too_deep() -> String {
+    format!("is nested more than {DEPTH} levels deep")
+}
+
 fn malformed(file: &str, text: &str, error: &serde_saphyr::Error) -> Vec<Problem> {
     let message = match error.without_snippet() {
         serde_saphyr::Error::MultipleDocuments { .. } => "has more than one YAML document; remove the `---`".to_owned(),
+        _ if is_too_deep(error) => too_deep(),
         error => plain(&error.to_string()),
     };
     let mut problem = Problem::new(Code::MalformedYaml.as_str(), file, "", message);
