@@ -21,5 +21,6 @@ pub(crate) mod permission_approval;
 mod pod_security;
 mod policy;
 mod records;
+mod renaming;
 mod retention;
 mod settings_from;

@@ -40,6 +40,7 @@ mod sources;
 mod store;
 mod suspended;
 mod takeover;
+mod transfer;
 
 pub use fields::adopt_fields;
 pub use listing::ListedRelease;

@@ -40,7 +40,7 @@ mod waiter;
 pub(crate) use apply::{is_immutable, is_job};
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
-pub(crate) use ownership::{claimed_by, foreign_owner, must_be_ours, owner_before_deletion, with_creator};
+pub(crate) use ownership::{claimed_by, creator, foreign_owner, must_be_ours, owner_before_deletion, with_creator};
 pub use pods::PodTrouble;
 
 use deploy::ReleaseRecorder;

@@ -53,6 +53,8 @@ pub mod schema_fields;
 pub mod spec;
 pub mod stale;
 mod status;
+#[doc(hidden)]
+pub mod succession;
 #[cfg(test)]
 mod tests;
 pub mod tracking;

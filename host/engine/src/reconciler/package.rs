@@ -34,6 +34,7 @@ pub(crate) mod load;
 mod process_options;
 pub(crate) mod requirements;
 pub(crate) mod settings;
+mod succession;
 pub(crate) mod transition;
 pub(crate) mod values;
 pub(crate) mod watch_permissions;
