@@ -57,12 +57,16 @@ pub mod scope;
 pub mod spec;
 pub mod stale;
 mod status;
+#[doc(hidden)]
+pub mod succession;
 #[cfg(test)]
 mod tests;
 pub mod tracking;
 #[doc(hidden)]
 pub mod transition;
 mod unchanged;
+#[doc(hidden)]
+pub mod uninstall_work;
 mod unquoted;
 #[doc(hidden)]
 pub mod volumes;

@@ -187,8 +187,8 @@ pub(crate) async fn predict(
         }
     }
     warnings.extend(rehearsal.waiting());
-    let secrets = redactor.secrets();
-    let writer = Writer::new(settings.show_secrets, &rehearsal, &foreseen, &secrets);
+    let writer = Writer::new(settings.show_secrets, &rehearsal, &foreseen, &redactor.secrets());
+    let secrets = Arc::clone(&writer.secrets);
     let inputs = writer.input_digests(&rehearsal, &integers);
     let mut document = writer.document(&subject, &rehearsal, &foreseen, &warnings);
     document.summary.hooks += after_render.len();

@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::adoption::PinnedAnnotation;
 use super::object_names::ObjectNames;
 use super::rendering::RenderContext;
+use super::uninstall_work::UninstallWork;
 use crate::attachment::Resolved;
 use crate::attachment::draft::Change;
 use crate::grant::Permission;
@@ -85,6 +86,11 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(skip)]
     pub chart_values: Map<String, Value>,
+    /// Internal. The secrets that a new revision has outside of its Secrets. They are stored beside the identity, because
+    /// they are not passed on to the next revision.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub copied_secrets: Vec<String>,
     /// Internal. Whether the command line applied this revision, without an operator.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -93,6 +99,10 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub uninstall_needs_package: bool,
+    /// Internal. What its package does in an uninstall, beside Helm hooks. Absent in the records of 0.1.2 and earlier.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uninstall_work: Option<UninstallWork>,
     /// Internal. The attachments that the objects of this revision were made with.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "AppliedAttachments::is_empty")]
@@ -150,8 +160,10 @@ impl ReleaseIdentity {
             package_hooks: None,
             hook_object_names: ObjectNames::Undecided,
             chart_values: Map::new(),
+            copied_secrets: Vec::new(),
             is_standalone: false,
             uninstall_needs_package: false,
+            uninstall_work: None,
             attachments: AppliedAttachments::default(),
             after_render_seed: None,
             integer_settings: BTreeSet::new(),

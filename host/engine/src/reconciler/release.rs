@@ -36,6 +36,7 @@ pub(crate) mod repair;
 pub(crate) mod rollback;
 mod stored;
 pub(crate) mod terminating;
+pub(crate) mod unavailable;
 
 /// The release of one application.
 pub(crate) struct Release {

@@ -88,9 +88,9 @@ pub(super) async fn apply(
     create_namespace(session, request.args, release).await?;
     Box::pin(repository.write(session, request)).await?;
     let written = Box::pin(submit::write(session, request, release, draft, &approvals)).await?;
-    let confirmed = preview.and_then(|it| it.data_loss).map(|it| it.objects);
+    let confirmed = preview.as_ref().and_then(|it| it.data_loss.as_ref()).map(|it| it.objects.clone());
     Box::pin(follow(session, release, &written, confirmed, request.timeout())).await?;
-    terminal::succeeded(session, request, release).await
+    terminal::succeeded(session, request, release, preview.as_ref().map(|it| &*it.secrets)).await
 }
 
 /// The operator has RBAC permissions and a grant of its own, and waits for the dependencies that bring a kind. A hook can fail

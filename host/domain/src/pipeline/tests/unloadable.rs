@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::event::Recorded;
+use crate::release::uninstall_work::UninstallWork;
 
 /// `is_restart` is a process that finds the status of the deletion, in which `Installed` is false.
 fn deleted(is_restart: bool, deletion_step: Option<DeletionStep>) -> (World, Desired) {
@@ -58,5 +59,34 @@ fn a_terminating_namespace_or_finished_hooks_end_the_wait() {
         assert_eq!(world.app.deleted_without_package().is_some(), expected.is_some());
         world.settle();
         assert!(world.app.is_finished());
+    }
+}
+
+#[test]
+fn only_delete_hooks_make_the_deletion_wait_without_end() {
+    for (work, expected) in [
+        (UninstallWork::Nothing, Some(1)),
+        (UninstallWork::Purge, Some(limits::REMOVAL_LOAD_ATTEMPTS)),
+        (UninstallWork::DeleteHooks, None),
+    ] {
+        let (mut world, _) = deleted(true, None);
+        world.send(Event::UninstallWork(work));
+        assert_eq!(attempts(&mut world, "RegistryUnavailable"), expected, "{work:?}");
+        assert_eq!(world.app.deleted_without_package().is_some(), work == UninstallWork::Purge);
+        world.settle();
+        assert!(world.app.is_finished());
+    }
+}
+
+#[test]
+fn a_record_that_needs_a_decision_stalls_at_the_first_attempt() {
+    for (reason, is_stalled) in [("RecordNotAuthentic", true), ("ReleaseNotAdopted", true), ("ApiTimedOut", false)] {
+        let mut world = World::new();
+        world.send(Event::Observed(desired("1.0.0")));
+        world.answer();
+        let (ticket, _) = world.flying.pop_first().unwrap();
+        let failure = crate::event::Failure { retry_after_ms: Some(5_000), ..crate::event::Failure::new(reason, "no") };
+        world.send(Event::Answered(ticket, Answer::Failed(failure)));
+        assert_eq!(matches!(world.app.status().activity, crate::status::Activity::Stalled(_)), is_stalled, "{reason}");
     }
 }
