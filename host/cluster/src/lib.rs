@@ -73,12 +73,12 @@ pub use perform::{Jq, JqFailure, WriteCheck};
 #[doc(hidden)]
 pub use policy::stored_exemptions;
 pub use preview::{ForeseenOperation, harmless};
-#[doc(hidden)]
-pub use record::ListedRelease;
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
     SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,
 };
+#[doc(hidden)]
+pub use record::{ListedRelease, UnrecordedValues};
 pub use release::{
     AfterRemoval, Applied, Change, DeployError, Foreign, PodTrouble, Progress, ReadyFn, ReleaseError, ReleaseOptions,
     Remaining, Removed, SeeFn,

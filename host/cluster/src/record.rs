@@ -31,6 +31,7 @@ mod claimant;
 mod codec;
 mod eject;
 mod fields;
+mod hook_values;
 mod identity;
 mod listing;
 mod managers;
@@ -42,6 +43,7 @@ mod suspended;
 mod takeover;
 
 pub use fields::adopt_fields;
+pub use hook_values::UnrecordedValues;
 pub use listing::ListedRelease;
 pub(crate) use managers::helm_managers;
 pub use signature::SIGN_RECORDS;

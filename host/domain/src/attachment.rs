@@ -269,7 +269,7 @@ impl Attachment {
     /// Whether the operator's configuration attaches it.
     #[must_use]
     pub fn is_required(&self) -> bool {
-        self.name.starts_with(REQUIRED_PREFIX)
+        is_required(&self.name)
     }
 
     /// Names it in a failure.
@@ -319,6 +319,11 @@ impl Resolved {
             Content::Extension(it) => format!("settings: {}", json!(it.settings)),
         }
     }
+}
+
+/// Whether the operator's configuration attaches the attachment of this name.
+pub(crate) fn is_required(name: &str) -> bool {
+    name.starts_with(REQUIRED_PREFIX)
 }
 
 /// The name of an attachment's hook or queue.

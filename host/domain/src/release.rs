@@ -35,6 +35,8 @@ pub mod history;
 mod identity;
 #[doc(hidden)]
 pub mod live_difference;
+#[doc(hidden)]
+pub mod lost_values;
 mod names;
 mod nulls;
 #[doc(hidden)]

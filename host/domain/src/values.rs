@@ -11,6 +11,8 @@
 //! A module also has `/global`. It lies over all layers and is none of them: no schema of the module sees it, no hook
 //! changes it, and it is not among the changes that are stored.
 
+#[doc(hidden)]
+pub mod generated;
 mod helm;
 #[doc(hidden)]
 pub mod integers;
@@ -24,6 +26,7 @@ use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 
+use self::generated::Provenance;
 pub use self::helm::{helm_overrides, without_hook_keys};
 use crate::json::merge;
 use crate::module::values_key;
@@ -42,6 +45,9 @@ pub const GLOBAL: &str = "global";
 pub const ORPHAN_RESOURCES: &str = "orphanResources";
 /// Stored changes of one application. A hook that needs more should set one object in place of its members.
 pub const CHANGES_MAX: usize = 10_000;
+/// Internal. The end of the name of the Secret with the changes that no release record has yet.
+#[doc(hidden)]
+pub const HOOK_VALUES_SUFFIX: &str = ".hook-values";
 /// Segments of one pointer.
 const POINTER_SEGMENTS: usize = 64;
 /// Entries of `orphanResources`.
@@ -57,6 +63,8 @@ pub struct Patches {
     /// For the pointer of each change that hides a setting: the digest of that setting at the time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     hidden_settings: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Provenance::is_empty")]
+    provenance: Provenance,
 }
 
 /// One stored change.
@@ -94,7 +102,8 @@ impl From<Patch> for StoredPatch {
 
 impl Patches {
     /// None.
-    pub const EMPTY: Self = Self { entries: Vec::new(), hidden_settings: BTreeMap::new() };
+    pub const EMPTY: Self =
+        Self { entries: Vec::new(), hidden_settings: BTreeMap::new(), provenance: Provenance::EMPTY };
 
     /// All of them, in order.
     #[must_use]
@@ -124,6 +133,7 @@ impl Patches {
         let below = format!("{}/", change.pointer);
         self.entries
             .retain(|entry| entry.change.pointer != change.pointer && !entry.change.pointer.starts_with(&below));
+        self.provenance.replace(&change.pointer, change.value.as_ref());
         self.entries.push(Patch { hook: hook.to_owned(), change: change.clone() });
     }
 
@@ -405,7 +415,7 @@ impl Values {
     ) -> Result<(Self, Vec<Unfit>), Vec<Problem>> {
         let mut values = Self::new(package, settings, Patches::default(), None, values_bytes)?;
         let mut unfit: Vec<Unfit> = Vec::new();
-        let mut kept = Patches { entries: Vec::new(), hidden_settings: patches.hidden_settings.clone() };
+        let mut kept = Patches { entries: Vec::new(), ..patches.clone() };
         for entry in patches.entries.iter().take(CHANGES_MAX) {
             match values.refuse(&entry.change, patches.hidden_settings.contains_key(&entry.change.pointer)) {
                 None => kept.entries.push(entry.clone()),
@@ -413,6 +423,7 @@ impl Values {
                 Some(problem) => unfit.push(Unfit { hook: entry.hook.clone(), problems: vec![problem] }),
             }
         }
+        kept.provenance.retain(&kept.entries);
         if kept.is_empty() {
             return Ok((values, unfit));
         }

@@ -2,6 +2,7 @@
 
 mod commands;
 mod extensions;
+mod values;
 
 use barbless_domain::package::PackageSource;
 use barbless_domain::request::{ROLLBACK_TO, SKIP_DELETE_HOOKS, SKIP_HOOKS};

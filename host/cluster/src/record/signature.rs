@@ -247,6 +247,7 @@ impl Cluster {
             record.signature = Signature::Valid(key.clone());
             self.store(&mut record, store::Hold::Keep, Timestamp::now()).await?;
         }
+        self.sign_unrecorded_values(application, &key).await?;
         Ok(self.sign_suspended_release(application, &key).await?)
     }
 }

@@ -16,7 +16,7 @@ const KEY: &str = "barbless-release.json";
 const CLAIM: &str = "PersistentVolumeClaim";
 /// PVCs that own one Secret.
 const CLAIM_OWNERS_MAX: usize = 500;
-const SIGNATURE: &str = "packages.deckhouse.io/signature";
+pub(super) const SIGNATURE: &str = "packages.deckhouse.io/signature";
 /// The name of the application, if the release has another.
 const SAVED_BY: &str = "packages.deckhouse.io/saved-by";
 

@@ -59,8 +59,12 @@ fn identify(live: &Value) -> Option<(ObjectRef, String)> {
 }
 
 impl Cluster {
-    /// The metadata of the PVCs of a namespace that are not being deleted, or `None` without permission to list them.
-    pub(crate) async fn claims_in(&self, namespace: &str) -> Result<Option<Vec<Value>>, Error> {
+    /// Internal. The metadata of the PVCs of a namespace that are not being deleted, or `None` without permission to list them.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn claims_in(&self, namespace: &str) -> Result<Option<Vec<Value>>, Error> {
         Ok(Claims { cluster: self, by_namespace: BTreeMap::new() }.of(namespace).await?.map(<[Value]>::to_vec))
     }
 

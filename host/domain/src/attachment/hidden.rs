@@ -104,6 +104,22 @@ fn around_secret<'a>(text: &'a str, shown: &str) -> Option<(&'a str, &'a str, &'
     (!before.contains(MARK) && !after.contains(MARK)).then_some(parts)
 }
 
+/// Puts the empty strings of a document back into its redacted copy, so that a hook can tell that a password is unset.
+pub fn reveal_empty(original: &Value, redacted: &mut Value) {
+    match (original, redacted) {
+        (Value::Object(original), Value::Object(redacted)) => {
+            for (key, shown) in redacted {
+                original.get(key).into_iter().for_each(|it| reveal_empty(it, shown));
+            }
+        }
+        (Value::Array(original), Value::Array(redacted)) => {
+            original.iter().zip(redacted).for_each(|(it, shown)| reveal_empty(it, shown));
+        }
+        (Value::String(text), Value::String(shown)) if text.is_empty() => shown.clear(),
+        _ => {}
+    }
+}
+
 /// Whether a value has something in place of a secret.
 #[must_use]
 pub fn has_placeholder(value: &Value) -> bool {

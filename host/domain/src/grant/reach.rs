@@ -161,6 +161,10 @@ pub fn sees(application: &ApplicationId, grant: &Grant, gvk: &Gvk, object: &Valu
     let metadata = &object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
     let is_record = crate::identity::is_release_record(gvk, name, object);
+    // A hook that saw the values that it has just set would trigger itself.
+    if is_record && name.ends_with(crate::values::HOOK_VALUES_SUFFIX) {
+        return false;
+    }
     if !application.is_module() && !is_in_other_namespace(application, object) {
         let owner = || metadata["labels"][super::INSTANCE_LABEL].as_str().unwrap_or_default();
         return !(is_record && owner().starts_with(ApplicationId::MODULE_PREFIX));

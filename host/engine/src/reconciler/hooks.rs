@@ -30,7 +30,7 @@ use super::environment::stop::Stop;
 use super::environment::{Environment, denied, locked};
 use super::gate::{Gate, permissions, policy};
 use super::package::jq::JqPatches;
-use super::package::values::{check_values, commit_values, sees_secrets, visible_to};
+use super::package::values::{check_values, commit_values, note_run, sees_secrets, visible_to};
 use super::package::{LinkedComponent, LoadedPackage, Packages};
 use crate::progress::Notice;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
@@ -40,6 +40,7 @@ pub(crate) mod after_render;
 pub(crate) mod denial;
 pub(crate) mod external;
 mod foreground;
+mod generated;
 pub(crate) mod preview;
 #[cfg(test)]
 mod tests;
@@ -93,7 +94,12 @@ pub(crate) async fn run(
         }
     };
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
-    let (results, verdict) = settle(runner, &package, hook, &outcome, stop).await;
+    let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &outcome)).await;
+    let effective = adjusted.as_ref().unwrap_or(&outcome);
+    let (results, verdict) = settle(runner, &package, hook, effective, stop).await;
+    if verdict.is_ok() {
+        note_run(&runner.packages, &input, effective);
+    }
     let denied_reads = std::mem::take(&mut *locked(&responder.denied_reads));
     let verdict = match verdict {
         Err(refusal) => Err(Box::pin(refusal.completed(runner, &package, hook, &outcome, denied_reads, stop)).await),

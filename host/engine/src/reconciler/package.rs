@@ -35,6 +35,7 @@ mod process_options;
 pub(crate) mod requirements;
 pub(crate) mod settings;
 pub(crate) mod transition;
+pub(crate) mod unrecorded;
 pub(crate) mod values;
 pub(crate) mod watch_permissions;
 
@@ -46,6 +47,8 @@ pub(crate) struct Packages {
     /// Held from the check of a run's values until they are committed, operations included. No operation is applied for a
     /// run whose values another hook has made invalid meanwhile.
     pub(crate) committing: tokio::sync::Mutex<()>,
+    /// Held while the Secret of unrecorded values is read or written.
+    unrecorded: tokio::sync::Mutex<unrecorded::SecretState>,
     /// One jq evaluation at a time, so that a slow one does not take the turns of other applications.
     pub(crate) jq: Arc<Semaphore>,
 }
@@ -60,7 +63,7 @@ pub(crate) struct PackageData {
     /// The values of the adopted Helm release; they lie beneath `spec.settings`.
     helm_values: serde_json::Map<String, Value>,
     pub(crate) values: Option<Values>,
-    /// What hooks of an earlier process set: as the release record has it.
+    /// What hooks of an earlier process set: as the release record or the Secret of unrecorded values has it.
     recorded: Patches,
     /// What hooks have set and the values do not have yet, because they wait for settings that are valid.
     unrestored: Option<Patches>,
@@ -79,6 +82,7 @@ impl Packages {
             gate,
             data: Mutex::default(),
             committing: tokio::sync::Mutex::default(),
+            unrecorded: tokio::sync::Mutex::default(),
             jq: Arc::new(Semaphore::new(1)),
         }
     }

@@ -131,9 +131,30 @@ pub(crate) async fn suspended_without_records(
 /// The values that the release has from Helm and from its hooks.
 pub(crate) fn values(history: &[Record], suspended: Option<SuspendedRelease>) -> (Map<String, Value>, Patches) {
     match Record::identity_of(history) {
-        Some(identity) => (identity.helm_values, Record::patches_of(history)),
-        None => suspended.map(|it| (it.identity.helm_values, it.hook_values)).unwrap_or_default(),
+        Some(identity) => (identity.helm_values, hook_values(history)),
+        None => suspended.map(saved_values).unwrap_or_default(),
     }
+}
+
+/// The most recent values of hooks in a history. Records of 0.1.2 and earlier do not say which of them are generated, or
+/// which code set them.
+pub(crate) fn hook_values(history: &[Record]) -> Patches {
+    let mut values = Record::patches_of(history);
+    if values.is_empty() {
+        return values;
+    }
+    // A rollback has the attachments of its target, and the values of its own time.
+    if let Some(identity) = history.last().filter(|it| it.rollback_of.is_none()).and_then(Record::identity) {
+        values.attribute_to(&identity.attachments.all);
+    }
+    values.mark_generated(Record::manifests_of(history).iter().map(|it| &it.object));
+    values
+}
+
+fn saved_values(mut saved: SuspendedRelease) -> (Map<String, Value>, Patches) {
+    saved.hook_values.attribute_to(&saved.identity.attachments.all);
+    saved.hook_values.mark_generated(&saved.manifests);
+    (saved.identity.helm_values, saved.hook_values)
 }
 
 /// Saves what the release needs to resume after its records are deleted, and returns whether there was a reason to.

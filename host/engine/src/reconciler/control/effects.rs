@@ -16,9 +16,9 @@ use super::Parts;
 use super::status::{persist_deletion, persist_suspension};
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::gate::clear_approval;
-use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_enabled;
 use crate::reconciler::package::values::configure;
+use crate::reconciler::package::{load, unrecorded};
 use crate::reconciler::release::{apply, comparison, crds, drift, remaining, removal, rollback, terminating};
 use crate::reconciler::{bindings, hooks, webhooks};
 
@@ -59,6 +59,12 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
             let answer = hooks::run(runner, &hook, trigger, attempt, stop).await.unwrap_or_else(Answer::Failed);
+            if let Answer::HookRan { values_changed } = answer
+                && !deletes
+                && !intent.is_uninstalling()
+            {
+                Box::pin(unrecorded::save(packages, values_changed)).await;
+            }
             if deletes && answer.failure().is_some() {
                 Box::pin(terminating::report(env, intent)).await;
             }
@@ -86,7 +92,8 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::Rollback { revision, .. } => Box::pin(rollback::roll_back(release, intent, revision, token)),
         Effect::SettleRollback { revision, .. } => Box::pin(rollback::settle_rollback(env, revision).map(done)),
         Effect::Uninstall { skip_hooks, .. } => {
-            Box::pin(removal::uninstall(release, intent, skip_hooks, token).map(done))
+            let discard = move |()| unrecorded::discard(packages, intent).map_err(Answer::from);
+            Box::pin(removal::uninstall(release, intent, skip_hooks, token).and_then(discard).map(done))
         }
         Effect::AwaitRemoval { .. } => Box::pin(remaining::wait(release, intent, token).map(done)),
         Effect::Purge { .. } => Box::pin(removal::purge(release, intent).map(done)),

@@ -13,11 +13,11 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use super::external::Granted;
-use super::{HookRunner, check, check_placeholders, input};
+use super::{HookRunner, check, check_placeholders, generated, input};
 use crate::reconciler::gate::policy;
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::jq::JqPatches;
-use crate::reconciler::package::values::commit_values;
+use crate::reconciler::package::values::{commit_values, note_run};
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 
 /// One run of a hook.
@@ -71,6 +71,8 @@ pub(crate) async fn run(
     let input = Arc::new(input);
     let responder = Granted { dry_run: true, ..Granted::new(&runner.env, &package) };
     let (outcome, exchanges) = component.prepared.run_with(&input, &responder).await;
+    let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &outcome)).await;
+    let outcome = adjusted.unwrap_or(outcome);
     let mut said = RunOutput::of(&outcome);
     let effects = outcome.effects(hook);
     let mut operations = Vec::new();
@@ -81,6 +83,9 @@ pub(crate) async fn run(
         let checked = check_placeholders(&runner.env, &package, hook, &outcome);
         checked.and_then(|()| commit_values(&runner.packages, hook, effects.values).map(drop)).err()
     });
+    if failure.is_none() {
+        note_run(&runner.packages, &input, &outcome);
+    }
     let waiting = failure.take_if(|_| outcome.end.is_not_yet()).map(|it| it.message);
     for (_, fate) in &operations {
         match fate {

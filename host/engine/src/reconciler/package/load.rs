@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::link::link;
 use super::requirements::unmet_by;
+use super::unrecorded::{self, StoredState};
 use super::values::{over_helm_values, restored, tell, with_global};
 use super::{LoadedPackage, Packages, attachments, process_options, transition};
 use crate::reconciler::gate::{approvals, policy};
@@ -105,7 +106,18 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         release: !history.is_empty(),
         installed: deployed.map(|record| record.package.1.clone()),
     };
-    let (helm_values, hook_values) = records::values(&history, suspended);
+    let has_release = !history.is_empty() || suspended.is_some();
+    let (helm_values, mut hook_values) = records::values(&history, suspended);
+    if active.is_none() {
+        let stored = StoredState {
+            package_name: &loaded.package.manifest.name,
+            history: &history,
+            has_release,
+            uses_hooks: !facts.hooks.is_empty() || !hook_values.is_empty(),
+        };
+        let newer = Box::pin(unrecorded::read(packages, intent, stored)).await.map_err(transient)?;
+        hook_values = newer.unwrap_or(hook_values);
+    }
     let mut data = packages.data();
     data.released_settings =
         history.iter().rfind(|it| it.is_authentic()).map(|record| record.settings.clone()).unwrap_or_default();
@@ -122,7 +134,7 @@ pub(crate) fn transient(failure: Failure) -> Failure {
 }
 
 /// The candidate takes the place of the package in force. What hooks have set stays, in this process or in one before it,
-/// as far as the package still has these hooks and its schemas allow it.
+/// as far as its schemas allow it. Of a removed hook or a changed attachment, only the generated values stay.
 pub(crate) fn adopt(packages: &Packages, intent: &Intent) -> Result<(), Failure> {
     let mut data = packages.data();
     let Some(candidate) = data.candidate.take() else {
@@ -139,7 +151,7 @@ pub(crate) fn adopt(packages: &Packages, intent: &Intent) -> Result<(), Failure>
         (Some(waiting), _) => waiting,
         (None, values) => values.as_ref().map(|values| values.patches().clone()).unwrap_or_default(),
     };
-    let patches = patches.only_of(&hooks);
+    let patches = patches.for_hooks(&hooks, &candidate.attachments.resolved);
     let wanted = intent.input.settings();
     let refused = packages.env.id.is_module() && wanted.is_null();
     let restore = |settings| {

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use barbless_domain::application::Intent;
-use barbless_domain::attachment;
+use barbless_domain::attachment::{self, hidden};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::identity::Gvk;
 use barbless_domain::package::{Package, Problem};
 use barbless_domain::reason::Code;
+use barbless_domain::release::Rendered;
 use barbless_domain::release::adoption::{drop_spent_nulls, with_helm_values, without_taken_back};
-use barbless_domain::run::ValuesChange;
+use barbless_domain::run::{RunInput, RunOutcome, ValuesChange};
 use barbless_domain::values::{Computed, Patches, Unfit, Values, digest};
 use barbless_sandbox::Verdict;
 use barbless_template as template;
@@ -153,7 +154,11 @@ pub(crate) fn visible_to(packages: &Packages, package: &LoadedPackage, computed:
     let Computed { mut settings, mut values, .. } = computed;
     if !sees_secrets(&attached.env, package, None) {
         let secrets = attached.env.instance.redactor.secrets();
-        let mask = |document: &Value| secrets.mask_settings(None, Some(document)).1.unwrap_or_default();
+        let mask = |document: &Value| {
+            let mut masked = secrets.mask_settings(None, Some(document)).1.unwrap_or_default();
+            hidden::reveal_empty(document, &mut masked);
+            masked
+        };
         let (mut masked, patches) = (mask(&values), packages.patches());
         let own = patches.entries().iter().filter(|it| attachment::owner(&it.hook) == Some(&attached.name));
         for ValuesChange { pointer, value } in own.map(|it| &it.change) {
@@ -225,16 +230,34 @@ pub(crate) fn commit_values(packages: &Packages, hook: &str, changes: &[ValuesCh
     if changes.is_empty() {
         return Ok(false);
     }
-    let may_hide_settings = packages.current().is_ok_and(|it| it.follows_addon_operator(hook));
+    let package = packages.current().ok();
+    let may_hide_settings = package.as_ref().is_some_and(|it| it.follows_addon_operator(hook));
     let mut data = packages.data();
     let Some(values) = &data.values else { return Err(without_values(hook)) };
-    let changed = values
+    let mut changed = values
         .apply_hook_changes(hook, changes, may_hide_settings)
         .map_err(|problems| crate::report::failure_of(&problems))?;
+    if let Some(package) = &package {
+        changed.note_author(hook, &package.attachments.resolved);
+    }
     let differs = changed.computed().digest != values.computed().digest
         || changed.patches().outputs() != values.patches().outputs();
     data.values = Some(changed);
     Ok(differs)
+}
+
+/// Notes what a committed run means for the generated values.
+pub(crate) fn note_run(packages: &Packages, input: &RunInput, outcome: &RunOutcome) {
+    if let Some(values) = &mut packages.data().values {
+        values.note_run(&input.hook, &input.trigger, &outcome.operations);
+    }
+}
+
+/// Marks the values of hooks that the Secrets among these manifests contain as generated.
+pub(crate) fn mark_generated(packages: &Packages, manifests: &[Rendered]) {
+    if let Some(values) = &mut packages.data().values {
+        values.mark_generated(manifests.iter().map(|it| &it.object));
+    }
 }
 
 /// Only hooks of a deletion run before any settings were found valid.

@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::progress::{MANAGER, reporting_options};
 use super::{Release, executor, lasting};
-use crate::reconciler::package::transition;
+use crate::reconciler::package::{transition, unrecorded};
 use crate::reconciler::{health, records};
 
 /// What a new revision stores beside its objects, and how they are applied. See [`NewRevision`] for the fields.
@@ -129,9 +129,11 @@ pub(super) async fn deploy(
     let (mut options, reported) = reporting_options(release, deadline, token);
     options.rules = content.rules;
     let cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
+    unrecorded::begin_release(&release.packages).await;
     let result = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options)).await;
     reported.await;
     result.map_err(deploy_failure)?;
+    Box::pin(unrecorded::note_recorded(&release.packages, content.patches)).await;
     release.cache().lasting = Some(lasting(plan.inventory()));
     release.packages.data().transition.record(state, is_rollback, holds);
     release.publish(plan, settings, content.outputs).await;

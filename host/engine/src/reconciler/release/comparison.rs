@@ -12,6 +12,7 @@ use jiff::Timestamp;
 use super::planning::{Planned, planned};
 use super::{Release, lasting};
 use crate::reconciler::health;
+use crate::reconciler::package::unrecorded;
 
 /// Renders with the current values, and keeps the plan for the apply.
 pub(crate) async fn render(
@@ -81,5 +82,7 @@ async fn keep_state(release: &Release, last: &mut Record, identity: Option<&Rele
         // It is tried again with the next rendering.
         let error = error.chain();
         tracing::warn!(application = %release.env.id, error, "values set by hooks are not written to the release record");
+    } else {
+        Box::pin(unrecorded::note_recorded(&release.packages, &last.patches)).await;
     }
 }

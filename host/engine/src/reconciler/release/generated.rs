@@ -6,8 +6,8 @@ use barbless_cluster::{Record, SuspendedRelease, helm_marks};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, rendering};
+use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, lost_values, rendering};
 use barbless_domain::request::ROTATE_SECRETS;
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize;
@@ -16,7 +16,9 @@ use serde_json::Value;
 use super::manifests::{Manifests, ReleaseRenderer};
 use crate::reconciler::environment::seed::Seed;
 use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::package::unrecorded;
 use crate::reconciler::package::values::replace_hook_values;
+use crate::reconciler::records;
 
 /// Names of Secrets, each with a key.
 pub(super) type SecretKeys = BTreeSet<(String, String)>;
@@ -88,7 +90,11 @@ pub(super) fn rotated_since(history: &[Record], revision: u32) -> Vec<String> {
     let restored: BTreeSet<String> = secrets
         .flat_map(|it| rendering::secret_data(&it.object).into_keys().map(|key| format!("{}/{key}", it.target.name)))
         .collect();
-    current.rotated_since(&earlier).filter(|key| restored.contains(*key)).map(str::to_owned).collect()
+    let of_templates = current.rotated_since(&earlier).filter(|key| restored.contains(*key)).map(str::to_owned);
+    let newest = history.last().into_iter().flat_map(|it| &it.objects).map(|it| &it.object);
+    let of_hooks = Record::patches_of(history).rotated_keys(newest, target.objects.iter().map(|it| &it.object));
+    let all = BTreeSet::from_iter(of_templates.chain(of_hooks.iter().map(|(secret, key)| format!("{secret}/{key}"))));
+    Vec::from_iter(all)
 }
 
 fn recorded_manifests(history: &[Record], state: &ReleaseState) -> Vec<Value> {
@@ -120,9 +126,17 @@ pub(super) async fn render_without_loss(
     let awaits_records = release.cache().awaits_records;
     if awaits_records && !history.is_empty() {
         // Hooks have generated new values in the meantime. Those of the restored records take their place.
-        Box::pin(replace_hook_values(&release.packages, intent, Record::patches_of(history))).await?;
+        Box::pin(replace_hook_values(&release.packages, intent, records::hook_values(history))).await?;
     }
-    let result = render_checked(renderer, state).await;
+    let is_first = history.is_empty() && state.suspended.is_empty();
+    let checked = async {
+        let manifests = render_checked(renderer, state).await?;
+        if is_first {
+            Box::pin(check_claims(renderer, &manifests)).await?;
+        }
+        Ok::<_, Failure>(manifests)
+    };
+    let result = checked.await;
     let is_waiting = result.as_ref().is_err_and(|failure| awaits_records || failure.reason == rendering::VALUES_LOST);
     release.cache().awaits_records = is_waiting && history.is_empty();
     result
@@ -145,6 +159,43 @@ async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState)
         }
     }
     Err(rendering::values_lost(&lost, keeps))
+}
+
+/// Fails if an installation would give new generated values to PVCs that exist already.
+async fn check_claims(renderer: &ReleaseRenderer<'_>, manifests: &Manifests) -> Result<(), Failure> {
+    let ReleaseRenderer { release, intent, .. } = *renderer;
+    let env = &release.env;
+    let all = manifests.objects.iter().map(|it| &it.object);
+    let objects =
+        Vec::from_iter(all.flat_map(|it| it["items"].as_array().map_or(std::slice::from_ref(it), Vec::as_slice)));
+    if !objects.iter().any(|it| lost_values::declares_claims(it)) {
+        return Ok(());
+    }
+    let mut keys = manifests.new_secret_keys.clone();
+    if !unrecorded::continue_release(&release.packages).await {
+        keys.extend(release.packages.patches().generated_keys(objects.iter().copied()));
+    }
+    keys.retain(|key| !lost_values::is_rotation_requested(&intent.input.requests.rotations, key));
+    if keys.is_empty() {
+        return Ok(());
+    }
+    let live = env.cluster.claims_in(env.id.namespace()).await.map_err(cluster_failure)?.unwrap_or_default();
+    let is_used = |claim: &&Value| {
+        lost_values::would_use(&env.id, &objects, claim) && helm_marks(claim).is_none_or(|marks| marks.are_of(&env.id))
+    };
+    let claims = Vec::from_iter(live.iter().filter(is_used).map(name));
+    if claims.is_empty() {
+        return Ok(());
+    }
+    // A key that still exists is not lost. `render_checked` and the check of ownership decide whether it may be overwritten.
+    let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() };
+    for secret in BTreeSet::from_iter(keys.iter().map(|(secret, _)| secret.clone())) {
+        let target = ObjectRef { gvk: gvk.clone(), namespace: env.id.namespace().to_owned(), name: secret };
+        let live = env.cluster.get(&target).await.map_err(cluster_failure)?.unwrap_or_default();
+        let data = rendering::secret_data(&live);
+        keys.retain(|(secret, key)| *secret != target.name || !data.contains_key(key.as_str()));
+    }
+    if keys.is_empty() { Ok(()) } else { Err(lost_values::failure(&keys, &claims)) }
 }
 
 fn name(object: &Value) -> &str {

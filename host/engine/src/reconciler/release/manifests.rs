@@ -28,6 +28,7 @@ use crate::reconciler::environment::seed::Seed;
 use crate::reconciler::gate::permissions;
 use crate::reconciler::hooks::after_render::{EditError, RenderInput};
 use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::package::values::mark_generated;
 use crate::reconciler::templates::lookup::ClusterLookup;
 use crate::reconciler::templates::offline::OfflineRender;
 use crate::reconciler::templates::{RENDER_DEADLINE, TemplateSource, View, capabilities, render_with_own_crds};
@@ -235,6 +236,7 @@ impl ReleaseRenderer<'_> {
                 Err(EditError::Unavailable(failure)) => return Err(failure),
             }
         }
+        mark_generated(&self.release.packages, &made.objects);
         if let Some(context) = &mut made.context {
             context.output = Some(release::digest(made.objects.iter().chain(&made.definitions).map(|it| &it.object)));
         }

@@ -1,0 +1,106 @@
+//! One Secret holds the values of hooks from the run that set them until a release record has them.
+
+use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::values::{HOOK_VALUES_SUFFIX, Patches};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::suspended::SIGNATURE;
+use super::{RecordKey, chart_files, store};
+use crate::Cluster;
+use crate::error::Error;
+use crate::request::{Target, annotation};
+
+const KEY: &str = "barbless-hook-values.json";
+
+/// Internal. The values of hooks that no release record has yet.
+#[doc(hidden)]
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UnrecordedValues {
+    /// The name of the package.
+    pub package_name: String,
+    /// What its hooks and attachments have set.
+    pub values: Patches,
+    /// Whether they continue the values of a release. If not, records that are restored later take precedence.
+    pub continue_release: bool,
+    /// Whether the Secret lacks a valid signature.
+    #[serde(skip)]
+    pub is_forged: bool,
+}
+
+#[doc(hidden)]
+impl UnrecordedValues {
+    /// The Secret. It is named after the application, whose hooks run before it has claimed the name of a release. No
+    /// package may write a Secret with the prefix of release records.
+    #[must_use]
+    pub fn secret(application: &ApplicationId) -> ObjectRef {
+        let name = format!("sh.helm.release.v1.{}{HOOK_VALUES_SUFFIX}", application.label());
+        ObjectRef { name, ..store::secret_ref(application, 0) }
+    }
+}
+
+#[doc(hidden)]
+impl Cluster {
+    /// Internal. Creates or replaces the Secret.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn save_unrecorded_values(
+        &self,
+        application: &ApplicationId,
+        values: &UnrecordedValues,
+    ) -> Result<(), Error> {
+        let target = UnrecordedValues::secret(application);
+        let mut secret = json!({
+            "apiVersion": "v1", "kind": "Secret",
+            "metadata": {"name": target.name, "namespace": target.namespace},
+            "data": {KEY: chart_files::encode(&json!(values))},
+        });
+        if let Some(key) = self.record_key.get() {
+            secret["metadata"]["annotations"] = json!({SIGNATURE: key.sign(application, &secret["data"][KEY])});
+        }
+        let resource = self.resolve(&target.gvk).await?;
+        self.apply_in(&Target { resource: &resource, object: &target }, None, store::MANAGER, true, &secret).await?;
+        Ok(())
+    }
+
+    /// Internal. Reads the Secret.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer, or the Secret is damaged.
+    pub async fn unrecorded_values(&self, application: &ApplicationId) -> Result<Option<UnrecordedValues>, Error> {
+        let target = UnrecordedValues::secret(application);
+        let Some(secret) = self.get(&target).await? else { return Ok(None) };
+        let content = &secret["data"][KEY];
+        let signature = annotation(&secret, SIGNATURE).unwrap_or_default();
+        let is_forged = self.record_key.get().is_some_and(|key| !key.verifies(application, content, signature));
+        match chart_files::decode::<UnrecordedValues>(content) {
+            Some(values) => Ok(Some(UnrecordedValues { is_forged, ..values })),
+            None => Err(Error::Malformed {
+                object: target.to_string(),
+                why: format!("{KEY} cannot be read; restore the Secret, or delete it to use the values of the release"),
+            }),
+        }
+    }
+
+    /// Internal. Deletes the Secret.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn delete_unrecorded_values(&self, application: &ApplicationId) -> Result<(), Error> {
+        self.delete_secret(&UnrecordedValues::secret(application)).await
+    }
+
+    pub(super) async fn sign_unrecorded_values(
+        &self,
+        application: &ApplicationId,
+        key: &RecordKey,
+    ) -> Result<(), Error> {
+        let target = UnrecordedValues::secret(application);
+        let Some(secret) = self.get(&target).await? else { return Ok(()) };
+        let patch = json!({"metadata": {"annotations": {SIGNATURE: key.sign(application, &secret["data"][KEY])}}});
+        let resource = self.resolve(&target.gvk).await?;
+        self.merge_in(&Target { resource: &resource, object: &target }, store::MANAGER, &patch).await.map(drop)
+    }
+}

@@ -1,0 +1,146 @@
+//! Decides on a run that replaces a generated value.
+//!
+//! A hook that has lost its other values cannot tell that it has generated a password before, and generates another one.
+//! A hook that copies a rotated Secret replaces the value on purpose. A second run with other random numbers tells them
+//! apart: only the first hook gives another result.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::Value;
+
+use super::search::{PART_BYTES_MIN, leaves};
+use crate::attachment;
+use crate::operation::Action;
+use crate::run::{RunOutcome, ValuesChange};
+use crate::values::{Patch, Values, changed};
+
+/// Values that are also replaced inside other texts of a run's output.
+const SUBSTITUTIONS_MAX: usize = 100;
+/// Factor by which that may lengthen a text.
+const GROWTH_MAX: usize = 8;
+
+/// A string or number of a generated value that a run replaces. It has no `Debug`, because both values are secret.
+pub struct Overwrite {
+    /// Its JSON pointer.
+    pub pointer: String,
+    /// The pointer of the stored change that has it.
+    change: String,
+    previous: Value,
+    new: Value,
+    /// Whether the previous value stays if the new one is random.
+    is_protected: bool,
+}
+
+impl Values {
+    /// Internal. The overwrites in a run's changes of which it matters whether they are random.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overwrites(&self, hook: &str, changes: &[ValuesChange]) -> Vec<Overwrite> {
+        if changes.is_empty() || self.patches.provenance.generated.is_empty() {
+            return Vec::new();
+        }
+        let before = &*self.own.values;
+        let Ok(after) = changed(before, changes) else { return Vec::new() };
+        let mut overwrites = Vec::new();
+        for (entry, value, generated) in self.patches.generated() {
+            let is_protected = generated.is_carried_over && self.may_inherit(hook, entry);
+            if generated.is_rotated && !is_protected {
+                continue;
+            }
+            let mut found = Vec::new();
+            leaves(&entry.change.pointer, value, &mut found);
+            for (pointer, previous) in found {
+                let is_current = before.pointer(&pointer) == Some(previous);
+                let Some(new) = after.pointer(&pointer).filter(|it| is_current && *it != previous) else { continue };
+                overwrites.push(Overwrite {
+                    pointer,
+                    change: entry.change.pointer.clone(),
+                    previous: previous.clone(),
+                    new: new.clone(),
+                    is_protected,
+                });
+            }
+        }
+        overwrites
+    }
+
+    /// Whether a value may become that of a hook, which can read it then.
+    fn may_inherit(&self, hook: &str, entry: &Patch) -> bool {
+        match (attachment::owner(hook), attachment::owner(&entry.hook)) {
+            (Some(heir), Some(author)) if heir != author => {
+                !attachment::is_required(author) && !self.patches.provenance.attachments.contains_key(author)
+            }
+            (heir, author) => heir == author,
+        }
+    }
+
+    /// Internal. Compares overwrites with the changes of a run that had other random numbers. Returns those that must be
+    /// undone, and notes the other random ones as rotations.
+    #[doc(hidden)]
+    pub fn judge_overwrites(&mut self, mut overwrites: Vec<Overwrite>, second_run: &[ValuesChange]) -> Vec<Overwrite> {
+        let second = changed(&self.own.values, second_run).unwrap_or_default();
+        overwrites.retain(|it| second.pointer(&it.pointer) != Some(&it.new));
+        for rotation in overwrites.iter().filter(|it| !it.is_protected) {
+            if let Some(generated) = self.patches.provenance.generated.get_mut(&rotation.change) {
+                generated.is_rotated = true;
+            }
+        }
+        overwrites.retain(|it| it.is_protected);
+        overwrites
+    }
+}
+
+/// The outcome with the previous values in place of the new ones, in its values and in its operations. `document` is the
+/// values before the run.
+#[must_use]
+pub fn keep_previous(outcome: &RunOutcome, overwrites: &[Overwrite], document: &Value) -> RunOutcome {
+    let texts = overwrites.iter().filter_map(|it| Some((it.new.as_str()?, it.previous.as_str()?)));
+    let mut texts = Vec::from_iter(texts.filter(|(new, _)| new.len() >= PART_BYTES_MIN).take(SUBSTITUTIONS_MAX));
+    // A URL goes before the password in it.
+    texts.sort_by_key(|(new, _)| std::cmp::Reverse(new.len()));
+    let mut kept = outcome.clone();
+    kept.values.iter_mut().filter_map(|it| it.value.as_mut()).for_each(|it| substitute(it, &texts));
+    for operation in &mut kept.operations {
+        match &mut operation.action {
+            Action::Create { object }
+            | Action::CreateIfNotExists { object }
+            | Action::CreateOrUpdate { object }
+            | Action::Apply { object } => substitute(object, &texts),
+            Action::MergePatch { patch } | Action::JsonPatch { patch } => substitute(patch, &texts),
+            Action::JqPatch { program } => *program = substituted(program, &texts),
+            Action::Delete { .. } => {}
+        }
+    }
+    let after = changed(document, &kept.values).unwrap_or_default();
+    for overwrite in overwrites.iter().filter(|it| after.pointer(&it.pointer) != Some(&it.previous)) {
+        kept.values.push(ValuesChange { pointer: overwrite.pointer.clone(), value: Some(overwrite.previous.clone()) });
+    }
+    kept
+}
+
+fn substitute(value: &mut Value, texts: &[(&str, &str)]) {
+    match value {
+        Value::Object(members) => members.values_mut().for_each(|it| substitute(it, texts)),
+        Value::Array(items) => items.iter_mut().for_each(|it| substitute(it, texts)),
+        Value::String(text) => {
+            let decoded = STANDARD.decode(&*text).ok().and_then(|it| String::from_utf8(it).ok());
+            *text = match decoded.filter(|it| texts.iter().any(|(new, _)| it.contains(new))) {
+                Some(decoded) => STANDARD.encode(substituted(&decoded, texts)),
+                None => substituted(text, texts),
+            };
+        }
+        Value::Number(_) | Value::Bool(_) | Value::Null => {}
+    }
+}
+
+fn substituted(text: &str, texts: &[(&str, &str)]) -> String {
+    let mut result = text.to_owned();
+    for (new, previous) in texts {
+        let count = result.matches(new).count();
+        let bytes = (result.len() - count * new.len()).saturating_add(count.saturating_mul(previous.len()));
+        if count > 0 && bytes <= text.len().saturating_mul(GROWTH_MAX) {
+            result = result.replace(new, previous);
+        }
+    }
+    result
+}

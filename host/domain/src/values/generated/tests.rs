@@ -1,0 +1,141 @@
+use std::sync::Arc;
+
+use super::*;
+use crate::attachment::{Attachment, InlineHook};
+use crate::identity::ObjectRef;
+use crate::package::{Package, PackageSource};
+use crate::run::{RunEnd, RunOutcome, Usage, ValuesChange};
+
+const FIRST: &str = "first-password";
+
+fn script(name: &str, text: &str) -> Resolved {
+    let hook =
+        InlineHook { name: name.to_owned(), script: Some(text.to_owned()), script_from: None, permissions: Vec::new() };
+    Resolved::new(Attachment { name: name.to_owned(), content: Content::Hook(hook) }, Vec::new(), None)
+}
+
+fn secret(content: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "stringData": {"key": content}})
+}
+
+fn set(pointer: &str, value: impl Into<Value>) -> ValuesChange {
+    ValuesChange { pointer: pointer.to_owned(), value: Some(value.into()) }
+}
+
+fn restored(patches: &Patches) -> Values {
+    let package = Package::load(PackageSource::new().with("Chart.yaml", "name: a\nversion: 1")).unwrap();
+    let stored: Patches = serde_json::from_value(json!(patches)).unwrap();
+    Values::restored(Arc::new(package), json!({}), &stored, 10_000).unwrap().0
+}
+
+/// The script `gen` has set a password, which is in a Secret, and a flag.
+fn installed() -> Values {
+    let changes = [set("/password", FIRST), set("/made", true)];
+    let mut values = restored(&Patches::EMPTY).apply_changes("gen:make", &changes).unwrap();
+    values.note_author("gen:make", &[script("gen", "one")]);
+    values.mark_generated([&secret(FIRST)]);
+    values
+}
+
+fn attach(values: &Values, scripts: &[Resolved]) -> Values {
+    let hooks = scripts.iter().map(|it| attachment::qualified(&it.attachment.name, "make")).collect();
+    restored(&values.patches().for_hooks(&hooks, scripts))
+}
+
+/// The password after a run that sets `new`, and whose repetition sets `second`.
+fn password_after(values: &mut Values, hook: &str, new: &str, second: &str) -> Value {
+    let outcome = RunOutcome { values: vec![set("/password", new)], ..RunOutcome::new(RunEnd::Ok, Usage::default()) };
+    let undone = values.judge_overwrites(values.overwrites(hook, &outcome.values), &[set("/password", second)]);
+    let kept = keep_previous(&outcome, &undone, &values.own());
+    *values = values.apply_changes(hook, &kept.values).unwrap();
+    values.own()["password"].clone()
+}
+
+#[test]
+fn only_generated_values_outlive_the_code_that_set_them() {
+    let all = json!({"password": FIRST, "made": true});
+    let generated = json!({"password": FIRST});
+    for (scripts, expected) in [
+        (vec![script("gen", "one")], &all),
+        (vec![script("renamed", "one")], &all),
+        (vec![script("gen", "two")], &generated),
+        (vec![script("other", "two")], &generated),
+        (vec![], &generated),
+    ] {
+        assert_eq!(*attach(&installed(), &scripts).own(), *expected, "{scripts:?}");
+    }
+}
+
+#[test]
+fn a_value_is_recognized_in_the_forms_that_templates_give_it() {
+    for (value, content, is_generated) in [
+        (json!("pin1"), "pin1", true),
+        (json!(123_456), "123456", true),
+        (json!({"user": "a", "password": FIRST}), "postgres://a:first-password@db", true),
+        (json!("Zmlyc3QtcGFzc3dvcmQ="), FIRST, true),
+        (json!("BEGIN\n0123456789abcdef\nEND"), "key: |\n  BEGIN\n  0123456789abcdef\n  END", true),
+        (json!("debug"), "level: debug", false),
+        (json!("true"), "true", false),
+        (json!(""), "", false),
+    ] {
+        let mut values = restored(&Patches::EMPTY).apply_changes("h", &[set("/a", value.clone())]).unwrap();
+        values.mark_generated([&secret(content)]);
+        assert_eq!(!attach(&values, &[]).patches().is_empty(), is_generated, "{value}");
+    }
+}
+
+#[test]
+fn a_changed_script_replaces_a_password_only_on_purpose() {
+    let edited = || attach(&installed(), &[script("gen", "two")]);
+    assert_eq!(password_after(&mut edited(), "gen:make", "from-the-vault", "from-the-vault"), "from-the-vault");
+    assert_eq!(password_after(&mut edited(), "gen:make", "1234", "5678"), FIRST);
+
+    let mut values = edited();
+    assert_eq!(password_after(&mut values, "gen:make", "random-one", "random-two"), FIRST);
+    assert!(values.patches().rotated_keys([&secret(FIRST)], [&secret("older")]).is_empty());
+    assert_eq!(password_after(&mut values, "gen:make", "random-one", "random-two"), "random-one");
+    assert_eq!(values.patches().rotated_keys([&secret("random-one")], [&secret(FIRST)]).len(), 1);
+
+    let mut values = edited();
+    values.note_run("gen:make", &Trigger::Lifecycle(Stage::BeforeHelm), &[]);
+    assert_eq!(password_after(&mut values, "gen:make", "random-one", "random-two"), "random-one");
+}
+
+#[test]
+fn a_script_inherits_only_the_password_of_a_removed_one() {
+    let mut replaced = attach(&installed(), &[script("other", "two")]);
+    assert_eq!(password_after(&mut replaced, "other:make", "random-one", "random-two"), FIRST);
+    let mut beside = attach(&installed(), &[script("gen", "two"), script("other", "three")]);
+    assert_eq!(password_after(&mut beside, "other:make", "random-one", "random-two"), "random-one");
+}
+
+#[test]
+fn the_operations_of_a_run_get_the_kept_password() {
+    let mut object = secret("db://random-one@host");
+    object["data"] = json!({"encoded": "cmFuZG9tLW9uZQ=="});
+    let operation = Operation {
+        target: ObjectRef::of(&object).unwrap(),
+        action: Action::Apply { object },
+        subresource: None,
+        ignore_missing_object: false,
+        on_failure: false,
+    };
+    let mut outcome = RunOutcome::new(RunEnd::Ok, Usage::default());
+    outcome.values = vec![set("/password", "random-one")];
+    outcome.operations = vec![operation];
+    let mut values = attach(&installed(), &[script("gen", "two")]);
+    let undone = values.judge_overwrites(values.overwrites("gen:make", &outcome.values), &[]);
+    let kept = json!(keep_previous(&outcome, &undone, &values.own()).operations[0].action);
+    assert_eq!(kept["object"]["stringData"]["key"], "db://first-password@host");
+    assert_eq!(kept["object"]["data"]["encoded"], "Zmlyc3QtcGFzc3dvcmQ=");
+}
+
+#[test]
+fn values_that_were_stored_without_digests_stay_until_their_script_changes() {
+    let stored = json!({"entries": [{"hook": "gen:make", "pointer": "/mode", "value": ["debug"]}]});
+    let mut patches: Patches = serde_json::from_value(stored).unwrap();
+    assert_eq!(attach(&restored(&patches), &[script("gen", "one")]).own()["mode"], "debug");
+    patches.attribute_to(&[script("gen", "one")]);
+    assert_eq!(attach(&restored(&patches), &[script("gen", "one")]).own()["mode"], "debug");
+    assert_eq!(*attach(&restored(&patches), &[script("gen", "two")]).patches(), Patches::EMPTY);
+}

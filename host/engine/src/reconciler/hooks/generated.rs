@@ -1,0 +1,43 @@
+//! Keeps a generated value that a changed hook would draw again. The domain's `values::generated` decides.
+
+use std::sync::Arc;
+
+use barbless_domain::external::Exchange;
+use barbless_domain::run::{RunInput, RunOutcome};
+use barbless_domain::values::generated::keep_previous;
+use barbless_sandbox::Recorded;
+
+use super::HookRunner;
+use crate::reconciler::package::LinkedComponent;
+
+/// The clock of the second run is ahead by this, so that a value from the time counts as random too.
+const CLOCK_OFFSET_MS: u64 = 1_001;
+
+/// The outcome that takes effect in place of this one, if any. A run that replaces a generated value is repeated with other
+/// random numbers. The second run gets the responses of the first, and has no effect.
+pub(super) async fn with_kept_values(
+    runner: &HookRunner,
+    component: &LinkedComponent,
+    input: &RunInput,
+    exchanges: &[Exchange],
+    outcome: &RunOutcome,
+) -> Option<RunOutcome> {
+    let hook = &input.hook;
+    let overwrites = runner.packages.data().values.as_ref()?.overwrites(hook, outcome.effects(hook).values);
+    if overwrites.is_empty() {
+        return None;
+    }
+    let second_input = Arc::new(RunInput {
+        seed: input.seed.map(|byte| !byte),
+        now_unix_ms: input.now_unix_ms.saturating_add(CLOCK_OFFSET_MS),
+        ..input.clone()
+    });
+    let (second, _) = component.prepared.run_with(&second_input, &Recorded::from(exchanges.to_vec())).await;
+    let undone = runner.packages.data().values.as_mut()?.judge_overwrites(overwrites, second.effects(hook).values);
+    if undone.is_empty() {
+        return None;
+    }
+    let pointers = Vec::from_iter(undone.iter().map(|it| it.pointer.as_str())).join(", ");
+    runner.env.progress(format!("hook '{hook}' generated {pointers} again; the release keeps the existing value"));
+    Some(keep_previous(outcome, &undone, &runner.packages.documents().values))
+}
