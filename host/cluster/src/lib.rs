@@ -78,13 +78,13 @@ pub use policy::stored_exemptions;
 pub use predicted::PredictedWrites;
 pub use preview::{ForeseenOperation, harmless};
 #[doc(hidden)]
-pub use record::ListedRelease;
-#[doc(hidden)]
 pub use record::RevisionFence;
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
     SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,
 };
+#[doc(hidden)]
+pub use record::{ListedRelease, UnrecordedValues};
 pub use release::{
     AfterRemoval, Applied, Change, DeployError, Foreign, PodTrouble, Progress, ReadyFn, ReleaseError, ReleaseOptions,
     Remaining, Removed, SeeFn,

@@ -32,6 +32,7 @@ mod codec;
 mod eject;
 mod fence;
 mod fields;
+mod hook_values;
 mod identity;
 mod listing;
 mod managers;
@@ -45,6 +46,7 @@ mod transfer;
 
 pub use fence::RevisionFence;
 pub use fields::adopt_fields;
+pub use hook_values::UnrecordedValues;
 pub use listing::ListedRelease;
 pub(crate) use managers::helm_managers;
 pub use signature::SIGN_RECORDS;

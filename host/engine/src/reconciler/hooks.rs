@@ -32,7 +32,7 @@ use super::environment::stop::Stop;
 use super::environment::{Environment, denied, into_failure, locked};
 use super::gate::{Gate, permissions, policy};
 use super::package::jq::JqPatches;
-use super::package::values::{check_values, commit_values, sees_secrets, visible_to};
+use super::package::values::{check_values, commit_values, note_run, sees_secrets, visible_to};
 use super::package::{LinkedComponent, LoadedPackage, Packages};
 use crate::progress::Notice;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
@@ -43,6 +43,7 @@ pub(crate) mod data_loss;
 pub(crate) mod denial;
 pub(crate) mod external;
 mod foreground;
+mod generated;
 pub(crate) mod preview;
 #[cfg(test)]
 mod tests;
@@ -100,7 +101,12 @@ pub(crate) async fn run(
         }
     };
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
-    let (results, verdict) = settle(runner, &package, hook, &outcome, rule, stop).await;
+    let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &outcome)).await;
+    let effective = adjusted.as_ref().unwrap_or(&outcome);
+    let (results, verdict) = settle(runner, &package, hook, effective, rule, stop).await;
+    if verdict.is_ok() {
+        note_run(&runner.packages, &input, effective);
+    }
     if matches!(input.trigger, Trigger::Lifecycle(_)) {
         let written = &mut runner.packages.data().written_by_hooks;
         let room = WRITTEN_OBJECTS_MAX.saturating_sub(written.len());

@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::progress::{MANAGER, reporting_options};
 use super::{Release, executor, lasting};
-use crate::reconciler::package::transition;
+use crate::reconciler::package::{transition, unrecorded};
 use crate::reconciler::{health, records};
 use crate::redaction::sources::copied_secrets;
 
@@ -138,12 +138,14 @@ pub(super) async fn deploy(
     options.rules = content.rules;
     let cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
     let cluster = cluster.with_revision_fence(release.gate.fence.clone());
+    unrecorded::begin_release(&release.packages).await;
     let result = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options)).await;
     reported.await;
     if release.gate.fence.as_ref().is_some_and(|it| it.is_overtaken()) {
         return Err(scope::overtaken().into());
     }
     result.map_err(deploy_failure)?;
+    Box::pin(unrecorded::note_recorded(&release.packages, content.patches)).await;
     release.cache().lasting = Some(lasting(plan.inventory()));
     release.packages.data().transition.record(state, is_rollback, holds);
     release.publish(plan, settings, content.outputs).await;

@@ -260,6 +260,8 @@ pub(crate) async fn planned(
     }
     let without_template =
         last.map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
+    let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
+    let pruned_revisions = history::pruned(&recorded, intent.input.release().kept_revisions, None);
     Ok(Planned {
         without_template: without_template.into_iter().flatten().cloned().collect(),
         chart_values,
@@ -269,7 +271,7 @@ pub(crate) async fn planned(
         plan,
         proposal,
         last: history.pop(),
-        pruned_revisions: history::surplus(&known, intent.input.release().kept_revisions),
+        pruned_revisions,
         package_digest: package.package.digest.clone(),
         missing,
         notes: made.notes,
