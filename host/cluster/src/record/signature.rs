@@ -243,7 +243,13 @@ impl Cluster {
     pub async fn sign_records(&self, application: &ApplicationId) -> Result<(), RecordError> {
         let Some(key) = self.record_key.get() else { return Ok(()) };
         let stored = self.stored_releases(application, &store::ours(application)).await?;
-        for mut record in stored.into_iter().filter_map(|it| it.record).filter(|it| !it.is_authentic()) {
+        let mut records = Vec::from_iter(stored.into_iter().filter_map(|it| it.record));
+        records.sort_by_key(|it| it.revision);
+        // A signature would give a release of the command line to an Application that has not asked to adopt it.
+        if Record::awaiting_adoption(&records).is_some_and(Record::is_standalone) {
+            return Ok(());
+        }
+        for mut record in records.into_iter().filter(|it| !it.is_authentic()) {
             record.signature = Signature::Valid(key.clone());
             self.store(&mut record, store::Hold::Keep, Timestamp::now()).await?;
         }
