@@ -2,7 +2,7 @@
 //! share one, and neither a restart nor an unrelated setting makes a revision.
 //!
 //! `BARBLESS_SEED` chooses another package and history. The template engine has the same property with many more cases.
-//! [`model`] combines more features, with a fixed package that has no hooks.
+//! [`model`] combines more features, with fixed packages.
 
 mod model;
 

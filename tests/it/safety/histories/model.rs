@@ -2,6 +2,7 @@
 //!
 //! Each history has its own development cluster and a single-threaded runtime with a paused clock. That clock advances only
 //! when all tasks are idle, so a sleep costs no time and ends after everything that was due before it.
+//! [`users`] plays commands and hooks, which need the real clock. Both read these variables:
 //!
 //! | Variable | Meaning |
 //! |---|---|
@@ -11,11 +12,13 @@
 
 mod checks;
 mod cluster;
+mod features;
 mod history;
 mod package;
 mod plan;
 mod standalone;
 mod steps;
+mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -88,6 +91,7 @@ fn the_safety_promises_hold_where_features_meet() {
     drop(sender);
 
     let (mut failed, mut coverage) = (BTreeMap::<_, Vec<u64>>::new(), BTreeMap::<_, usize>::new());
+    let mut used = BTreeSet::new();
     while let Ok((seed, (log, result))) = results.recv_timeout(WATCHDOG) {
         unfinished.remove(&seed);
         log.coverage.iter().for_each(|case| *coverage.entry(*case).or_default() += 1);
@@ -98,6 +102,7 @@ fn the_safety_promises_hold_where_features_meet() {
             println!("seed {seed} violates \"{check}\": {detail}\n");
             failed.entry(check).or_default().push(seed);
         }
+        used.extend(log.features);
     }
     println!("{count} histories: {coverage:#?}");
     assert!(unfinished.is_empty(), "these seeds did not finish: {unfinished:?}");
@@ -105,5 +110,6 @@ fn the_safety_promises_hold_where_features_meet() {
     if seed.is_none() && count >= QUICK_SET && steps::selected_kinds().is_none() {
         let missing = Vec::from_iter(REQUIRED_COVERAGE.iter().filter(|case| !coverage.contains_key(*case)));
         assert!(missing.is_empty(), "no history reached {missing:?}");
+        features::assert_used(features::OPERATOR_HISTORIES, &used);
     }
 }

@@ -1,6 +1,6 @@
 //! The development cluster of one history, and an operator whose writes are recorded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -23,11 +23,14 @@ use tokio_util::task::AbortOnDropHandle;
 use tower::ServiceExt as _;
 
 use super::checks::Violation;
+use super::features;
 use super::package::{self, VERSION_ANNOTATION};
 
 pub(super) const APPLICATIONS: &str = "/apis/deckhouse.io/v1alpha1/namespaces/default/applications";
+pub(super) const APPROVALS: &str = "/apis/deckhouse.io/v1alpha1/applicationapprovals";
 pub(super) const RECORD_PREFIX: &str = "sh.helm.release.v1.app.";
-const KINDS: [&str; 6] = ["ConfigMap", "Secret", "PersistentVolumeClaim", "Deployment", "StatefulSet", "Role"];
+pub(super) const KINDS: [&str; 6] =
+    ["ConfigMap", "Secret", "PersistentVolumeClaim", "Deployment", "StatefulSet", "Role"];
 /// Longer than the first retry and the pause between drift checks, and shorter than the second retry.
 const QUIET: Duration = Duration::from_secs(11);
 const SETTLING_MAX: Duration = Duration::from_secs(180);
@@ -43,6 +46,10 @@ pub(super) fn collection(kind: &str) -> String {
         _ => "api/v1",
     };
     format!("/{api}/namespaces/default/{}s", kind.to_lowercase())
+}
+
+pub(super) fn path_of(object: &Value) -> String {
+    format!("{}/{}", collection(object["kind"].as_str().unwrap()), object["metadata"]["name"].as_str().unwrap())
 }
 
 /// A write that the operator attempted.
@@ -126,6 +133,39 @@ struct Process {
     task: AbortOnDropHandle<Result<(), Report>>,
 }
 
+/// Records the operator's writes, and can delay them.
+#[derive(Clone, Default)]
+struct Recorder {
+    writes: Arc<Mutex<Vec<Write>>>,
+    write_lock: Arc<RwLock<()>>,
+}
+
+impl Recorder {
+    fn recording(&self, api: axum::Router) -> axum::Router {
+        let (writes, lock) = (Arc::clone(&self.writes), Arc::clone(&self.write_lock));
+        axum::Router::new().fallback(move |request: Request| async move {
+            let is_dry_run = request.uri().query().is_some_and(|query| query.contains("dryRun"));
+            if request.method() == Method::GET || is_dry_run || request.uri().path().contains("/leases") {
+                return api.oneshot(request).await.unwrap();
+            }
+            drop(lock.read().await);
+            let (parts, body) = request.into_parts();
+            let bytes = to_bytes(body, usize::MAX).await.unwrap();
+            let object: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+            if object["dryRun"].is_null() {
+                let name = object["metadata"]["name"].as_str().or_else(|| parts.uri.path().rsplit('/').next());
+                writes.lock().unwrap().push(Write {
+                    at: Instant::now(),
+                    method: parts.method.clone(),
+                    name: name.unwrap().to_owned(),
+                    version: package::version_number(&object["metadata"]["annotations"][VERSION_ANNOTATION]),
+                });
+            }
+            api.oneshot(Request::from_parts(parts, Body::from(bytes))).await.unwrap()
+        })
+    }
+}
+
 pub(super) struct ModelCluster {
     api: DevCluster,
     router: axum::Router,
@@ -133,8 +173,9 @@ pub(super) struct ModelCluster {
     packages: PathBuf,
     folder: tempfile::TempDir,
     operator: Option<Process>,
-    writes: Arc<Mutex<Vec<Write>>>,
-    write_lock: Arc<RwLock<()>>,
+    recorder: Recorder,
+    /// What users have set in a spec, by the names of [`features`].
+    features: Mutex<BTreeSet<String>>,
 }
 
 impl ModelCluster {
@@ -148,8 +189,8 @@ impl ModelCluster {
             packages,
             folder,
             operator: None,
-            writes: Arc::default(),
-            write_lock: Arc::default(),
+            recorder: Recorder::default(),
+            features: Mutex::default(),
         }
     }
 
@@ -157,8 +198,19 @@ impl ModelCluster {
         barbless::app::client_by(self.router.clone(), "default")
     }
 
+    pub(super) fn router(&self) -> axum::Router {
+        self.router.clone()
+    }
+
+    pub(super) fn features(&self) -> BTreeSet<String> {
+        self.features.lock().unwrap().clone()
+    }
+
     /// Sends a user's request. Returns null if the object is not found.
     pub(super) async fn send(&self, method: &str, path: &str, body: &Value) -> Value {
+        if path.starts_with(APPLICATIONS) {
+            self.features.lock().unwrap().extend(features::of_spec(&body["spec"]));
+        }
         let (method, media_type) = match method {
             "APPLY" => ("PATCH", "application/apply-patch+yaml"),
             "PATCH" => (method, "application/merge-patch+json"),
@@ -199,19 +251,35 @@ impl ModelCluster {
         !self.send("GET", APPLICATIONS, &json!({})).await.is_null()
     }
 
-    /// Installs the CRDs if they are missing, and starts an operator.
+    pub(super) fn has_operator(&self) -> bool {
+        self.operator.is_some()
+    }
+
+    /// Starts an operator whose writes [`Self::take_writes`] returns.
     pub(super) async fn start_operator(&mut self) {
+        let recorder = self.recorder.clone();
+        self.start_operator_with(&[], |api| recorder.recording(api)).await;
+    }
+
+    /// Installs the CRDs if they are missing, and starts an operator. `proxy` gets its requests.
+    pub(super) async fn start_operator_with(
+        &mut self,
+        flags: &[&str],
+        proxy: impl FnOnce(axum::Router) -> axum::Router,
+    ) {
+        self.features.lock().unwrap().insert("barbless operator".to_owned());
         if !self.has_crds().await {
             Cluster::new(self.client()).establish_crds().await.unwrap();
         }
         let paths = [("packages", self.packages.clone()), ("config", self.folder.path().join("config.yaml"))];
         let paths = paths.map(|(flag, path)| format!("--{flag}={}", path.display()));
-        let arguments = ["barbless", "operator"].into_iter().chain(FLAGS).chain(paths.iter().map(String::as_str));
+        let arguments = ["barbless", "operator"].into_iter().chain(FLAGS).chain(flags.iter().copied());
+        let arguments = arguments.chain(paths.iter().map(String::as_str));
         let Command::Operator(args) = Cli::try_parse_from(arguments).unwrap().command else {
             panic!("not an operator")
         };
         let gate = self.api.gate("operator");
-        let client = barbless::app::client_by(self.recording(gate.router()), "kube-system");
+        let client = barbless::app::client_by(proxy(gate.router()), "kube-system");
         let config = Config::new(&args, "kube-system").unwrap();
         let operator = Box::pin(Operator::start(client, self.sandbox.clone(), config)).await.unwrap();
         let shutdown = CancellationToken::new();
@@ -243,38 +311,15 @@ impl ModelCluster {
 
     /// Delays the operator's writes until the result is dropped. Reads pass: the clock stands still during a `lookup`.
     pub(super) async fn hold_writes(&self) -> OwnedRwLockWriteGuard<()> {
-        Arc::clone(&self.write_lock).write_owned().await
-    }
-
-    fn recording(&self, api: axum::Router) -> axum::Router {
-        let (writes, lock) = (Arc::clone(&self.writes), Arc::clone(&self.write_lock));
-        axum::Router::new().fallback(move |request: Request| async move {
-            let is_dry_run = request.uri().query().is_some_and(|query| query.contains("dryRun"));
-            if request.method() == Method::GET || is_dry_run || request.uri().path().contains("/leases") {
-                return api.oneshot(request).await.unwrap();
-            }
-            drop(lock.read().await);
-            let (parts, body) = request.into_parts();
-            let bytes = to_bytes(body, usize::MAX).await.unwrap();
-            let object: Value = serde_json::from_slice(&bytes).unwrap_or_default();
-            if object["dryRun"].is_null() {
-                let name = object["metadata"]["name"].as_str().or_else(|| parts.uri.path().rsplit('/').next());
-                writes.lock().unwrap().push(Write {
-                    at: Instant::now(),
-                    method: parts.method.clone(),
-                    name: name.unwrap().to_owned(),
-                    version: package::version_number(&object["metadata"]["annotations"][VERSION_ANNOTATION]),
-                });
-            }
-            api.oneshot(Request::from_parts(parts, Body::from(bytes))).await.unwrap()
-        })
+        Arc::clone(&self.recorder.write_lock).write_owned().await
     }
 
     /// Waits until the operator has written nothing for a while.
     pub(super) async fn settle(&self) -> Result<(), Violation> {
         let begun = Instant::now();
         loop {
-            let quiet_at = self.writes.lock().unwrap().last().map_or(begun, |write| write.at.max(begun)) + QUIET;
+            let quiet_at =
+                self.recorder.writes.lock().unwrap().last().map_or(begun, |write| write.at.max(begun)) + QUIET;
             if quiet_at <= Instant::now() {
                 return Ok(());
             }
@@ -287,6 +332,6 @@ impl ModelCluster {
     }
 
     pub(super) fn take_writes(&self) -> Vec<Write> {
-        std::mem::take(&mut self.writes.lock().unwrap())
+        std::mem::take(&mut self.recorder.writes.lock().unwrap())
     }
 }

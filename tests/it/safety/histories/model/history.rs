@@ -1,5 +1,6 @@
 //! Plays one history: performs each step, waits for the operator, and runs the checks.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::checks::{EDITED, GrantRule, Model, Outcome, Violation};
-use super::cluster::{APPLICATIONS, ModelCluster, RESTORATION_MAX, Snapshot, Write, collection};
+use super::cluster::{APPLICATIONS, APPROVALS, ModelCluster, RESTORATION_MAX, Snapshot, Write, path_of};
 use super::package::{self, HelmNumber, VOLUMES};
 use super::plan::Prediction;
 use super::standalone;
@@ -31,7 +32,6 @@ const STEPS_WITH_PATCHES: usize = 3;
 const STEPS_WITH_INTEGER: usize = 4;
 const HISTORY_LIMIT: usize = 5;
 const PATCHED: &str = "example.com/patched";
-const APPROVALS: &str = "/apis/deckhouse.io/v1alpha1/applicationapprovals";
 const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/applications.deckhouse.io";
 /// How long the cluster's controllers work on while the operator is stopped or hangs.
 const OUTAGE: Duration = Duration::from_secs(3);
@@ -41,6 +41,8 @@ pub(super) struct Log {
     pub(super) lines: Vec<String>,
     /// The cases that the checks have seen.
     pub(super) coverage: Vec<&'static str>,
+    /// The fields, extensions and commands that the steps have used.
+    pub(super) features: BTreeSet<String>,
 }
 
 pub(super) fn configuration(rule: GrantRule, is_suspended: bool) -> Value {
@@ -112,6 +114,7 @@ impl<'a> History<'a> {
             Box::pin(history.take(action, disruption)).await?;
         }
         history.cluster.stop_operator().await;
+        history.log.features = history.cluster.features();
         Ok(())
     }
 
@@ -461,8 +464,4 @@ impl<'a> History<'a> {
         let patch = json!({"metadata": {"annotations": {key: value}}});
         self.cluster.send("PATCH", &format!("{APPLICATIONS}/app"), &patch).await;
     }
-}
-
-fn path_of(object: &Value) -> String {
-    format!("{}/{}", collection(object["kind"].as_str().unwrap()), object["metadata"]["name"].as_str().unwrap())
 }

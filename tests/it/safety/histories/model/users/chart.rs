@@ -1,0 +1,323 @@
+//! The chart of these histories, what users ask of it, and the objects that must result.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use base64::prelude::*;
+use serde_json::{Value, json};
+
+/// The Helm hook that runs before a deletion.
+pub(super) const DELETE_HOOK: &str = "farewell";
+/// The StatefulSet of a Helm release in the same namespace, and that release.
+pub(super) const NEIGHBOUR: &str = "billing";
+/// A ConfigMap outside the release, which extensions and `settingsFrom` read.
+pub(super) const SOURCE: &str = "source";
+/// A ConfigMap outside the release, which `wait-for-object` waits for.
+pub(super) const AWAITED: &str = "awaited";
+/// A ConfigMap of the release that Helm can take.
+pub(super) const SHARED: &str = "shared";
+pub(super) const RESTART_ANNOTATION: &str = "packages.deckhouse.io/restart-on-change";
+
+pub(super) const PASSWORD_SCRIPT: &str = r#"import { hook } from "barbless";
+hook("generate", { beforeHelm: 10 }, (ctx) => {
+  if (ctx.values.get("/isGenerated")) return;
+  ctx.values.set("/password", crypto.randomUUID());
+  ctx.values.set("/isGenerated", true);
+});"#;
+
+const VALUES: &str = "{word: none, password: unset, mode: normal, dsn: none, region: none, shared: true}";
+const TEMPLATE: &str = r#"
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: config}
+data:
+  version: {{ .Chart.Version | quote }}
+  word: {{ .Values.word | quote }}
+  mode: {{ .Values.mode | quote }}
+  dsn: {{ .Values.dsn | quote }}
+  region: {{ .Values.region | quote }}
+  note: rendered
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: login}
+data:
+  value: {{ .Values.password | b64enc | quote }}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: token}
+data:
+  value: {{ randAlphaNum 16 | b64enc | quote }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 1
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      containers: [{name: main, image: example.com/web, envFrom: [{configMapRef: {name: source}}]}]
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: farewell
+  annotations: {helm.sh/hook: pre-delete, helm.sh/hook-delete-policy: hook-succeeded}
+{{- if .Values.shared }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: shared}
+data: {user: app}
+{{- end }}
+"#;
+
+/// A StatefulSet that leaves its replicas to an autoscaler. Its PVCs are `state-NAME-N`.
+pub(super) fn stateful_set(name: &str) -> Value {
+    let labels = json!({"app": name});
+    let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    let spec = json!({
+        "serviceName": name, "selector": {"matchLabels": labels},
+        "template": {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": "db"}]}},
+        "volumeClaimTemplates": [{"metadata": {"name": "state"}, "spec": claim}],
+    });
+    json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": name}, "spec": spec})
+}
+
+pub(super) fn folder(packages: &Path, version: u8) -> PathBuf {
+    packages.join(format!("shop/{version}.0.0"))
+}
+
+/// Uninstalling this version also deletes the PVCs of its StatefulSet.
+pub(super) const DELETING_VERSION: u8 = 2;
+
+/// Writes the versions 1 and 2 into a folder for `--packages`.
+pub(super) fn publish(packages: &Path) {
+    for version in [1, 2] {
+        let folder = folder(packages, version);
+        std::fs::create_dir_all(folder.join("templates")).unwrap();
+        let write = |path: &str, text: &str| std::fs::write(folder.join(path), text).unwrap();
+        write("Chart.yaml", &format!("apiVersion: v2\nname: shop\nversion: {version}.0.0\n"));
+        write("values.yaml", VALUES);
+        write("templates/all.yaml", TEMPLATE);
+        write("values.schema.json", &json!({"properties": {"tier": {"type": "string"}}}).to_string());
+        let mut database = stateful_set("db");
+        if version == DELETING_VERSION {
+            database["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenDeleted": "Delete"});
+        }
+        write("templates/db.yaml", &format!("{database:#}"));
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Extension {
+    ValuesFromObject,
+    RestartOnChange,
+    WaitForObject,
+    ImageMirror,
+    WebhookCertificate,
+    ResizeVolumes,
+}
+
+impl Extension {
+    fn entry(self) -> Value {
+        let reading = |name: &str, settings: Value| {
+            let mut entry = extension(name, &settings);
+            entry["permissions"] = json!([{"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["watch"]}]);
+            entry
+        };
+        let objects = |name: &str| json!({"objects": [{"kind": "ConfigMap", "name": name}]});
+        match self {
+            Self::ValuesFromObject => {
+                let value = json!({"kind": "ConfigMap", "name": SOURCE, "field": "/data/dsn", "to": "/dsn"});
+                reading("values-from-object", json!({"values": [value]}))
+            }
+            Self::RestartOnChange => reading("restart-on-change", objects(SOURCE)),
+            Self::WaitForObject => reading("wait-for-object", objects(AWAITED)),
+            Self::ImageMirror => extension("image-mirror", &json!({"mirrors": {"example.com": "mirror.example.com"}})),
+            Self::WebhookCertificate => {
+                extension("webhook-certificate", &json!({"service": "web", "secretName": "certificate"}))
+            }
+            Self::ResizeVolumes => resize("db", "2Gi"),
+        }
+    }
+}
+
+fn extension(name: &str, settings: &Value) -> Value {
+    json!({"packageName": name, "packageVersion": "1.0.0", "settings": settings})
+}
+
+fn resize(stateful_set: &str, size: &str) -> Value {
+    extension("resize-volumes", &json!({"statefulSet": stateful_set, "size": size}))
+}
+
+/// The body of a script that sets an ordinary value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ModeScript {
+    SetsMode,
+    SetsNothing,
+}
+
+/// A spec that cannot be applied, and so must change nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mistake {
+    /// Larger volumes, together with a patch that matches nothing.
+    ResizeWithBadPatch,
+    /// Larger volumes for the StatefulSet of Helm's release.
+    ResizeNeighbour,
+    /// A value that the schema rejects.
+    InvalidValue,
+}
+
+/// The fields that the model predicts, by the name of their object. A field that is not listed can have any value.
+pub(super) type Objects = BTreeMap<String, Value>;
+
+/// What the users have asked for.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Desired {
+    pub(super) version: u8,
+    /// Differs in each change, so that the objects show when the change is applied.
+    pub(super) word: usize,
+    /// The name of the inline hook that generates the password.
+    pub(super) password_script: Option<&'static str>,
+    pub(super) mode_script: Option<ModeScript>,
+    pub(super) extensions: BTreeSet<Extension>,
+    /// How often the ConfigMap [`SOURCE`] was edited.
+    pub(super) source_edits: usize,
+    pub(super) has_settings_from: bool,
+    pub(super) has_resource_requests: bool,
+    /// Whether an autoscaler has given the StatefulSet a second replica.
+    pub(super) is_scaled: bool,
+    /// Whether a user has edited the field that drift detection ignores.
+    pub(super) has_edited_note: bool,
+    /// Whether the values break the schema, and its validation is off.
+    pub(super) skips_validation: bool,
+    pub(super) omits_shared: bool,
+    pub(super) mistake: Option<Mistake>,
+}
+
+impl Desired {
+    pub(super) fn has(&self, extension: Extension) -> bool {
+        self.extensions.contains(&extension)
+    }
+
+    pub(super) fn source_data(&self) -> Value {
+        json!({"dsn": format!("dsn-{}", self.source_edits), "region": "north"})
+    }
+
+    pub(super) fn values(&self) -> Value {
+        let is_invalid = self.skips_validation || self.mistake == Some(Mistake::InvalidValue);
+        let tier = if is_invalid { json!(true) } else { json!("first") };
+        json!({"word": format!("word-{}", self.word), "shared": !self.omits_shared, "tier": tier})
+    }
+
+    /// The content of a file for `--attach`.
+    pub(super) fn attachments(&self) -> Value {
+        let password = self.password_script.map(|name| json!({"name": name, "script": PASSWORD_SCRIPT}));
+        let mode = self.mode_script.map(|script| {
+            let body = if script == ModeScript::SetsMode { "ctx.values.set('/mode', 'debug');" } else { "" };
+            let script =
+                format!("import {{ hook }} from 'barbless'; hook('set', {{ beforeHelm: 20 }}, (ctx) => {{ {body} }});");
+            json!({"name": "mode", "script": script})
+        });
+        let resizes = matches!(self.mistake, Some(Mistake::ResizeWithBadPatch | Mistake::ResizeNeighbour));
+        let is_replaced = |it: &&Extension| resizes && **it == Extension::ResizeVolumes;
+        let mut extensions = Vec::from_iter(self.extensions.iter().filter(|it| !is_replaced(it)).map(|it| it.entry()));
+        let mut patches = Vec::new();
+        match self.mistake {
+            Some(Mistake::ResizeWithBadPatch) => {
+                extensions.push(resize("db", "3Gi"));
+                patches.push(json!({"target": {"kind": "DaemonSet"}, "patch": "metadata: {labels: {a: b}}"}));
+            }
+            Some(Mistake::ResizeNeighbour) => extensions.push(resize(NEIGHBOUR, "3Gi")),
+            Some(Mistake::InvalidValue) | None => {}
+        }
+        json!({"patches": patches, "hooks": Vec::from_iter(password.into_iter().chain(mode)), "extensions": extensions})
+    }
+
+    /// The spec as a repository has it.
+    pub(super) fn spec(&self) -> Value {
+        let source = json!({"kind": "ConfigMap", "name": SOURCE, "valuesKey": "region", "targetPath": "region"});
+        let request = json!({"kind": "Deployment", "name": "web", "replicas": 2});
+        let mut spec = self.attachments();
+        spec["packageName"] = "shop".into();
+        spec["packageVersion"] = format!("{}.0.0", self.version).into();
+        spec["settings"] = self.values();
+        spec["settingsFrom"] = Value::from_iter(self.has_settings_from.then_some(source));
+        spec["resourceRequests"] = Value::from_iter(self.has_resource_requests.then_some(request));
+        spec["driftDetection"] =
+            json!({"mode": "Correct", "ignore": [{"object": "ConfigMap/config", "field": ".data.note"}]});
+        spec["release"] = json!({"wait": self.word.is_multiple_of(2), "timeout": "10m"});
+        spec["release"]["skipSchemaValidation"] = self.skips_validation.into();
+        spec
+    }
+
+    pub(super) fn objects(&self) -> Objects {
+        let size = if self.has(Extension::ResizeVolumes) { "2Gi" } else { "1Gi" };
+        let replicas = if self.is_scaled { 2 } else { 1 };
+        let config = json!({
+            "version": format!("{}.0.0", self.version),
+            "word": self.values()["word"],
+            "mode": if self.mode_script == Some(ModeScript::SetsMode) { "debug" } else { "normal" },
+            "dsn": if self.has(Extension::ValuesFromObject) { self.source_data()["dsn"].clone() } else { "none".into() },
+            "region": if self.has_settings_from { "north" } else { "none" },
+            "note": if self.has_edited_note { "edited" } else { "rendered" },
+            "unreviewed": null,
+        });
+        let web = json!({
+            "image": if self.has(Extension::ImageMirror) { "mirror.example.com/web" } else { "example.com/web" },
+            "replicas": if self.has_resource_requests { 2 } else { 1 },
+            "restartsOnChange": self.has(Extension::RestartOnChange),
+        });
+        let generated = json!({"isGenerated": true});
+        let mut objects = vec![
+            ("config", config),
+            ("login", if self.password_script.is_some() { generated.clone() } else { json!({}) }),
+            ("token", generated.clone()),
+            ("data", json!({"size": "1Gi"})),
+            ("web", web),
+            ("db", json!({"size": size, "replicas": replicas})),
+            ("state-db-0", json!({"size": size})),
+        ];
+        objects.extend(self.is_scaled.then(|| ("state-db-1", json!({"size": size}))));
+        objects.extend(self.has(Extension::WebhookCertificate).then_some(("certificate", generated)));
+        objects.extend((!self.omits_shared).then(|| (SHARED, json!({"user": "app"}))));
+        objects.into_iter().map(|(name, fields)| (name.to_owned(), fields)).collect()
+    }
+}
+
+/// The data of a Secret, unless it is the chart's default.
+pub(super) fn generated_data(object: &Value) -> Option<&Value> {
+    let data = &object["data"];
+    (object["kind"] == "Secret" && data["value"] != BASE64_STANDARD.encode("unset")).then_some(data)
+}
+
+/// Whether a live object has the fields that [`Desired::objects`] predicts.
+pub(super) fn has_fields(object: &Value, predicted: &Value) -> bool {
+    let actual = fields(object);
+    predicted.as_object().unwrap().iter().all(|(key, value)| actual[key] == *value)
+}
+
+pub(super) fn fields(object: &Value) -> Value {
+    let spec = &object["spec"];
+    let size = |claim: &Value| claim["spec"]["resources"]["requests"]["storage"].clone();
+    match object["kind"].as_str().unwrap() {
+        "Secret" => json!({"isGenerated": generated_data(object).is_some()}),
+        "PersistentVolumeClaim" => json!({"size": size(object)}),
+        "StatefulSet" => json!({"size": size(&spec["volumeClaimTemplates"][0]), "replicas": spec["replicas"]}),
+        "Deployment" => json!({
+            "image": spec["template"]["spec"]["containers"][0]["image"],
+            "replicas": spec["replicas"],
+            "restartsOnChange": spec["template"]["metadata"]["annotations"][RESTART_ANNOTATION].is_string(),
+        }),
+        _ => object["data"].clone(),
+    }
+}

@@ -1,0 +1,129 @@
+//! What the users do, and in which order.
+
+use fastrand::Rng;
+
+use super::super::steps::selected_kinds;
+use super::chart::{Extension, Mistake, ModeScript};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Version,
+    /// Attaches the script that generates the password under this name, or removes it.
+    Password(Option<&'static str>),
+    Mode(ModeScript),
+    Attach(Extension),
+    Detach(Extension),
+    /// An autoscaler adds a replica, and then `resize-volumes` is attached.
+    Resize,
+    /// Edits the ConfigMap that `values-from-object` and `restart-on-change` read.
+    EditSource,
+    /// Deletes the object of `wait-for-object`. That must delay a change, but not a repair.
+    DeleteAwaited,
+    SettingsFrom,
+    ResourceRequests,
+    /// Edits a field that drift detection ignores, and one that it corrects.
+    EditObject,
+    SkipValidation,
+    Mistake(Mistake),
+    /// Rolls the last change back, and then makes another one.
+    Rollback,
+    /// Confirms a prompt after somebody else has made an upgrade.
+    StalePrompt,
+    /// Applies a saved plan after somebody else has made an upgrade.
+    StalePlan,
+    /// Helm takes an object for another release, and then this release drops it.
+    HelmTakesObject,
+    /// A tenant adds a patch, and an administrator upgrades while it waits for approval.
+    TenantPatch,
+    /// A tenant creates and deletes an Application with the name of a release that has no operator.
+    TenantApplication,
+    Restart,
+    /// Hands the release to the operator.
+    TakeOver,
+}
+
+/// Who applies the release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Owner {
+    CommandLine,
+    Operator,
+}
+
+/// The steps of each list keep their order. Those of different lists are mixed.
+const SEQUENCES: &[&[Step]] = {
+    use Extension::*;
+    use Step::*;
+    &[
+        &[Password(Some("first")), Password(Some("second")), Password(None), Password(Some("first")), Rollback],
+        &[Mode(ModeScript::SetsMode), Mode(ModeScript::SetsNothing)],
+        &[
+            Attach(ValuesFromObject),
+            Attach(RestartOnChange),
+            EditSource,
+            Detach(ValuesFromObject),
+            Detach(RestartOnChange),
+        ],
+        &[Attach(WaitForObject), DeleteAwaited, Detach(WaitForObject)],
+        &[Attach(ImageMirror), Rollback, Detach(ImageMirror)],
+        &[Attach(WebhookCertificate), Restart],
+        &[Mistake(self::Mistake::ResizeWithBadPatch), Resize, Rollback],
+        &[Mistake(self::Mistake::InvalidValue), SkipValidation],
+        &[EditObject],
+        &[Mistake(self::Mistake::ResizeNeighbour)],
+        &[Version, SettingsFrom, ResourceRequests],
+        &[StalePrompt],
+        &[StalePlan],
+        &[HelmTakesObject],
+        &[TenantPatch],
+        &[TenantApplication],
+    ]
+};
+
+impl Step {
+    fn is_possible(self, owner: Owner) -> bool {
+        use Step::*;
+        match self {
+            DeleteAwaited | EditObject | SettingsFrom | ResourceRequests | Rollback | TenantPatch | Restart => {
+                owner == Owner::Operator
+            }
+            TenantApplication | TakeOver => owner == Owner::CommandLine,
+            _ => true,
+        }
+    }
+
+    fn is_selected(self) -> bool {
+        let name = format!("{self:?}");
+        let kind = name.split('(').next().unwrap();
+        selected_kinds().is_none_or(|kinds| kinds.split(',').any(|it| it == kind))
+    }
+}
+
+/// The seeds 1 and 2 begin without an operator, 3 and 4 with one, and so on.
+pub(super) fn first_owner(seed: u64) -> Owner {
+    if seed.div_ceil(2).is_multiple_of(2) { Owner::Operator } else { Owner::CommandLine }
+}
+
+/// An odd seed and the next one divide the sequences between them. `BARBLESS_STEPS` selects those that have such a step.
+pub(super) fn draw(rng: &mut Rng, seed: u64) -> Vec<Step> {
+    let mut sequences = SEQUENCES.to_vec();
+    if selected_kinds().is_some() {
+        sequences.retain(|steps| steps.iter().any(|it| it.is_selected()));
+    } else {
+        Rng::with_seed(seed.div_ceil(2)).shuffle(&mut sequences);
+        sequences = sequences.into_iter().skip(usize::from(seed.is_multiple_of(2))).step_by(2).collect();
+    }
+    let mut owner = first_owner(seed);
+    let mut steps = Vec::new();
+    while !sequences.is_empty() {
+        let sequence = rng.usize(..sequences.len());
+        steps.extend(sequences[sequence].split_off_first().filter(|it| it.is_possible(owner)));
+        sequences.retain(|it| !it.is_empty());
+        let needs_command_line = sequences.iter().any(|it| it.contains(&Step::TenantApplication));
+        let may_take_over = seed % 4 == 2 && Step::TakeOver.is_possible(owner) && !needs_command_line;
+        if may_take_over && rng.usize(..=2 * sequences.len()) == 0 {
+            steps.push(Step::TakeOver);
+            owner = Owner::Operator;
+        }
+    }
+    steps
+}
