@@ -38,7 +38,7 @@ const RARE_SEEDS: [u64; 2] = [38, 184];
 /// Real time without a finished history after which the remaining ones count as hung.
 const WATCHDOG: Duration = Duration::from_secs(300);
 /// What a set of histories must reach, or its checks prove little.
-const REQUIRED_COVERAGE: [&str; 14] = [
+const REQUIRED_COVERAGE: [&str; 15] = [
     "Helm's integer kept",
     "Helm's float kept",
     "revision with an integer",
@@ -48,6 +48,7 @@ const REQUIRED_COVERAGE: [&str; 14] = [
     "value restored",
     "step without authority",
     "plan with changes",
+    "plan that prunes revisions",
     "wait for a dependency",
     "revision with patches",
     "installed without an operator",

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use barbless::driver::instance::{Bundles, Grants};
-use barbless::plan::{Change, Document, PlanRequest, foresee};
+use barbless::plan::{Change, PlanRequest, Review, foresee_review};
 use barbless::report::Report;
 use barbless_domain::approval::{APPROVAL_REQUIRED, APPROVE_DELETION};
 use barbless_domain::configuration::Configuration;
@@ -31,7 +31,7 @@ pub(super) struct Prediction {
     /// What the plan was made against.
     start: Snapshot,
     version: u8,
-    plan: Result<Document, Report>,
+    plan: Result<Review, Report>,
 }
 
 /// The version that the operator is to run.
@@ -86,22 +86,22 @@ impl Prediction {
             now: barbless::driver::now(),
             cluster: String::new(),
         };
-        let plan = Box::pin(foresee(cluster.client(), cluster.sandbox.clone(), &request)).await;
+        let plan = Box::pin(foresee_review(cluster.client(), cluster.sandbox.clone(), &request)).await;
         Some(Self { start, version, plan })
     }
 
     fn problem(&self) -> Option<String> {
         match &self.plan {
-            Ok(plan) => plan.problems.first().map(|it| format!("{}: {}", it.reason, it.message)),
+            Ok(review) => review.document.problems.first().map(|it| format!("{}: {}", it.reason, it.message)),
             Err(report) => Some(format!("{}: {}", report.code, report.message)),
         }
     }
 
     pub(super) fn describe(&self) -> String {
-        let objects = self.plan.iter().flat_map(|plan| &plan.objects).filter(|it| it.change != Change::Unchanged);
+        let plan = self.plan.as_ref().map(|it| &it.document);
+        let objects = plan.iter().flat_map(|plan| &plan.objects).filter(|it| it.change != Change::Unchanged);
         let changes = Vec::from_iter(objects.map(|it| format!("{} {}", it.change.as_str(), it.target.name)));
-        let (action, notes) =
-            self.plan.as_ref().map_or(("error", &[][..]), |plan| (plan.action.as_str(), plan.notes.as_slice()));
+        let (action, notes) = plan.map_or(("error", &[][..]), |plan| (plan.action.as_str(), plan.notes.as_slice()));
         let problem = self.problem().unwrap_or_default();
         format!("{action} of version {}: {changes:?} {notes:?} {problem:.300}", self.version)
     }
@@ -122,7 +122,7 @@ impl Prediction {
             coverage.push("plan with a problem");
             return stalled.map(drop).ok_or(format!("the operator succeeded, but the plan reported {problem}"));
         }
-        let plan = self.plan.as_ref().unwrap();
+        let Review { document: plan, pruned_revisions, .. } = self.plan.as_ref().unwrap();
         let needs_approval = plan.notes.iter().any(|note| note.contains("barbless approve"));
         if stalled == Some(APPROVAL_REQUIRED) {
             return needs_approval.then_some(()).ok_or("the plan did not note that approval is needed".to_owned());
@@ -138,6 +138,19 @@ impl Prediction {
         if applies != (from != to) {
             return Err(format!("the action was {}, but the revision went from {from:?} to {to:?}", plan.action));
         }
+        let kept = after.revisions();
+        let pruned = Vec::from_iter(self.start.revisions().into_keys().filter(|it| !kept.contains_key(it)));
+        // A retry makes a further revision, which prunes further records.
+        let was_retried = to > Some(from.unwrap_or(0) + 1);
+        let is_predicted = if was_retried {
+            pruned_revisions.iter().all(|it| pruned.contains(it))
+        } else {
+            *pruned_revisions == pruned
+        };
+        if !is_predicted {
+            return Err(format!("the plan prunes the revisions {pruned_revisions:?}, the operator pruned {pruned:?}"));
+        }
+        coverage.extend((!pruned.is_empty()).then_some("plan that prunes revisions"));
         for name in OBJECTS {
             let actual = match [&self.start, after].map(|it| it.objects.get(name).map(content)) {
                 [old, new] if old == new => Change::Unchanged,
