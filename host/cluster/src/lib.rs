@@ -176,6 +176,14 @@ impl Cluster {
         &self.inner.client
     }
 
+    /// Internal. A new connection with the same credentials, on which every write is a dry run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_dry_runs(&self) -> Self {
+        // Around `self.client()`, each retry would be retried.
+        Self::new(harmless(self.inner.plain.clone()))
+    }
+
     /// What the cluster serves for a kind. Asks the API server only for what is not known yet.
     ///
     /// # Errors

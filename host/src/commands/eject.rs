@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use barbless_cluster::crd::DeletionPolicy;
-use barbless_cluster::{Cluster, Error, Record, SeenApplication, harmless};
+use barbless_cluster::{Cluster, Error, Record, SeenApplication};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::reason::Code;
@@ -41,7 +41,7 @@ pub(crate) async fn command(args: &Eject) -> Result<Exit, Report> {
     .map_err(|it| it.at(&place))?;
 
     // Missing permissions must show while the Application still exists.
-    let dry_run = Cluster::new(harmless(cluster.client().clone()));
+    let dry_run = cluster.for_dry_runs();
     if let Some(application) = &application {
         Box::pin(delete_keeping_release(&dry_run, application, args)).await?;
     }

@@ -211,7 +211,7 @@ async fn a_release_is_ejected_while_the_webhook_of_the_operator_is_unreachable()
                     "apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 500, "reason": "InternalError",
                     "message": "Internal error occurred: failed calling webhook",
                 });
-                return (StatusCode::INTERNAL_SERVER_ERROR, status.to_string()).into_response();
+                return (StatusCode::INTERNAL_SERVER_ERROR, [("retry-after", "0")], status.to_string()).into_response();
             }
             next.run(request).await
         }
