@@ -41,7 +41,8 @@ impl<'a> DataLossFinder<'a> {
                 Ok(Endangered::new())
             }
             _ => {
-                let dry_run = Cluster::new(harmless(self.cluster.client().clone()));
+                let mut dry_run = Cluster::new(harmless(self.cluster.client().clone()));
+                dry_run.predicted.clone_from(&self.cluster.predicted);
                 let manager = hook_manager(self.application);
                 let tried = dry_run.perform_seen(self.application, &manager, operation, jq).await;
                 match (tried.result, tried.after) {
