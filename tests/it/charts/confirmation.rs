@@ -169,3 +169,37 @@ async fn an_uninstall_names_the_claims_that_go_with_a_stateful_set() {
     run(&env, "uninstall db --yes", 0).await;
     assert_eq!(env.object("apps/v1", "StatefulSet", "db").await, json!(null));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hook_deletes_only_what_the_plan_has_shown() {
+    let (env, own) = new_env().await;
+    let _server = env.serve(env.api.router()).await;
+    chart(&env.path(""), "web", &[]);
+    let old = json!({"metadata": {"name": "old"}});
+    env.send("POST", "api/v1", "configmaps", &old).await.unwrap();
+    // A preview always draws the same number, and the run another.
+    let attach = |spared: &str| {
+        let script = format!(
+            r#"import {{ hook }} from "barbless";
+hook("clean", {{ beforeHelm: 1 }}, (ctx) => {{
+  const drawn = crypto.randomUUID();
+  console.log("drawn=" + drawn);
+  if (drawn !== "{spared}") ctx.patches.delete({{ apiVersion: "v1", kind: "ConfigMap", name: "old" }});
+}});"#
+        );
+        let permissions = json!([{"apiGroups": [""], "kinds": ["ConfigMap"], "names": ["old"], "verbs": ["delete"]}]);
+        let hooks = json!({"hooks": [{"name": "clean", "script": script, "permissions": permissions}]});
+        write(&env.path("hooks.yaml"), hooks.to_string().as_bytes());
+    };
+    let install = format!("upgrade web web --install --attach hooks.yaml --yes {own}");
+
+    attach("");
+    let preview = run(&env, &format!("{install} --dry-run"), 0).await;
+    attach(&preview.split_once("drawn=").unwrap().1[..36]);
+    let refused = run(&env, &install, 1).await;
+    assert!(refused.contains("PlanOutdated") && refused.contains("delete ConfigMap"), "{refused}");
+    assert!(env.config_map("old").await.is_object());
+    attach("");
+    run(&env, &install, 0).await;
+    assert_eq!(env.config_map("old").await, Value::Null);
+}

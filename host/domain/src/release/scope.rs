@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::Plan;
 use super::rendering::secret_data;
 use crate::event::Failure;
+use crate::hook::{Stage, Trigger};
 use crate::identity::ObjectRef;
 use crate::reason::Code;
 
@@ -150,6 +151,24 @@ impl PlanScope {
     pub fn allows(&self, writes: &BTreeSet<GuardedWrite>) -> Result<(), Failure> {
         let differences = Vec::from_iter(self.not_shown(writes));
         if differences.is_empty() || self.base.is_none() { Ok(()) } else { Err(outdated(&differences)) }
+    }
+
+    /// Whether the plan has shown what hooks do on this trigger. Later hooks act on objects that a preview does not have, and the
+    /// plan of an uninstall runs no hook.
+    #[must_use]
+    pub fn shows_hooks(&self, trigger: &Trigger) -> bool {
+        let precedes_apply =
+            matches!(trigger, Trigger::Synchronization(_) | Trigger::Lifecycle(Stage::OnStartup | Stage::BeforeHelm));
+        precedes_apply && self.inputs != InputDigests::default()
+    }
+
+    /// Checks that the plan has shown a hook's deletion of an existing object.
+    ///
+    /// # Errors
+    /// `PlanOutdated`.
+    pub fn allows_hook_deletion(&self, hook: &str, object: &ObjectRef) -> Result<(), Failure> {
+        let write = GuardedWrite::HookDelete { hook: hook.to_owned(), object: object.clone() };
+        if self.writes.contains(&write) { Ok(()) } else { Err(outdated(&[format!("it would also {write}")])) }
     }
 
     /// Checks the package that is about to be applied.

@@ -11,7 +11,7 @@ use barbless_domain::approval::PendingDecision;
 use barbless_domain::attachment::hidden;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
-use barbless_domain::gate::{AdmittedOperations, DeletionRule};
+use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::{RELEASE_SNAPSHOT, Trigger};
@@ -26,6 +26,7 @@ use futures::future::BoxFuture;
 use serde_json::json;
 use tokio::time::Instant;
 
+use self::data_loss::OperationRules;
 use self::external::Granted;
 use super::bindings::Bindings;
 use super::environment::stop::Stop;
@@ -78,7 +79,7 @@ pub(crate) async fn run(
     hook: &str,
     trigger: Trigger,
     attempt: u32,
-    rule: DeletionRule,
+    rules: &OperationRules,
     stop: &Stop,
 ) -> Result<Answer, Failure> {
     let (runner, package) = runner.of_hook(hook)?;
@@ -103,7 +104,7 @@ pub(crate) async fn run(
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
     let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &outcome)).await;
     let effective = adjusted.as_ref().unwrap_or(&outcome);
-    let (results, verdict) = settle(runner, &package, hook, effective, rule, stop).await;
+    let (results, verdict) = settle(runner, &package, hook, effective, rules, stop).await;
     if verdict.is_ok() {
         note_run(&runner.packages, &input, effective);
     }
@@ -275,7 +276,7 @@ async fn settle(
     package: &LoadedPackage,
     hook: &str,
     outcome: &RunOutcome,
-    rule: DeletionRule,
+    rules: &OperationRules,
     stop: &Stop,
 ) -> (Results, Result<bool, Refusal>) {
     let RunEffects { operations, values, failure: failed, .. } = outcome.effects(hook);
@@ -322,7 +323,7 @@ async fn settle(
     let writer = policy::hook_writer(&runner.gate, package.origin());
     let admitted = tokio::select! {
         biased;
-        admitted = Box::pin(data_loss::admit(runner, &writer, hook, rule, &checked)) => admitted,
+        admitted = Box::pin(data_loss::admit(runner, &writer, hook, rules, &checked)) => admitted,
         why = until.reached() => {
             let results = skipped(&wanted);
             let refusal = Refusal::unsettled(hook, &why, &results);

@@ -1,17 +1,18 @@
 //! Passes the operations of a hook run through the gate's data check, before the first of them is applied.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use barbless_cluster::HookWriter;
 use barbless_domain::application::Intent;
 use barbless_domain::approval::APPROVE_DELETION;
-use barbless_domain::event::Answer;
+use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedOperations, DataAtRisk, DeletionRule, admit_operations};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::Operation;
+use barbless_domain::operation::{Action, Operation};
 use barbless_domain::release::ReleaseAction;
-use barbless_domain::release::scope::GuardedWrite;
+use barbless_domain::release::scope::{GuardedWrite, PlanScope};
 
 use super::{HookRunner, check};
 use crate::reconciler::environment::{Environment, cluster_failure};
@@ -28,14 +29,51 @@ pub(crate) fn rule(env: &Environment, intent: &Intent, trigger: &Trigger) -> Del
     gate::deletion_rule(env, intent, action)
 }
 
+/// What the operations of one run may delete.
+pub(crate) struct OperationRules {
+    deletion: DeletionRule,
+    /// The confirmed plan, if it has shown the run.
+    confirmed: Option<Arc<PlanScope>>,
+}
+
+impl OperationRules {
+    /// `env` is that of the application, also for a hook of an attachment.
+    pub(crate) fn new(env: &Environment, intent: &Intent, trigger: &Trigger) -> Self {
+        let confirmed = env.instance.confirmed.clone().filter(|it| it.shows_hooks(trigger));
+        Self { deletion: rule(env, intent, trigger), confirmed }
+    }
+}
+
+/// Fails if an operation would delete an existing object, and the confirmed plan has not shown that.
+async fn require_shown(
+    env: &Environment,
+    confirmed: &PlanScope,
+    hook: &str,
+    operations: &[Operation],
+) -> Result<(), Failure> {
+    for operation in operations.iter().filter(|it| matches!(it.action, Action::Delete { .. })) {
+        let Err(outdated) = confirmed.allows_hook_deletion(hook, &operation.target) else { continue };
+        match Box::pin(env.cluster.get(&operation.target)).await {
+            Ok(None) | Err(barbless_cluster::Error::KindNotServed { .. }) => {}
+            Ok(Some(_)) => return Err(outdated),
+            Err(error) => return Err(cluster_failure(error)),
+        }
+    }
+    Ok(())
+}
+
 /// Admits operations that have passed the grant. An approval is bound to its objects before this returns.
 pub(super) async fn admit(
     runner: &HookRunner,
     writer: &HookWriter,
     hook: &str,
-    rule: DeletionRule,
+    rules: &OperationRules,
     operations: &[Operation],
 ) -> Result<AdmittedOperations, Answer> {
+    if let Some(confirmed) = &rules.confirmed {
+        require_shown(&runner.env, confirmed, hook, operations).await?;
+    }
+    let rule = rules.deletion;
     let deleted = match rule {
         DeletionRule::Allowed => BTreeMap::new(),
         _ => writer.endangered_by(operations, &JqPatches::new(&runner.packages)).await,
