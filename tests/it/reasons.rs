@@ -26,10 +26,10 @@ const OTHER_WORDS: &[&str] = &[
      Failure All Apply Update FieldsV1 RollingUpdate Recreate OnDelete Stale Established NamesAccepted Added Modified \
      Deleted In NotIn Exists DoesNotExist Equals NotEquals None NoneOnDryRun Fail Ignore Equivalent Webhook JSONPatch \
      CrashLoopBackOff CreateContainerConfigError CreateContainerError RunContainerError ErrImagePull \
-     Timeout TooManyRequests ErrImageNeverPull ImagePullBackOff ImageInspectError InvalidImageName",
+     AlreadyExists Timeout TooManyRequests ErrImageNeverPull ImagePullBackOff ImageInspectError InvalidImageName",
     // Kinds, condition types and phases of Barbless.
     "Application ApplicationApproval ApplicationPackage ApplicationPackageVersion PackageRepository Module ModuleConfig \
-     OperatorConfiguration Accepted Configured Create Drifted FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
+     OperatorConfiguration Plan Accepted Configured Create Drifted FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
      LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
      RequestsAccepted Stalled Verified Active Error Terminating Hook",
     // Tasks, their steps and their states, as the queues show them.

@@ -337,5 +337,5 @@ async fn the_history_is_limited_with_and_without_an_operator() {
         .await
         .unwrap();
     env.shows("managed", "step", "int64 2".into()).await;
-    assert_eq!(revisions("managed").await, ["3", "4"]);
+    assert_eq!(revisions("managed").await, ["2", "3", "4"], "the target and the deployed revision stay");
 }
