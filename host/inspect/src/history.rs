@@ -71,6 +71,7 @@ async fn rollback_plan(
                 by_name(recorded.filter(|it| plan.previous.contains(&it.target) && !plan.kept.contains(&it.target)));
             document.changes = changes(&before, &by_name(&plan.objects), target, mask);
             document.needs_approval = pending.map(|it| it.objects).unwrap_or_default();
+            document.pruned_revisions = inspection.pruned_by_rollback(history, target.revision);
         }
         Err(failure) => document.problem = convert(&failure),
     }

@@ -40,6 +40,9 @@ pub struct RollbackPlan {
     pub changes: Vec<ObjectChange>,
     /// The objects with data whose deletion would wait for approval.
     pub needs_approval: Vec<String>,
+    /// The revisions whose records the history limit would delete.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pruned_revisions: Vec<u32>,
     /// Why it would be refused, or fail.
     pub problem: Option<TaskError>,
 }

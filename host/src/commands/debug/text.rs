@@ -152,6 +152,9 @@ pub(super) fn rollback_plan(plan: &RollbackPlan, _: Style) -> String {
     if !plan.needs_approval.is_empty() {
         text += &format!("It would wait for approval to delete {}.\n", cell(&plan.needs_approval.join(", ")));
     }
+    for revision in &plan.pruned_revisions {
+        text += &format!("It would delete revision {revision} from the history.\n");
+    }
     text + &changes(plan.changes.iter())
 }
 

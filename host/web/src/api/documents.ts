@@ -407,6 +407,8 @@ export interface RollbackPlan {
   needsApproval: string[];
   /** Why it would be refused, or fail. */
   problem: TaskError | null;
+  /** The revisions whose records the history limit would delete. */
+  prunedRevisions?: number[];
   /** The revision to go back to. */
   revision: number;
 }

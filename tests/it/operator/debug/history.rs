@@ -50,6 +50,7 @@ async fn the_plan_of_a_rollback_names_the_data_that_it_deletes_and_why_it_is_ref
     env.publish(&plain("shop", "1.0.0", "").with("templates/key.yaml", &secret("made-up-old")));
     let second = plain("shop", "2.0.0", "").with("templates/key.yaml", &secret("made-up-new"));
     env.publish(&second.with("templates/claim.yaml", claim));
+    env.publish(&plain("shop", "3.0.0", "").with("templates/claim.yaml", claim));
     let _operator = cli.operator().await;
     env.install("web", "shop", json!({})).await;
     env.ready("web").await;
@@ -63,8 +64,14 @@ async fn the_plan_of_a_rollback_names_the_data_that_it_deletes_and_why_it_is_ref
     assert!(plan["needsApproval"][0].as_str().unwrap().contains("data"), "{plan}");
     assert!(plan.to_string().contains("(redacted: after)") && !plan.to_string().contains("made-up"), "{plan}");
 
+    assert_eq!(plan["prunedRevisions"], Value::Null);
+    env.change("web", json!({"packageVersion": "3.0.0", "release": {"historyLimit": 3}})).await;
+    env.shows("web", "version", json!("3.0.0")).await;
+    env.ready("web").await;
+    assert_eq!(cli.json("rollback web 1 --dry-run", &[]).await["prunedRevisions"], json!([2]));
+
     env.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
-    env.wait_for_application("web", "in maintenance", |it| it["status"]["observedGeneration"] == 3).await;
+    env.wait_for_application("web", "in maintenance", |it| it["status"]["observedGeneration"] == 4).await;
     let (exit, text) = cli.run("rollback web 1 --dry-run").await;
     assert!(exit != 0 && text.contains("InMaintenance"), "{text}");
     assert!(env.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["deletionTimestamp"].is_null());

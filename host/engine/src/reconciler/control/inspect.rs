@@ -13,6 +13,7 @@ use barbless_domain::pipeline::App;
 use barbless_domain::pipeline::inspect::QueueView;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Plan;
+use barbless_domain::release::history;
 use barbless_domain::run::{RunRecord, SnapshotState};
 use barbless_domain::schedule::Zone;
 use barbless_domain::values::Computed;
@@ -106,6 +107,13 @@ impl Inspection {
         self.app.no_rollback().map_or(Ok(()), Err)?;
         let foreseen = Box::pin(rollback::foresee(&self.parts.release, &self.app.intent(), history, revision)).await;
         foreseen.map_err(|answer| into_failure(&answer))
+    }
+
+    /// The revisions that a rollback to this one would delete from the history.
+    #[must_use]
+    pub fn pruned_by_rollback(&self, records: &[Record], revision: u32) -> Vec<u32> {
+        let recorded = Vec::from_iter(records.iter().map(Record::revision_objects));
+        history::pruned(&recorded, self.app.intent().input.release().kept_revisions, Some(revision))
     }
 
     /// What is secret in its objects, snapshots, values and runs.

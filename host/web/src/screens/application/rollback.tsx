@@ -14,7 +14,7 @@ interface Props {
   onClose: () => void;
 }
 
-function Plan({ plan: { problem, needsApproval, changes } }: { plan: RollbackPlan }) {
+function Plan({ plan: { problem, needsApproval, prunedRevisions, changes } }: { plan: RollbackPlan }) {
   if (problem) {
     return (
       <Notice tone="bad" title="This rollback would not be applied">
@@ -31,6 +31,7 @@ function Plan({ plan: { problem, needsApproval, changes } }: { plan: RollbackPla
           <p class="message">{needsApproval.join(", ")}</p>
         </Notice>
       )}
+      {prunedRevisions && <p>Revisions that the history limit deletes: {prunedRevisions.join(", ")}</p>}
       <section class="plan" aria-label="Plan">
         <ObjectChanges changes={changes} />
       </section>
