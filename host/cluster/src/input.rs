@@ -4,7 +4,7 @@
 //! is down or busy never sees it. Before that, it removes the owner reference from every dependent. Each Application
 //! therefore has one dependent, an empty ControllerRevision, whose missing owner reference is the lasting evidence.
 
-use barbless_domain::application::{ApplicationInput, ReleaseOwner, Retention, UnclaimedRelease};
+use barbless_domain::application::{ApplicationInput, OtherOwner, Retention, UnclaimedRelease};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use barbless_domain::pipeline::DeletionStep;
@@ -155,7 +155,7 @@ impl Cluster {
             // Helm's records are still in the namespace that the adoption was to move them from.
             let requests = seen.input().requests;
             let is_elsewhere = requests.take_over && requests.take_over_from.is_some();
-            return Ok(is_elsewhere.then_some(Retention::NotAdopted(ReleaseOwner::Helm)));
+            return Ok(is_elsewhere.then_some(Retention::NotAdopted(OtherOwner::Helm)));
         };
         let name = format!("sh.helm.release.v1.{}.v{}", id.release_name(), first.revision);
         let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() };

@@ -10,4 +10,4 @@ pub mod status;
 pub use input::{ApplicationInput, Observed};
 pub use intent::{Intent, ReconcileMode};
 pub use requests::AnnotationRequests;
-pub use retention::{ReleaseOwner, Retention, UnclaimedRelease};
+pub use retention::{OtherOwner, Retention, UnclaimedRelease};

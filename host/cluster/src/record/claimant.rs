@@ -1,6 +1,6 @@
 //! Finds out who else has a release name. Creating the first record is what claims a name.
 
-use barbless_domain::application::ReleaseOwner;
+use barbless_domain::application::OtherOwner;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::ReleaseStatus;
@@ -14,10 +14,10 @@ impl Record {
     /// Internal. Who has the release of these records, if the application has not adopted it yet.
     #[doc(hidden)]
     #[must_use]
-    pub fn unadopted_owner(history: &[Self]) -> Option<ReleaseOwner> {
+    pub fn unadopted_owner(history: &[Self]) -> Option<OtherOwner> {
         // An uninstall that has begun is finished: half a release is of no use to its owner.
         let current = Self::awaiting_adoption(history).filter(|it| it.status != ReleaseStatus::Uninstalling)?;
-        Some(if current.is_standalone() { ReleaseOwner::CommandLine } else { ReleaseOwner::Helm })
+        Some(if current.is_standalone() { OtherOwner::CommandLine } else { OtherOwner::Helm })
     }
 }
 
@@ -31,15 +31,15 @@ impl Cluster {
         &self,
         application: &ApplicationId,
         history: &[Record],
-    ) -> Result<Option<ReleaseOwner>, Error> {
+    ) -> Result<Option<OtherOwner>, Error> {
         if !history.is_empty() {
             return Ok(Record::unadopted_owner(history));
         }
         if self.release_claimant(application).await?.is_some() {
-            return Ok(Some(ReleaseOwner::OtherApplication));
+            return Ok(Some(OtherOwner::OtherApplication));
         }
         let stored = self.stored_anywhere(application).await?;
-        Ok(stored.iter().any(|it| !it.ours && it.record.is_some()).then_some(ReleaseOwner::Helm))
+        Ok(stored.iter().any(|it| !it.ours && it.record.is_some()).then_some(OtherOwner::Helm))
     }
 
     /// Internal. The name of another Application that has records or a saved state under this application's release name.

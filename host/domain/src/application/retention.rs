@@ -18,12 +18,12 @@ pub enum Retention {
     /// The release is that of an earlier Application, and this one never resumed it.
     NotResumed,
     /// The release has another owner, and this Application never adopted it.
-    NotAdopted(ReleaseOwner),
+    NotAdopted(OtherOwner),
 }
 
 /// Who has the release that an Application names, other than that Application.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReleaseOwner {
+pub enum OtherOwner {
     /// The command line installed it without an operator.
     CommandLine,
     /// Helm installed it.
@@ -32,7 +32,7 @@ pub enum ReleaseOwner {
     OtherApplication,
 }
 
-impl ReleaseOwner {
+impl OtherOwner {
     /// The warning that a deletion or a suspension leaves the release alone.
     #[must_use]
     pub fn warning(self) -> Failure {
