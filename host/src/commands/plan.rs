@@ -13,7 +13,7 @@ use barbless_domain::package::PackageType;
 use barbless_domain::queue::Time;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
-use barbless_domain::release::scope::InputDigests;
+use barbless_domain::release::scope::{InputDigests, live_secret_changes};
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::{self, DryRun, Grants, Instance, Services, dry_run};
 use barbless_engine::redaction::secrets::Secrets;
@@ -77,7 +77,7 @@ impl PlanSettings {
 /// A dry run and its description.
 pub(crate) struct Prediction {
     pub(crate) review: Review,
-    /// Without the digest of secret values.
+    /// Those of the package, the attachments and the values.
     pub(crate) inputs: InputDigests,
     pub(crate) run: DryRun,
     /// What the dry run has shown to be secret.
@@ -192,6 +192,10 @@ pub(crate) async fn predict(
     let inputs = writer.input_digests(&rehearsal, &integers);
     let mut document = writer.document(&subject, &rehearsal, &foreseen, &warnings);
     document.summary.hooks += after_render.len();
-    let review = Review::new(document, &rehearsal.guarded_writes);
+    let mut writes = rehearsal.guarded_writes.clone();
+    if rehearsal.applies {
+        writes.extend(live_secret_changes(&foreseen));
+    }
+    let review = Review::new(document, &writes);
     Ok(Prediction { review, inputs, run: rehearsal, secrets })
 }

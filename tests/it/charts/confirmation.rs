@@ -73,6 +73,12 @@ async fn an_open_prompt_does_not_undo_or_remove_a_later_upgrade() {
         Prompt::open(&env, &upgrade("--set note=b")).await.confirm(0).await;
         assert_eq!(note(&env, release).await, "b");
 
+        let before_edit = Prompt::open(&env, &upgrade("--set note=c")).await;
+        let edit = json!({"stringData": {"password": "an-edited-one"}});
+        env.send("PATCH", "api/v1", &format!("secrets/{release}"), &edit).await.unwrap();
+        let refused = before_edit.confirm(1).await;
+        assert!(refused.contains("would also change the key password"), "{refused}");
+
         let slow = Prompt::open(&env, &upgrade("--set note=c")).await;
         let uninstall = format!("uninstall {release} --operator-namespace {}", env.api.namespace());
         let removal = Prompt::open(&env, &uninstall).await;
@@ -112,6 +118,7 @@ async fn a_saved_plan_applies_once_and_only_with_its_inputs() {
             ("--set password=the-second-one,note=c".to_owned(), "the values differ"),
             ("--set password=the-third-one,note=b".to_owned(), "a secret value differs"),
             (format!("{values} --attach patch.yaml"), "the attachments differ"),
+            (format!("{values} --history-max 5"), "the history limit differ"),
         ] {
             let refused = run(&env, &upgrade(&flags), 1).await;
             assert!(refused.contains("PlanOutdated") && refused.contains(difference), "{refused}");
@@ -126,6 +133,7 @@ async fn a_saved_plan_applies_once_and_only_with_its_inputs() {
         assert!(run(&env, &upgrade(values), 1).await.contains("starts from revision 1"));
     }
     assert!(run(&env, "upgrade alone packages/web --plan values.yaml", 2).await.contains("not a saved plan"));
+    assert!(run(&env, "plan packages/web --name alone --out values.yaml", 2).await.contains("the file exists"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,10 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Plan;
+use super::forecast::{Foreseen, PlannedChange, Role};
 use super::rendering::secret_data;
+use crate::application::ApplicationInput;
 use crate::event::Failure;
 use crate::hook::{Stage, Trigger};
 use crate::identity::ObjectRef;
@@ -66,6 +68,8 @@ pub struct InputDigests {
     pub attachments: String,
     /// Of the redacted values.
     pub values: String,
+    /// Of the requests and release settings that decide what is written. See [`options_digest`].
+    pub options: String,
     /// Of the whole values and attachments, with the UID of the namespace as a key. `None` if that is unknown.
     pub secrets: Option<String>,
 }
@@ -188,11 +192,14 @@ const OTHER_PACKAGE: &str = "the files of the package differ";
 
 impl InputDigests {
     fn differences(&self, current: &Self) -> Vec<&'static str> {
-        let Self { package, attachments, values, secrets } = current;
+        let Self { package, attachments, values, options, secrets } = current;
         let mut found = Vec::new();
         found.extend((*package != self.package).then_some(OTHER_PACKAGE));
         found.extend((*attachments != self.attachments).then_some("the attachments differ"));
         found.extend((*values != self.values).then_some("the values differ"));
+        found.extend(
+            (*options != self.options).then_some("the annotations, the CRD policy or the history limit differ"),
+        );
         if found.is_empty() && self.secrets.is_some() && *secrets != self.secrets {
             found.push(match secrets {
                 Some(_) => "a secret value differs, or the plan was made in another cluster",
@@ -201,6 +208,22 @@ impl InputDigests {
         }
         found
     }
+}
+
+/// The digest of what decides the writes of a plan, beside the package, the values and the attachments.
+#[must_use]
+pub fn options_digest(input: &ApplicationInput) -> String {
+    let requests = &input.requests;
+    let release = input.release();
+    super::digest([&json!({
+        "rotations": requests.rotations,
+        "keepsSecrets": requests.keeps_secrets,
+        "fieldConflicts": requests.field_conflicts,
+        "skipHooks": requests.skip_hooks,
+        "takeOver": [requests.take_over, requests.adoption_allows_changes],
+        "crds": release.crds,
+        "historyLimit": release.kept_revisions,
+    })])
 }
 
 fn base_difference(planned: Option<&BaseRevision>, current: Option<&BaseRevision>) -> String {
@@ -250,13 +273,24 @@ pub fn secret_changes<'a>(
     let hooks = plan.running_hooks().map(|(_, it)| (&it.target, &it.object));
     let mut changes = BTreeSet::new();
     for (target, wanted) in objects.chain(hooks) {
-        let Some(before) = earlier.get(target) else { continue };
-        let after = secret_data(wanted);
-        for (key, value) in secret_data(before) {
-            if !value.is_empty() && after.get(key) != Some(&value) {
-                changes.insert(GuardedWrite::ChangeSecretKey { object: target.clone(), key: key.to_owned() });
-            }
+        if let Some(before) = earlier.get(target) {
+            changes.extend(changed_keys(target, before, wanted));
         }
     }
     changes
+}
+
+/// The same for the live Secrets, which somebody may have edited, by the dry run of a plan.
+pub fn live_secret_changes(foreseen: &[Foreseen]) -> BTreeSet<GuardedWrite> {
+    let is_applied = |it: &&Foreseen| it.role == Role::Object && it.outlook == PlannedChange::Applied;
+    let secrets = foreseen.iter().filter(is_applied).filter(|it| it.target.gvk.is_core("Secret"));
+    let changes = secrets.filter_map(|it| Some(changed_keys(&it.target, it.before.as_ref()?, it.after.as_ref()?)));
+    changes.flatten().collect()
+}
+
+fn changed_keys(object: &ObjectRef, before: &Value, after: &Value) -> Vec<GuardedWrite> {
+    let after = secret_data(after);
+    let changed =
+        secret_data(before).into_iter().filter(|(key, value)| !value.is_empty() && after.get(key) != Some(value));
+    changed.map(|(key, _)| GuardedWrite::ChangeSecretKey { object: object.clone(), key: key.to_owned() }).collect()
 }

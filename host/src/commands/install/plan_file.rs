@@ -13,7 +13,14 @@ use super::preview::Preview;
 const KIND: &str = "Plan";
 const FORMAT_VERSION: u64 = 1;
 
+/// It replaces only an earlier plan.
 pub(super) fn write(path: &Path, preview: &Preview) -> Result<(), Report> {
+    let existing = if path.is_file() { std::fs::read(path).unwrap_or_default() } else { Vec::new() };
+    if !existing.is_empty() && !serde_json::from_slice::<Value>(&existing).is_ok_and(|it| it["kind"] == KIND) {
+        return Err(Report::new(Code::BadArguments.as_str(), "the file exists, and is not a saved plan")
+            .at(path.display().to_string())
+            .hint("pass another path with --out, or delete the file"));
+    }
     let file = json!({"kind": KIND, "formatVersion": FORMAT_VERSION, "scope": preview.scope, "plan": preview.review});
     std::fs::write(path, format!("{file:#}\n")).map_err(|error| {
         Report::of(Code::BadArguments.as_str(), &error).at(path.display().to_string()).hint("check the path of --out")

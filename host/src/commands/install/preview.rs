@@ -15,7 +15,7 @@ use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::digest;
-use barbless_domain::release::scope::PlanScope;
+use barbless_domain::release::scope::{PlanScope, options_digest};
 use barbless_engine::bundle::Folder;
 use barbless_engine::reconciler::{
     ApprovalSource, AutoGrant, DeletionApproval, Grants, InstallRole, Instance, Purpose, Role,
@@ -151,6 +151,7 @@ pub(super) async fn predict(
         review.document.problems.push(rollback_holds());
     }
     let attachments = references(&run.attachments);
+    inputs.options = options_digest(&seen.input());
     inputs.secrets = setup.namespace_uid.map(|key| digest([&json!([key, *run.settings, attachments])]));
     let scope = PlanScope {
         release: format!("{}/{}", seen.id.namespace(), args.name),

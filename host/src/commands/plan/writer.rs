@@ -87,7 +87,7 @@ impl Writer {
             package: run.planned.as_ref().map(|it| it.package_digest.clone()).unwrap_or_default(),
             attachments: digest([&attachments.collect()]),
             values: digest([&json!([settings, integers])]),
-            secrets: None,
+            ..InputDigests::default()
         }
     }
 

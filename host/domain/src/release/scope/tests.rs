@@ -27,7 +27,7 @@ fn shown() -> PlanScope {
 #[test]
 fn each_difference_is_named() {
     type Edit = fn(&mut PlanScope);
-    let cases: [(Edit, &str); 13] = [
+    let cases: [(Edit, &str); 14] = [
         (|it| it.release = "shop/db".to_owned(), "it is the plan of shop/web"),
         (
             |it| it.applied_by = ReleaseOwner::Operator,
@@ -40,6 +40,7 @@ fn each_difference_is_named() {
         (|it| it.inputs.package.push('x'), "the files of the package differ"),
         (|it| it.inputs.attachments.push('x'), "the attachments differ"),
         (|it| it.inputs.values.push('x'), "the values differ"),
+        (|it| it.inputs.options.push('x'), "the annotations, the CRD policy or the history limit differ"),
         (
             |it| it.inputs.secrets = Some("other".to_owned()),
             "a secret value differs, or the plan was made in another cluster",
