@@ -211,3 +211,18 @@ hook("clean", {{ beforeHelm: 1 }}, (ctx) => {{
     run(&env, &install, 0).await;
     assert_eq!(env.config_map("old").await, Value::Null);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rotation_is_done_when_the_command_succeeds() {
+    let generated =
+        "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: '{{ randAlphaNum 24 }}'}}";
+    let (env, _running) = with_operator(&[("templates/db.yaml", generated)]).await;
+    let upgrade = format!("upgrade web packages/web --install --yes {}", operator_flags(&env));
+    run(&env, &upgrade, 0).await;
+    let password = async || env.object("v1", "Secret", "db").await["data"]["password"].take();
+    let first = password().await;
+
+    let shown = run(&env, &format!("{upgrade} --annotation packages.deckhouse.io/rotate-secrets=db"), 0).await;
+    assert!(shown.contains("Secret/db: password") && !shown.contains("deployed as revision 1"), "{shown}");
+    assert_ne!(password().await, first);
+}

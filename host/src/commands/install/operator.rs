@@ -8,6 +8,8 @@ use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
+use barbless_domain::release::ReleaseStatus;
+use barbless_domain::request::ROTATE_SECRETS;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::status::Operator;
@@ -87,10 +89,23 @@ pub(super) async fn apply(
 
     create_namespace(session, request.args, release).await?;
     Box::pin(repository.write(session, request)).await?;
+    let rotated_from = preview.as_ref().filter(|it| rotates(&draft, it)).and_then(|it| it.scope.base.as_ref());
+    let rotated_from = rotated_from.map(|it| it.number);
     let written = Box::pin(submit::write(session, request, release, draft, &approvals)).await?;
     let confirmed = preview.as_ref().and_then(|it| it.data_loss.as_ref()).map(|it| it.objects.clone());
-    Box::pin(follow(session, release, &written, confirmed, request.timeout())).await?;
+    Box::pin(follow(session, release, &written, confirmed, rotated_from, request.timeout())).await?;
     terminal::succeeded(session, request, release, preview.as_ref().map(|it| &*it.secrets)).await
+}
+
+/// Whether the flags ask for a rotation that changes a Secret.
+fn rotates(draft: &Draft, preview: &Preview) -> bool {
+    draft.annotations.contains_key(ROTATE_SECRETS) && !preview.review.changed_secret_keys.is_empty()
+}
+
+/// Whether a revision after this one is deployed.
+async fn is_deployed_after(session: &Session, release: &Release, revision: u32) -> Result<bool, Report> {
+    let last = ask(session, session.cluster.latest_release(&release.id)).await?;
+    Ok(last.is_some_and(|it| it.revision > revision && it.status == ReleaseStatus::Deployed))
 }
 
 /// The operator has RBAC permissions and a grant of its own, and waits for the dependencies that bring a kind. A hook can fail
@@ -108,12 +123,13 @@ fn operator_may_succeed(request: &Request<'_>, report: &Report, draft: &Draft) -
 }
 
 /// Shows the status until `written` is applied, or gone if it is being deleted. `confirmed` are the objects whose deletion the
-/// user has seen.
+/// user has seen. An annotation does not change the generation, so a rotation is done only after the revision `rotated_from`.
 pub(super) async fn follow(
     session: &Session,
     release: &Release,
     written: &Value,
     mut confirmed: Option<Vec<String>>,
+    rotated_from: Option<u32>,
     timeout: Duration,
 ) -> Result<(), Report> {
     let target = ObjectRef::of(written).map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
@@ -131,7 +147,10 @@ pub(super) async fn follow(
         }
         let progress = Progress::of(&live);
         if progress == Progress::Applied && !is_deleting {
-            return Ok(());
+            match rotated_from {
+                Some(revision) if !is_deployed_after(session, release, revision).await? => {}
+                _ => return Ok(()),
+            }
         }
         let line = progress_line(status);
         if line != shown && status["observedGeneration"] == live["metadata"]["generation"] {

@@ -180,7 +180,7 @@ async fn through_operator(session: &Session, args: &Uninstall, release: &Release
     ask(session, session.cluster.delete_for_user(live)).await?;
     let mut deleted = live.clone();
     deleted["metadata"]["deletionTimestamp"] = jiff::Timestamp::now().to_string().into();
-    Box::pin(operator::follow(session, release, &deleted, None, args.timeout)).await?;
+    Box::pin(operator::follow(session, release, &deleted, None, None, args.timeout)).await?;
     let is_kept = ask(session, session.cluster.release_history(&release.id)).await.is_ok_and(|it| !it.is_empty());
     output::print(&match is_kept {
         true => format!("\n{release}: the Application is deleted, and the release stays\n"),
