@@ -349,7 +349,8 @@ impl ReleaseError {
             ),
             Self::Immutable { .. } => Some(
                 "annotate the object with werf.io/delete-policy: before-creation-if-immutable to have it deleted and \
-                 recreated, or give it another name",
+                 recreated, or give it another name; to grow the volumes of a StatefulSet, use the annotation \
+                 packages.deckhouse.io/resize-volumes instead",
             ),
             Self::UnsafeDefinition { source, .. } => Some(source.hint()),
             Self::Remaining { .. } => Some("find out why the controllers behind these finalizers do not release them"),
