@@ -148,7 +148,7 @@ async fn of_overlapping_upgrades_each_one_that_succeeds_keeps_its_value() {
             let mut program = env.program();
             program.args(line.split_whitespace()).current_dir(env.path("")).output().await.unwrap()
         };
-        let outputs = futures::future::join_all(["a", "b"].map(|key| upgrade(key))).await;
+        let outputs = futures::future::join_all(["a", "b"].map(upgrade)).await;
         let config = env.config_map("web-config").await;
         let values: Value = serde_json::from_str(config["data"]["values"].as_str().unwrap()).unwrap();
         assert!(outputs.iter().any(|it| it.status.success()), "{outputs:?}");
