@@ -42,7 +42,6 @@ mod sources;
 mod store;
 mod suspended;
 mod takeover;
-mod transfer;
 
 pub use fence::RevisionFence;
 pub use fields::adopt_fields;

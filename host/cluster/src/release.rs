@@ -44,7 +44,7 @@ pub(crate) use data_loss::DataLossFinder;
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
 pub(crate) use ownership::{
-    claimed_by, creator, foreign_owner, must_be_ours, other_release, owner_before_deletion, with_creator,
+    claimed_by, foreign_owner, must_be_ours, other_release, owner_before_deletion, with_creator,
 };
 pub use pods::PodTrouble;
 

@@ -59,8 +59,6 @@ pub mod scope;
 pub mod spec;
 pub mod stale;
 mod status;
-#[doc(hidden)]
-pub mod succession;
 #[cfg(test)]
 mod tests;
 pub mod tracking;

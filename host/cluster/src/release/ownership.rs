@@ -149,7 +149,7 @@ pub(crate) fn with_creator<'o>(
     object
 }
 
-pub(crate) fn creator(application: &ApplicationId) -> String {
+fn creator(application: &ApplicationId) -> String {
     format!("{}/{}", application.namespace(), application.label())
 }
 

@@ -91,10 +91,7 @@ impl Changes {
             || *take_over != old.requests.take_over
             || *field_conflicts != old.requests.field_conflicts;
 
-        // The release that is taken over has values of its own, which are read with the package.
-        let begins_take_over = *take_over && !old.requests.take_over && !is_module;
-
-        let reaction = if new.version() != old.version() || has_other_attachments || begins_take_over {
+        let reaction = if new.version() != old.version() || has_other_attachments {
             Some(Reaction::Update)
         } else if new.settings() != old.settings() || *integer_settings != old.spec.integer_settings {
             Some(Reaction::Reschedule(Cause::SettingsChanged))
@@ -104,6 +101,9 @@ impl Changes {
             Some(Reaction::Reschedule(Cause::ResourceRequestsChanged))
         } else if new.release() != old.release() {
             // The running apply may be waiting for something that the new spec does not wait for.
+            Some(Reaction::Reschedule(Cause::RetryRequested))
+        } else if *take_over && !old.requests.take_over && !is_module {
+            // The values of the Helm release now apply, so hooks have to run again.
             Some(Reaction::Reschedule(Cause::RetryRequested))
         } else {
             (may_unblock || has_other_requests).then_some(Reaction::Retry)

@@ -35,7 +35,6 @@ pub(crate) mod load;
 mod process_options;
 pub(crate) mod requirements;
 pub(crate) mod settings;
-mod succession;
 pub(crate) mod transition;
 pub(crate) mod unrecorded;
 pub(crate) mod values;

@@ -6,7 +6,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
-use barbless_domain::release::{ReleaseStatus, adoption, succession};
+use barbless_domain::release::{ReleaseStatus, adoption};
 use barbless_domain::request::TAKE_OVER;
 use barbless_domain::values::Patches;
 use serde_json::{Map, Value};
@@ -81,7 +81,11 @@ pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) ->
     if history.iter().all(|it| it.written_by_helm)
         && let Some(other) = Box::pin(cluster.release_claimant(&env.id)).await.map_err(cluster_failure)?
     {
-        return Err(succession::owned_by(env.id.release_name(), &other));
+        let name = env.id.release_name();
+        return Err(Code::ReleaseOfApplication.failure(format!("release '{name}' belongs to Application '{other}'")).hint(format!(
+            "create this Application with another spec.release.name; if '{other}' was deleted, an Application of that name \
+             resumes its release"
+        )));
     }
     if (take_over || history.is_empty())
         && let Some(theirs) = cluster.helm_release(&env.id).await.map_err(cluster_failure)?

@@ -49,7 +49,7 @@ fn a_request_that_a_step_may_wait_for_retries_it() {
         (ROTATE_SECRETS, "db", Some(Reaction::Retry), true),
         (APPROVE_DELETION, "abc", Some(Reaction::Retry), true),
         (SKIP_HOOKS, "a", Some(Reaction::Retry), false),
-        (TAKE_OVER, "true", Some(Reaction::Update), false),
+        (TAKE_OVER, "true", Some(Reaction::Reschedule(Cause::RetryRequested)), false),
         (SKIP_DELETE_HOOKS, "true", None, false),
         (ROLLBACK_TO, "1", None, false),
     ] {

@@ -12,7 +12,7 @@ use super::link::link;
 use super::requirements::unmet_by;
 use super::unrecorded::{self, StoredState};
 use super::values::{over_helm_values, restored, tell, with_global};
-use super::{LoadedPackage, Packages, attachments, process_options, succession, transition};
+use super::{LoadedPackage, Packages, attachments, process_options, transition};
 use crate::reconciler::gate::{approvals, policy};
 use crate::reconciler::records;
 
@@ -51,7 +51,6 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let requested = approvals::requested(&packages.env.instance, &compiled.package).await?;
     let grant = packages.env.instance.grant_for(&requested);
     let mut loaded = Box::pin(link(packages, (compiled, loan), (requested, grant), None)).await?;
-    Box::pin(succession::take_over(packages, intent, &loaded.package.manifest.name)).await.map_err(transient)?;
     // The package is good; that the API server does not answer passes.
     let history = records::history(&packages.env, intent).await.map_err(transient)?;
     let mut suspended = records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?;
