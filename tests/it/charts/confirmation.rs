@@ -226,3 +226,17 @@ async fn a_rotation_is_done_when_the_command_succeeds() {
     assert!(shown.contains("Secret/db: password") && !shown.contains("deployed as revision 1"), "{shown}");
     assert_ne!(password().await, first);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_says_that_a_release_stays_if_its_application_has_not_adopted_it() {
+    let (env, _running) = with_operator(&[NOTE]).await;
+    run(&env, "install web packages/web --set note=a --yes --no-operator", 0).await;
+    let spec = json!({"packageName": "web", "packageVersion": "1.0.0", "deletionPolicy": "Delete"});
+    let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "web"}, "spec": spec});
+    env.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &application).await.unwrap();
+    env.wait_for_application("web", "refused", |it| it["status"].to_string().contains("ReleaseNotAdopted")).await;
+
+    let shown = run(&env, &format!("uninstall web --yes --operator-namespace {}", env.api.namespace()), 0).await;
+    assert!(shown.contains("has not adopted the release, which stays") && !shown.contains("ConfigMap"), "{shown}");
+    assert_eq!(note(&env, "web").await, "a");
+}

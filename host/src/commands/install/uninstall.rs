@@ -160,9 +160,10 @@ async fn dependents(session: &Session, release: &Release) -> Vec<String> {
 
 async fn through_operator(session: &Session, args: &Uninstall, release: &Release, live: &Value) -> Result<(), Report> {
     let plan = Box::pin(plan(session, args, release, Reconciler::Operator)).await?;
+    let is_unadopted = release.is_standalone() || release.is_of_helm;
     if live["spec"]["deletionPolicy"] == "Orphan" {
         output::print(&format!("delete the Application of {release}; its deletionPolicy keeps the release\n"))?;
-    } else if release.is_standalone() && live["spec"]["deletionPolicy"].is_null() {
+    } else if is_unadopted {
         output::print(&format!("delete the Application of {release}; it has not adopted the release, which stays\n"))?;
     } else {
         show(session, args, release, &plan)?;
@@ -173,16 +174,21 @@ async fn through_operator(session: &Session, args: &Uninstall, release: &Release
     }
     operator::require_running(session, release).await?;
     Box::pin(confirm(session, args, release, Reconciler::Operator, &plan)).await?;
-    if args.no_hooks {
-        let skip = BTreeMap::from([(SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())]);
-        ask(session, session.cluster.replace_spec(live, &live["spec"], &skip)).await?;
+    let mut spec = live["spec"].clone();
+    if is_unadopted && spec["deletionPolicy"] == "Delete" {
+        // An adoption may finish meanwhile, and an operator of 0.1.2 or earlier removes a release that it has not adopted.
+        spec["deletionPolicy"] = "Orphan".into();
+    }
+    let annotations = BTreeMap::from_iter(args.no_hooks.then(|| (SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())));
+    if spec != live["spec"] || !annotations.is_empty() {
+        ask(session, session.cluster.replace_spec(live, &spec, &annotations)).await?;
     }
     ask(session, session.cluster.delete_for_user(live)).await?;
     let mut deleted = live.clone();
     deleted["metadata"]["deletionTimestamp"] = jiff::Timestamp::now().to_string().into();
     Box::pin(operator::follow(session, release, &deleted, None, None, args.timeout)).await?;
     let is_kept = ask(session, session.cluster.release_history(&release.id)).await.is_ok_and(|it| !it.is_empty());
-    output::print(&match is_kept {
+    output::print(&match is_kept || is_unadopted {
         true => format!("\n{release}: the Application is deleted, and the release stays\n"),
         false => format!("\n{release} is uninstalled\n"),
     })
