@@ -17,7 +17,7 @@ use barbless_engine::format::{list, text_of};
 use barbless_engine::reconciler::{InstallRole, Instance, Role};
 use barbless_engine::report::{Exit, Report};
 use futures::future::BoxFuture;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::release::{self, Reconciler, Release};
 use super::{ask, operator, preview, standalone, terminal};
@@ -177,7 +177,7 @@ async fn through_operator(session: &Session, args: &Uninstall, release: &Release
     let mut spec = live["spec"].clone();
     if is_unadopted && spec["deletionPolicy"] == "Delete" {
         // An adoption may finish meanwhile, and an operator of 0.1.2 or earlier removes a release that it has not adopted.
-        spec["deletionPolicy"] = "Orphan".into();
+        spec["deletionPolicy"] = json!(crd::DeletionPolicy::Orphan);
     }
     let annotations = BTreeMap::from_iter(args.no_hooks.then(|| (SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())));
     if spec != live["spec"] || !annotations.is_empty() {

@@ -70,7 +70,7 @@ async fn the_plan_of_a_rollback_names_the_data_that_it_deletes_and_why_it_is_ref
     env.ready("web").await;
     assert_eq!(cli.json("rollback web 1 --dry-run", &[]).await["prunedRevisions"], json!([2]));
 
-    env.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
+    env.change("web", json!({"maintenance": "NoResourceReconciliation", "release": null})).await;
     env.wait_for_application("web", "in maintenance", |it| it["status"]["observedGeneration"] == 4).await;
     let (exit, text) = cli.run("rollback web 1 --dry-run").await;
     assert!(exit != 0 && text.contains("InMaintenance"), "{text}");
