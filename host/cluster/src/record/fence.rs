@@ -16,6 +16,8 @@ use crate::Cluster;
 pub struct RevisionFence {
     /// 0 for none.
     expected: AtomicU32,
+    /// The base of the plan, if it had not succeeded. The plan lacks its values, so it must not succeed later.
+    unfinished: Option<u32>,
     is_overtaken: AtomicBool,
 }
 
@@ -23,7 +25,8 @@ impl RevisionFence {
     /// For a plan that starts from this revision.
     #[must_use]
     pub fn new(base: Option<&BaseRevision>) -> Self {
-        Self { expected: base.map_or(0, |it| it.number).into(), is_overtaken: false.into() }
+        let unfinished = base.filter(|it| !it.is_deployed).map(|it| it.number);
+        Self { expected: base.map_or(0, |it| it.number).into(), unfinished, is_overtaken: false.into() }
     }
 
     /// Whether a revision was refused because somebody else has changed the release.
@@ -36,11 +39,12 @@ impl RevisionFence {
     pub(super) fn check(&self, newest: Option<&Revision>, owner: &str) -> Result<(), Refusal> {
         let revision = newest.map_or(0, |it| it.number);
         let holder = newest.and_then(|it| it.owner.as_ref()).map(|it| it.name.as_str());
-        if revision == self.expected.load(Ordering::Relaxed) || holder == Some(owner) {
+        let status = newest.map_or(ReleaseStatus::Uninstalled, |it| it.status);
+        let has_finished = self.unfinished == Some(revision) && status == ReleaseStatus::Deployed;
+        if (revision == self.expected.load(Ordering::Relaxed) && !has_finished) || holder == Some(owner) {
             return Ok(());
         }
         self.mark_overtaken();
-        let status = newest.map_or(ReleaseStatus::Uninstalled, |it| it.status);
         Err(Refusal::InProgress { revision, status, by: holder.map(str::to_owned) })
     }
 
@@ -74,6 +78,33 @@ impl Record {
         } else {
             ReleaseOwner::Operator
         };
-        BaseRevision { number: self.revision, first_deployed: self.first_deployed.map(|it| it.to_string()), owner }
+        BaseRevision {
+            number: self.revision,
+            is_deployed: self.status == ReleaseStatus::Deployed,
+            first_deployed: self.first_deployed.map(|it| it.to_string()),
+            owner,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn passes(is_deployed: bool, number: u32, status: ReleaseStatus) -> bool {
+        let base = BaseRevision { number: 2, is_deployed, first_deployed: None, owner: ReleaseOwner::CommandLine };
+        let fence = RevisionFence::new(Some(&base));
+        let result = fence.check(Some(&Revision { number, status, owner: None, begun: None }), "me");
+        assert_eq!(result.is_err(), fence.is_overtaken());
+        result.is_ok()
+    }
+
+    #[test]
+    fn a_revision_begins_only_on_the_base_as_the_plan_saw_it() {
+        assert!(passes(true, 2, ReleaseStatus::Deployed));
+        assert!(passes(false, 2, ReleaseStatus::Failed));
+        assert!(!passes(false, 2, ReleaseStatus::Deployed));
+        assert!(!passes(true, 3, ReleaseStatus::Failed));
+        assert!(!passes(true, 1, ReleaseStatus::Deployed));
     }
 }

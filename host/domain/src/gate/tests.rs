@@ -104,7 +104,12 @@ fn a_confirmed_plan_admits_only_the_deletions_that_it_has_shown() {
     let mut shown = PlanScope {
         release: "shop/web".to_owned(),
         applied_by: scope::ReleaseOwner::CommandLine,
-        base: Some(scope::BaseRevision { number: 1, first_deployed: None, owner: scope::ReleaseOwner::CommandLine }),
+        base: Some(scope::BaseRevision {
+            number: 1,
+            is_deployed: true,
+            first_deployed: None,
+            owner: scope::ReleaseOwner::CommandLine,
+        }),
         inputs: scope::InputDigests::default(),
         permissions: BTreeSet::new(),
         writes: BTreeSet::new(),

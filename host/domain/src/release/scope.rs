@@ -52,6 +52,8 @@ impl fmt::Display for ReleaseOwner {
 pub struct BaseRevision {
     /// Its number.
     pub number: u32,
+    /// Whether it has succeeded. Until then, the values of the release are those of an earlier revision.
+    pub is_deployed: bool,
     /// When the release was installed. The numbers begin again after an uninstall.
     pub first_deployed: Option<String>,
     /// Who made it.
@@ -232,6 +234,9 @@ fn base_difference(planned: Option<&BaseRevision>, current: Option<&BaseRevision
         (None, Some(current)) => format!("the release was installed, and has revision {}", current.number),
         (Some(planned), Some(current)) if planned.number != current.number => {
             format!("it starts from revision {}, and the release has revision {}", planned.number, current.number)
+        }
+        (Some(planned), Some(current)) if planned.is_deployed != current.is_deployed => {
+            format!("the status of revision {} has changed", current.number)
         }
         (Some(planned), Some(current)) if planned.owner != current.owner => {
             format!("the release now belongs to {}", current.owner)

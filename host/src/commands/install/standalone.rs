@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_cluster::ApplicationStatus;
+use barbless_cluster::{ApplicationStatus, Record};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::configuration::Trust;
@@ -83,7 +83,7 @@ pub(super) async fn apply(
     // The values and attachments of the draft come from the records that were read before the plan.
     let base = preview.scope.base.as_ref();
     let is_helms = base.is_some_and(|it| it.owner == ReleaseOwner::Helm);
-    if !is_helms && base.map(|it| it.number) != release.history.last().map(|it| it.revision) {
+    if !is_helms && base != release.history.last().map(Record::as_base).as_ref() {
         return Err(scope::overtaken().into());
     }
     confirmation::check_saved(request, &preview)?;

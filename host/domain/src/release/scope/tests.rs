@@ -17,7 +17,12 @@ fn shown() -> PlanScope {
     PlanScope {
         release: "shop/web".to_owned(),
         applied_by: ReleaseOwner::CommandLine,
-        base: Some(BaseRevision { number: 3, first_deployed: None, owner: ReleaseOwner::CommandLine }),
+        base: Some(BaseRevision {
+            number: 3,
+            is_deployed: true,
+            first_deployed: None,
+            owner: ReleaseOwner::CommandLine,
+        }),
         inputs: InputDigests { secrets: Some("keyed".to_owned()), ..InputDigests::default() },
         permissions: ["watch Secrets".to_owned()].into(),
         writes: [GuardedWrite::PruneRevision { revision: 1 }].into(),
@@ -27,7 +32,7 @@ fn shown() -> PlanScope {
 #[test]
 fn each_difference_is_named() {
     type Edit = fn(&mut PlanScope);
-    let cases: [(Edit, &str); 14] = [
+    let cases: [(Edit, &str); 15] = [
         (|it| it.release = "shop/db".to_owned(), "it is the plan of shop/web"),
         (
             |it| it.applied_by = ReleaseOwner::Operator,
@@ -35,6 +40,7 @@ fn each_difference_is_named() {
         ),
         (|it| it.base = None, "the release was uninstalled"),
         (|it| it.base.as_mut().unwrap().number = 4, "it starts from revision 3, and the release has revision 4"),
+        (|it| it.base.as_mut().unwrap().is_deployed = false, "the status of revision 3 has changed"),
         (|it| it.base.as_mut().unwrap().owner = ReleaseOwner::Helm, "the release now belongs to Helm"),
         (|it| it.base.as_mut().unwrap().first_deployed = Some("later".to_owned()), "the release was installed again"),
         (|it| it.inputs.package.push('x'), "the files of the package differ"),
