@@ -1,7 +1,7 @@
 //! The one list of secrets that a release's output is redacted with, from its records and its render.
 //!
 //! A template or hook can copy a secret into an ordinary object or into the notes. Only the process that rendered the
-//! revision knows that this text is secret, so it lists such [`copied_secrets`] in the record.
+//! revision knows that this text is secret, so it lists such `copied_secrets` in the record.
 
 use barbless_cluster::{NewRevision, Record};
 use barbless_domain::package::Package;
