@@ -601,7 +601,9 @@ impl Cluster {
         match self.create_record(&record, &payload, new.now).await {
             Err(error) if error.is_already_exists() => {
                 let refusal = self.lost_race(&record).await?;
-                if let (Some(fence), RecordError::Refused { .. }) = (fence, &refusal) {
+                if let Some(fence) = fence
+                    && matches!(refusal, RecordError::Refused { .. })
+                {
                     fence.mark_overtaken();
                 }
                 Err(refusal)

@@ -56,7 +56,9 @@ impl<'a> Approvals<'a> {
         let requested = installed.as_ref().map(|it| it.requested_permissions.as_deref().unwrap_or_default());
         decided.of_permissions =
             of_permissions(&decided.request(), requested.or(is_unknown.then_some(&[][..])), &existing);
-        if let (Some(attachments), Some(preview)) = (&decided.attachments, preview) {
+        if let Some(attachments) = &decided.attachments
+            && let Some(preview) = preview
+        {
             let given = request.attachments.as_ref().map(|_| preview.attachments.as_slice());
             let installed = installed.map(|it| it.attachments.all).unwrap_or_default();
             decided.of_attachments = of_attachments(attachments, given, &installed, &existing);

@@ -52,7 +52,9 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     let approval =
         ApprovalRequest { application, repository: &repository.name, package, permissions: &preview.permissions };
     let mut attachments = preview.attachment_request(&approval);
-    if let (Some(needed), Some(session)) = (&attachments, &session) {
+    if let Some(needed) = &attachments
+        && let Some(session) = &session
+    {
         let existing = ask_if_allowed(session, session.cluster.approvals()).await?.unwrap_or_default();
         let given = request.attachments.as_ref().map(|_| preview.attachments.as_slice());
         if of_attachments(needed, given, &[], &existing) == ApprovalAction::LeaveUnseen {

@@ -157,8 +157,8 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
     let services = Arc::new(Services { cluster, ..Services::clone(&services) });
     let mut run = DryRunLoop::new(services, instance, input, Goal::Plan);
     let mut failure = run.reconcile().await.err();
-    let (DryRunPerformer { parts, mut result, hook_refusal, .. }, intent) =
-        (run.performer, run.state.read(App::intent));
+    let intent = run.state.read(App::intent);
+    let DryRunPerformer { parts, mut result, hook_refusal, .. } = run.performer;
     if let Some(planned) = &result.planned {
         let admission = async {
             let assessment = planned.assess(&parts.release, &intent).await?;

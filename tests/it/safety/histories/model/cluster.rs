@@ -142,7 +142,8 @@ struct Recorder {
 
 impl Recorder {
     fn recording(&self, api: axum::Router) -> axum::Router {
-        let (writes, lock) = (Arc::clone(&self.writes), Arc::clone(&self.write_lock));
+        let writes = Arc::clone(&self.writes);
+        let lock = Arc::clone(&self.write_lock);
         axum::Router::new().fallback(move |request: Request| async move {
             let is_dry_run = request.uri().query().is_some_and(|query| query.contains("dryRun"));
             if request.method() == Method::GET || is_dry_run || request.uri().path().contains("/leases") {
