@@ -59,7 +59,10 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "release::load::two_hundred_objects_cost_what_they_must",
         "counts every write; where a server is slow there are signs of life of the operation beside",
     ),
-    ("charts::approvals::a_field_that_an_older_crd_lacks", "changes the CRD, which all tests share"),
+    (
+        "charts::approvals::a_field_that_an_older_crd_lacks_stops_the_command_if_it_matters",
+        "changes the CRD, which all tests share",
+    ),
     ("operator::observability::", "are about what the process tells, not about the API"),
     ("operator::shards::commands_find_the_replica_of_a_namespace", "its operators watch all namespaces"),
     ("operator::shards::every_shard_learns_what_the_modules_provide", "its operators watch all namespaces"),
