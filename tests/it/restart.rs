@@ -57,6 +57,8 @@ async fn a_deletion_goes_on_in_another_process_at_the_step_that_was_written_down
         engine.cluster.delete_application(&first.id).await.unwrap();
         first.wait("on its way", reached).await;
         first.handle.stop();
+        // No Lease fences it here, so a hook's write that it retries could follow the cleanup of the second process.
+        first.handle.ended().await;
         let (id, bundles) = (first.id.clone(), first.bundles.clone());
         drop(first);
 
