@@ -103,13 +103,16 @@ pub mod operator {
 
 /// `barbless plan`
 pub mod plan {
-    pub use crate::commands::plan::{
-        Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, PlanRequest, PlanRequest as Wish,
-        ProblemPart, StepPart, Summary, command, foresee,
-    };
+    pub use barbless_engine::difference::Difference;
     #[doc(hidden)]
-    pub use crate::commands::plan::{Review, foresee_review};
-    pub use crate::difference::Difference;
+    pub use barbless_engine::review::Review;
+    pub use barbless_engine::review::{
+        Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, StepPart, Summary,
+    };
+
+    #[doc(hidden)]
+    pub use crate::commands::plan::foresee_review;
+    pub use crate::commands::plan::{PlanRequest, PlanRequest as Wish, command, foresee};
 }
 
 /// Errors for users, and exit codes.

@@ -4,6 +4,7 @@
 #![forbid(unsafe_code)]
 
 pub mod bundle;
+pub mod difference;
 pub mod documents;
 pub mod files;
 pub mod flags;
@@ -17,6 +18,7 @@ pub mod progress;
 pub mod reconciler;
 pub mod redaction;
 pub mod report;
+pub mod review;
 pub mod run_store;
 pub mod setup;
 pub mod spans;

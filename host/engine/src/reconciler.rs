@@ -31,6 +31,7 @@ mod webhooks;
 pub use control::dry_run::{DryRun, dry_run};
 pub use control::handle::{Handle, purge_module, start};
 pub use control::inspect::{ADDON_OPERATOR, Inspection};
+pub use control::prediction::{PlanSubject, Prediction};
 pub use control::settings_from::{SpecObserver, resolve_settings};
 pub use control::survey::survey;
 pub use control::test_runner::{HookTestResult, HookTestRunner};

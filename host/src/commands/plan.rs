@@ -3,9 +3,6 @@
 //! The reconciler runs with a client that cannot write, and its result is compared with the cluster. A plan is a [`Review`]
 //! in which nothing is secret. For an application in a cluster, `install::plan` finds the release as `upgrade` does.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
-
 use barbless_cluster::Cluster;
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::limits::LimitOverrides;
@@ -13,38 +10,26 @@ use barbless_domain::package::PackageType;
 use barbless_domain::queue::Time;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
-use barbless_domain::release::scope::{InputDigests, live_secret_changes};
-use barbless_engine::progress::Notice;
-use barbless_engine::reconciler::{self, DryRun, Grants, Instance, Services, dry_run};
-use barbless_engine::redaction::secrets::Secrets;
+use barbless_engine::reconciler::{self, Grants, Instance, PlanSubject, Prediction, Services};
 use barbless_engine::report::{Exit, Report};
-use barbless_engine::run_store::shown;
+use barbless_engine::review::Review;
 use barbless_engine::setup;
 use barbless_sandbox::Sandbox;
-use tokio::sync::{broadcast, watch};
+use tokio::sync::watch;
 
 use self::target::PlanTarget;
-use self::writer::{LOG_LINES_MAX, Subject, Writer};
 use crate::cli::Plan as Args;
 use crate::local_package;
 use crate::local_platform::LocalPlatform;
 use crate::output::{self, coloured};
 
 mod development;
-mod document;
 mod module;
 mod request;
-mod resizes;
-mod review;
-mod steps;
 mod target;
 pub(crate) mod text;
-mod writer;
 
-pub use document::{Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Summary};
 pub use request::{PlanRequest, foresee, foresee_review};
-pub use review::Review;
-pub use steps::StepPart;
 
 /// The first line of a plan that no cluster was asked for.
 const NO_CLUSTER: &str = "no cluster: this is the plan of an installation in an empty one\n";
@@ -72,16 +57,6 @@ impl PlanSettings {
             rules: Vec::new(),
         }
     }
-}
-
-/// A dry run and its description.
-pub(crate) struct Prediction {
-    pub(crate) review: Review,
-    /// Those of the package, the attachments and the values.
-    pub(crate) inputs: InputDigests,
-    pub(crate) run: DryRun,
-    /// What the dry run has shown to be secret.
-    pub(crate) secrets: Arc<Secrets>,
 }
 
 /// Runs the command.
@@ -142,60 +117,13 @@ pub(crate) async fn predict(
     let sources = input.spec.settings_sources();
     input.spec.settings =
         Some(Box::pin(reconciler::resolve_settings(&cluster, &instance, &sources, input.settings())).await?);
-    let subject = Subject {
-        application: instance.id.to_string(),
-        package: input.spec.package_name.clone(),
-        version: input.version().to_owned(),
-        cluster: settings.cluster.clone(),
-        maintenance: input.is_in_maintenance(),
+    let subject = PlanSubject {
+        rules: settings.rules.clone(),
+        notes: local.notes,
+        show_secrets: settings.show_secrets,
+        ..PlanSubject::new(&instance.id, &input, settings.cluster.clone())
     };
-    let take_over = input.requests.take_over;
-    let integers = input.spec.integer_settings.clone();
     let (_platform, facts) = watch::channel(local.platform);
-    let services = Services::temporary(cluster.clone(), sandbox, "plan", facts);
-    let mut told = services.notices.subscribe();
-    let redactor = Arc::clone(&instance.redactor);
-    let mut rehearsal = Box::pin(dry_run(services, instance.for_plan(settings.now), input)).await;
-    // Without a run there is nothing to show but the failure.
-    if rehearsal.planned.is_none() && rehearsal.runs.is_empty() {
-        let mut failure = rehearsal.failure.take();
-        failure.iter_mut().filter(|_| !settings.show_secrets).for_each(|failure| redactor.redact_failure(failure));
-        return Err(failure.unwrap_or_else(|| Code::InternalError.failure("planning produced no result")).into());
-    }
-    let foreseen = match &rehearsal.planned {
-        Some(planned) => {
-            let rules = [settings.rules.as_slice(), &rehearsal.rules].concat();
-            cluster.with_predicted_writes(&rehearsal.writes).foresee_release(&planned.plan, &rules, take_over).await?
-        }
-        None => Vec::new(),
-    };
-    let (mut warnings, mut after_render) = (local.notes, BTreeSet::new());
-    loop {
-        match told.try_recv() {
-            Ok((_, Notice::Progress { text })) => warnings.push(text),
-            // Only `afterRender` hooks leave records in a dry run, one for each render.
-            Ok((_, Notice::Ran(record))) => {
-                let secrets = shown::secrets_of(&record, settings.show_secrets);
-                let lines = record.log.iter().take(LOG_LINES_MAX);
-                let lines = Vec::from_iter(lines.map(|it| secrets.mask_text(&format!("hook '{}': {it}", record.hook))));
-                warnings.retain(|it| !lines.contains(it));
-                warnings.extend(lines);
-                after_render.insert(record.hook.clone());
-            }
-            Ok(_) | Err(broadcast::error::TryRecvError::Lagged(_)) => {}
-            Err(_) => break,
-        }
-    }
-    warnings.extend(rehearsal.waiting());
-    let writer = Writer::new(settings.show_secrets, &rehearsal, &foreseen, &redactor.secrets());
-    let secrets = Arc::clone(&writer.secrets);
-    let inputs = writer.input_digests(&rehearsal, &integers);
-    let mut document = writer.document(&subject, &rehearsal, &foreseen, &warnings);
-    document.summary.hooks += after_render.len();
-    let mut writes = rehearsal.guarded_writes.clone();
-    if rehearsal.applies {
-        writes.extend(live_secret_changes(&foreseen));
-    }
-    let review = Review::new(document, &writes);
-    Ok(Prediction { review, inputs, run: rehearsal, secrets })
+    let services = Services::temporary(cluster, sandbox, "plan", facts);
+    Box::pin(Prediction::make(services, instance.for_plan(settings.now), input, subject)).await
 }

@@ -30,6 +30,7 @@ pub(crate) mod inspect;
 mod live;
 mod partial_input;
 mod pending_approval;
+pub(crate) mod prediction;
 pub(crate) mod settings_from;
 mod spans;
 mod status;

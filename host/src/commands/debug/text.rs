@@ -1,5 +1,6 @@
 //! The documents for a terminal. Every text goes through [`cell`]: packages and workloads have a say in most of them.
 
+use barbless_engine::difference;
 use barbless_engine::documents::{
     AnnotationChange, ApplicationRow, Diagnosis, Dump, List, ObjectChange, Queue, RenderedObject, Revision,
     RevisionChanges, RollbackPlan, Scheduling, Snapshot, Status, Task, Tree, TreeObject,
@@ -10,7 +11,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{difference, output};
+use crate::output;
 
 /// Characters of a cell, unless the table is wide.
 const CELL: usize = 100;
@@ -164,7 +165,7 @@ fn changes<'a>(changes: impl Iterator<Item = &'a ObjectChange>) -> String {
         text += &format!("\n{}\n", cell(&change.object));
         text.extend(change.edits.iter().map(|it| format!("  # {}\n", cell(it))));
         let lines = difference::of(change.before.as_ref(), change.after.as_ref(), &mut budget);
-        difference::difference(&mut text, &lines, false);
+        crate::difference::difference(&mut text, &lines, false);
     }
     text
 }

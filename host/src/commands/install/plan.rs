@@ -3,12 +3,13 @@
 use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{self, DeletionApproval};
 use barbless_engine::report::Report;
+use barbless_engine::review::Review;
 
 use super::preview::{self, Setup};
 use super::release::{self, Reconciler, Release};
 use super::{Request, RequestPurpose, Target, plan_file};
 use crate::cli::{Connection, Install, Plan};
-use crate::commands::plan::{PlanSettings, Review};
+use crate::commands::plan::PlanSettings;
 use crate::local_platform::LocalPlatform;
 use crate::source::Resolved;
 use crate::{local_package, output};

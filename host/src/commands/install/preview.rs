@@ -18,10 +18,11 @@ use barbless_domain::release::digest;
 use barbless_domain::release::scope::{PlanScope, options_digest};
 use barbless_engine::bundle::Folder;
 use barbless_engine::reconciler::{
-    ApprovalSource, AutoGrant, DeletionApproval, Grants, InstallRole, Instance, Purpose, Role,
+    ApprovalSource, AutoGrant, DeletionApproval, Grants, InstallRole, Instance, Prediction, Purpose, Role,
 };
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
+use barbless_engine::review::{ProblemPart, Review};
 use serde_json::json;
 use tokio::sync::watch;
 
@@ -29,7 +30,7 @@ use super::application::Draft;
 use super::release::{self, Reconciler};
 use super::{Request, ask, standalone, terminal};
 use crate::commands::debug::Session;
-use crate::commands::plan::{self, PlanSettings, Prediction, ProblemPart, Review};
+use crate::commands::plan::{self, PlanSettings};
 use crate::local_platform::LocalPlatform;
 
 /// What a dry run found.

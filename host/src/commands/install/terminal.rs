@@ -7,12 +7,13 @@ use barbless_domain::release::ReleaseStatus;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::{Exit, Report, printable};
+use barbless_engine::review::Change;
 
 use super::preview::Preview;
 use super::release::Release;
 use super::{Request, ask};
 use crate::commands::debug::Session;
-use crate::commands::plan::{self, Change};
+use crate::commands::plan;
 use crate::output::{self, coloured};
 
 /// Prints a heading and its lines, if there are any.

@@ -11,9 +11,10 @@ use barbless_domain::reason::Code;
 use barbless_engine::bundle::Folder;
 use barbless_engine::reconciler::{self, DevRole, Instance, Role};
 use barbless_engine::report::Report;
+use barbless_engine::review::Review;
 
 use super::target::PlanTarget;
-use super::{PlanSettings, Review, module, predict};
+use super::{PlanSettings, module, predict};
 use crate::cli::Plan;
 use crate::commands::install::release;
 use crate::connection::namespace_from_environment;

@@ -11,10 +11,11 @@ use barbless_domain::release::conflict::Rule;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::{DevRole, Grants, Instance, Role};
 use barbless_engine::report::Report;
+use barbless_engine::review::{Document, Review};
 use barbless_sandbox::Sandbox;
 use serde_json::Value;
 
-use super::{Document, PlanSettings, Review, predict};
+use super::{PlanSettings, predict};
 use crate::cli::AttachFlags;
 use crate::local_platform::LocalPlatform;
 

@@ -5,12 +5,12 @@
 
 use std::fmt::Write as _;
 
+use barbless_engine::difference::Difference;
 use barbless_engine::report::printable;
+use barbless_engine::review::{
+    Change, Document, FieldPart, HookPart, ObjectPart, OperationPart, ProblemPart, Review, Stage, counted, short,
+};
 
-use super::document::{Change, Document, FieldPart, HookPart, ObjectPart, OperationPart, ProblemPart, counted};
-use super::review::Review;
-use super::steps::{Stage, short};
-use crate::difference::Difference;
 use crate::output::{BOLD, CYAN, GREEN, RED, RESET, YELLOW};
 
 /// Names in one line of a stage; a list of hundreds is in the JSON.

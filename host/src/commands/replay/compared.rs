@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::operation::Operation;
 use barbless_domain::run::{LogLine, Measurement, RunEnd, RunInput, RunOutcome, RunRecord, ValuesChange};
+use barbless_engine::difference::{self, Budget, Difference};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::run_store::shown;
 use serde::Serialize;
 use serde_json::{Value, json};
-
-use crate::difference::{self, Budget, Difference};
 
 /// All that a hook does.
 #[derive(Debug, PartialEq)]

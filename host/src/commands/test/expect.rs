@@ -3,10 +3,10 @@
 //! One rule for all documents: what is written must be there, and what is not written is not looked at. Lists must have
 //! the same length; `null` says that a field is absent.
 
+use barbless_engine::difference::{self, Budget, Difference};
 use serde_json::{Map, Value, json};
 
 use super::case::Expect;
-use crate::difference::{self, Budget, Difference};
 
 #[cfg(test)]
 mod tests;

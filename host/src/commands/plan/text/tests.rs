@@ -1,10 +1,10 @@
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::release::HookEvent;
 use barbless_engine::report::Exit;
+use barbless_engine::review::{HookLater, Revision, SerializedReview, Summary};
 use serde_json::json;
 
 use super::*;
-use crate::commands::plan::document::{HookLater, Revision, Summary};
 
 fn target(kind: &str, name: &str) -> ObjectRef {
     let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: kind.to_owned() };
@@ -170,4 +170,13 @@ fn the_document_is_json_with_the_words_of_the_host() {
     assert_eq!(document["hooks"][0]["operations"][1]["denied"]["reason"], "NotGranted");
     assert_eq!(document["hooks"][0]["operations"][0]["target"]["name"], "s");
     assert_eq!(document["summary"]["inTheWay"], 1);
+}
+
+#[test]
+fn a_plan_from_the_inspect_api_prints_the_same() {
+    let review = Review::new(document(), &Default::default());
+    let sent = json!(SerializedReview::from(review.clone()));
+    let received = Review::from(serde_json::from_value::<SerializedReview>(sent).unwrap());
+    assert_eq!(print(&received, false), print(&review, false));
+    assert_eq!(json!(received), json!(review));
 }

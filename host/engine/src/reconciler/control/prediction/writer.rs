@@ -11,34 +11,27 @@ use barbless_domain::release::conflict::Settlement;
 use barbless_domain::release::scope::InputDigests;
 use barbless_domain::release::{digest, upgrade_needed};
 use barbless_domain::request::FIELD_CONFLICTS;
-use barbless_engine::reconciler::{DryRun, DryRunHook, Planned, PredictedResult};
-use barbless_engine::redaction::secrets::Secrets;
-use barbless_engine::redaction::sources::SecretSources;
-use barbless_engine::report::{Exit, Report};
-use barbless_engine::run_store::shown::object_of;
 use serde_json::{Value, json};
 
-use super::document::{
-    Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Revision, Summary,
-};
-use super::{resizes, steps};
+use super::PlanSubject;
 use crate::difference::{self, Budget, Difference};
+use crate::reconciler::control::dry_run::DryRun;
+use crate::reconciler::hooks::preview::{DryRunHook, PredictedResult};
+use crate::reconciler::release::planning::Planned;
+use crate::redaction::secrets::Secrets;
+use crate::redaction::sources::SecretSources;
+use crate::report::{Exit, Report};
+use crate::review::{
+    Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Revision, Summary,
+    resizes, steps,
+};
+use crate::run_store::shown::object_of;
 
 const MODIFIED: &str = "it was modified in the cluster; nothing is applied while the manifests stay the same";
 const ROLLED_BACK: &str = "it was rolled back";
 
 /// Lines of the log of one hook.
 pub(super) const LOG_LINES_MAX: usize = 50;
-
-/// What a plan is about.
-pub(super) struct Subject {
-    pub(super) application: String,
-    pub(super) package: String,
-    pub(super) version: String,
-    /// In words.
-    pub(super) cluster: String,
-    pub(super) maintenance: bool,
-}
 
 /// Writes the document: everything goes through the masks first.
 pub(super) struct Writer {
@@ -47,19 +40,19 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(show_secrets: bool, rehearsal: &DryRun, foreseen: &[Foreseen], known: &Secrets) -> Self {
+    pub(super) fn new(show_secrets: bool, dry_run: &DryRun, foreseen: &[Foreseen], known: &Secrets) -> Self {
         if show_secrets {
             return Self { secrets: Arc::new(Secrets::shown()), budget: Budget::default() };
         }
         let mut objects: Vec<&Value> = Vec::new();
         objects.extend(foreseen.iter().flat_map(|it| [&it.before, &it.after]).flatten());
-        if let Some(planned) = &rehearsal.planned {
+        if let Some(planned) = &dry_run.planned {
             let plan = &planned.plan;
             objects.extend(plan.objects.iter().map(|it| &it.object));
             objects.extend(plan.hooks.values().flatten().map(|it| &it.object));
         }
-        let mut documents: Vec<&Value> = vec![&rehearsal.values, &rehearsal.settings];
-        for run in &rehearsal.runs {
+        let mut documents: Vec<&Value> = vec![&dry_run.values, &dry_run.settings];
+        for run in &dry_run.runs {
             documents.extend([&*run.before, &*run.after]);
             for (operation, fate) in &run.operations {
                 objects.extend(object_of(operation));
@@ -69,10 +62,10 @@ impl Writer {
             }
         }
         let sources = SecretSources {
-            records: rehearsal.planned.as_ref().map(|it| it.last.as_slice()).unwrap_or_default(),
+            records: dry_run.planned.as_ref().map(|it| it.last.as_slice()).unwrap_or_default(),
             objects,
             documents,
-            of_runs: rehearsal.runs.iter().flat_map(|run| &run.told).collect(),
+            of_runs: dry_run.runs.iter().flat_map(|run| &run.told).collect(),
             known: Some(known),
         };
         Self { secrets: Arc::new(sources.secrets()), budget: Budget::default() }
@@ -93,14 +86,14 @@ impl Writer {
 
     pub(super) fn document(
         mut self,
-        subject: &Subject,
-        rehearsal: &DryRun,
+        subject: &PlanSubject,
+        dry_run: &DryRun,
         foreseen: &[Foreseen],
         warnings: &[String],
     ) -> Document {
-        let planned = rehearsal.planned.as_ref();
+        let planned = dry_run.planned.as_ref();
         let last = planned.and_then(|planned| planned.last.as_ref());
-        let applies = rehearsal.applies;
+        let applies = dry_run.applies;
         let needed = planned.and_then(|Planned { plan, last, missing, .. }| {
             let last = last.as_ref().map(|last| (last.status, last.digest.as_str()));
             upgrade_needed(last, &plan.digest, missing)
@@ -115,10 +108,10 @@ impl Writer {
         let from = last.map(|last| last.revision);
         let to = applies.then(|| from.map_or(1, |from| from.saturating_add(1)));
         let settings = match last {
-            Some(last) => self.documents(Some(&last.settings), Some(&rehearsal.settings)),
+            Some(last) => self.documents(Some(&last.settings), Some(&dry_run.settings)),
             None => Difference::default(),
         };
-        let hooks: Vec<HookPart> = rehearsal.runs.iter().map(|run| self.run(run)).collect();
+        let hooks: Vec<HookPart> = dry_run.runs.iter().map(|run| self.run(run)).collect();
         let later = |hook: &String| HookLater { hook: hook.clone(), trigger: "afterHelm".to_owned() };
         let is_held_back = !applies && planned.is_some_and(Planned::is_held_back);
         let not_applied = (!applies).then_some(if is_held_back { ROLLED_BACK } else { MODIFIED });
@@ -131,7 +124,7 @@ impl Writer {
         let plan = planned.map(|planned| &*planned.plan).filter(|_| applies);
         let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
         notes.extend(planned.into_iter().flat_map(|it| &it.plan.notes).map(|note| self.secrets.mask_text(note)));
-        let mut problems = self.problems(rehearsal, &objects);
+        let mut problems = self.problems(dry_run, &objects);
         for change in planned.iter().flat_map(|it| &it.changes) {
             let text = self.secrets.mask_text(&change.to_string());
             match objects.iter_mut().find(|it| it.target.gvk.kind == change.kind && it.target.name == change.name) {
@@ -140,7 +133,7 @@ impl Writer {
                 None => notes.extend(applies.then(|| format!("{} {}: {text}", change.kind, change.name))),
             }
         }
-        if let Some(failure) = &rehearsal.failure {
+        if let Some(failure) = &dry_run.failure {
             let problem = self.problem(failure);
             if !problems.contains(&problem) {
                 problems.push(problem);
@@ -156,7 +149,7 @@ impl Writer {
             reason,
             settings,
             hooks,
-            hooks_later: plan.map(|_| rehearsal.after.iter().map(later).collect()).unwrap_or_default(),
+            hooks_later: plan.map(|_| dry_run.after.iter().map(later).collect()).unwrap_or_default(),
             steps: plan.map(steps::steps).unwrap_or_default(),
             stages: plan.map(steps::stages).unwrap_or_default(),
             objects,
@@ -192,9 +185,9 @@ impl Writer {
     }
 
     /// Everything that would stop the host, in the order in which it would meet it.
-    fn problems(&self, rehearsal: &DryRun, objects: &[ObjectPart]) -> Vec<ProblemPart> {
+    fn problems(&self, dry_run: &DryRun, objects: &[ObjectPart]) -> Vec<ProblemPart> {
         let mut problems = Vec::new();
-        for run in &rehearsal.runs {
+        for run in &dry_run.runs {
             problems.extend(run.failure.iter().map(|failure| self.problem(failure)));
             for (operation, fate) in &run.operations {
                 let at = |message: &str| format!("hook '{}': {message}", run.hook);

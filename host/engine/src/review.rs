@@ -3,14 +3,21 @@
 use std::collections::BTreeSet;
 
 use barbless_domain::release::scope::GuardedWrite;
-use serde::Serialize;
+use serde::{Deserialize, Deserializer, Serialize};
 
-use super::document::{Change, Document};
-use super::steps::short;
+mod document;
+pub(crate) mod resizes;
+pub(crate) mod steps;
+
+pub use document::{
+    Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Revision, Summary,
+    counted,
+};
+pub use steps::{Stage, StepPart, short};
 
 /// Internal. Everything in it may be shown.
 #[doc(hidden)]
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Review {
@@ -18,28 +25,29 @@ pub struct Review {
     #[serde(flatten)]
     pub document: Document,
     /// The permissions that the package gets, in words. Only a release in a cluster has them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub permissions: Vec<String>,
     /// Each attachment with its permissions. Only a release in a cluster has them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<String>,
     /// The revisions whose records are deleted.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pruned_revisions: Vec<u32>,
     /// The keys of Secrets that get another value or are removed, each as `Secret/NAME: KEY`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changed_secret_keys: Vec<String>,
     /// The PVCs, Namespaces and CRDs that are deleted, and the CRDs that lose fields.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deleted_data: Vec<String>,
     /// The writes that a confirmation of this plan covers.
     #[serde(skip)]
-    pub(crate) writes: BTreeSet<GuardedWrite>,
+    pub writes: BTreeSet<GuardedWrite>,
 }
 
 impl Review {
     /// `writes` are those that the gate has found. Each of them is shown.
-    pub(super) fn new(document: Document, writes: &BTreeSet<GuardedWrite>) -> Self {
+    #[must_use]
+    pub fn new(document: Document, writes: &BTreeSet<GuardedWrite>) -> Self {
         let mut review = Self {
             writes: writes.iter().cloned().chain(foreseen_writes(&document)).collect(),
             document,
@@ -57,7 +65,7 @@ impl Review {
                 }
                 GuardedWrite::DeleteData { object } => review.deleted_data.push(object.to_string()),
                 GuardedWrite::Delete { object } => {
-                    let is_restored = |it: &super::ObjectPart| {
+                    let is_restored = |it: &ObjectPart| {
                         it.target == *object && matches!(it.change, Change::Change | Change::Unchanged)
                     };
                     if review.document.objects.iter().any(is_restored) {
@@ -70,6 +78,42 @@ impl Review {
         }
         review
     }
+}
+
+/// A [`Review`] as the inspect API sends it: with the parts that commands leave out of their JSON.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct SerializedReview {
+    #[serde(flatten)]
+    review: Review,
+    #[serde(default)]
+    stages: Vec<Stage>,
+    #[serde(default)]
+    writes: BTreeSet<GuardedWrite>,
+}
+
+impl From<Review> for SerializedReview {
+    fn from(mut review: Review) -> Self {
+        let stages = std::mem::take(&mut review.document.stages);
+        let writes = std::mem::take(&mut review.writes);
+        Self { review, stages, writes }
+    }
+}
+
+impl From<SerializedReview> for Review {
+    fn from(SerializedReview { mut review, stages, writes }: SerializedReview) -> Self {
+        review.document.stages = stages;
+        review.writes = writes;
+        review
+    }
+}
+
+/// Deserializes a released field of the type `&'static str`.
+fn known_word<'de, D: Deserializer<'de>>(
+    deserializer: D,
+    words: &'static [&'static str],
+) -> Result<&'static str, D::Error> {
+    let word = String::deserialize(deserializer)?;
+    words.iter().copied().find(|it| *it == word).ok_or_else(|| serde::de::Error::unknown_variant(&word, words))
 }
 
 /// The writes that only the dry runs on the API server reveal. A Helm hook is recreated whenever it runs.

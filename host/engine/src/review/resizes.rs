@@ -11,7 +11,7 @@ const GROW: &str = "grow";
 const ORPHAN: &str = "delete, keeping its Pods and PVCs:";
 
 /// Adds them to the stages, and to the words of the StatefulSet's step.
-pub(super) fn add_steps(document: &mut Document, plan: &Plan, foreseen: &[Foreseen]) {
+pub(crate) fn add_steps(document: &mut Document, plan: &Plan, foreseen: &[Foreseen]) {
     for set in plan.objects().filter(|it| volumes::is_stateful_set(&it.target.gvk)) {
         let acts = acts_before(plan, set, foreseen);
         let name = short(&set.target);

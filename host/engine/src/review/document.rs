@@ -1,17 +1,18 @@
-//! What `barbless plan` found out, as one document: printed for people by [`super::text`], and as JSON or YAML as it is.
+//! What `barbless plan` found out, as one document: printed for people as text, and as JSON or YAML as it is.
 //!
 //! Everything in it may be shown: secrets are masked before it is made.
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::HookEvent;
-use barbless_engine::report::Exit;
-use serde::Serialize;
+use serde::{Deserialize, Deserializer, Serialize};
 
+use super::known_word;
 use super::steps::{Stage, StepPart};
 use crate::difference::Difference;
+use crate::report::Exit;
 
 /// A plan, ready to be shown.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Document {
     /// `<namespace>.<name>` of the application.
@@ -27,15 +28,15 @@ pub struct Document {
     /// Revisions.
     pub revision: Revision,
     /// Why the release has to be applied.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// Settings of the last release and of this plan.
-    #[serde(skip_serializing_if = "Difference::is_empty")]
+    #[serde(default, skip_serializing_if = "Difference::is_empty")]
     pub settings: Difference,
     /// Hooks that were run, in order.
     pub hooks: Vec<HookPart>,
     /// Hooks that run when the plan is carried out and cannot be run before.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hooks_later: Vec<HookLater>,
     /// Everything that is done to the cluster, each step after those that it waits for.
     pub steps: Vec<StepPart>,
@@ -45,28 +46,28 @@ pub struct Document {
     /// The objects.
     pub objects: Vec<ObjectPart>,
     /// What a reader should know.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
     /// What stands in the way of carrying it out.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<ProblemPart>,
     /// Counts.
     pub summary: Summary,
 }
 
 /// The revisions of a release.
-#[derive(Debug, Clone, Copy, Serialize)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Revision {
     /// The last one.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<u32>,
     /// The one that the plan makes.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<u32>,
 }
 
 /// A hook that was run.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HookPart {
     /// Its name.
@@ -74,20 +75,20 @@ pub struct HookPart {
     /// Why it runs: `onStartup`, `beforeHelm`, `synchronization`.
     pub trigger: String,
     /// Why it failed.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<ProblemPart>,
     /// What it logged.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log: Vec<String>,
     /// How it changes the values.
-    #[serde(skip_serializing_if = "Difference::is_empty")]
+    #[serde(default, skip_serializing_if = "Difference::is_empty")]
     pub values: Difference,
     /// What it asks for, in order.
     pub operations: Vec<OperationPart>,
 }
 
 /// A hook that was not run.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HookLater {
     /// Its name.
@@ -97,13 +98,13 @@ pub struct HookLater {
 }
 
 /// One operation that a hook asks for.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OperationPart {
     /// The operation in words, such as `merge-patch ConfigMap default/a`.
     pub operation: String,
     /// Why it is not allowed.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub denied: Option<ProblemPart>,
     /// What it does to the object.
     #[serde(flatten)]
@@ -111,7 +112,7 @@ pub struct OperationPart {
 }
 
 /// What becomes of an object.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Change {
     /// It is made.
@@ -170,7 +171,7 @@ impl Change {
 }
 
 /// What becomes of one object.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ObjectPart {
     /// Which.
@@ -178,53 +179,59 @@ pub struct ObjectPart {
     /// What becomes of it.
     pub change: Change,
     /// Template that it comes from.
-    #[serde(skip_serializing_if = "String::is_empty")]
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub source: String,
     /// Moments at which it runs, if it is a Helm hook.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<HookEvent>,
     /// Stable reason in PascalCase why it is refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// More about it, one sentence each.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
     /// Fields that other managers have, and what is done about each.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<FieldPart>,
     /// The live object and what it becomes.
-    #[serde(skip_serializing_if = "Difference::is_empty")]
+    #[serde(default, skip_serializing_if = "Difference::is_empty")]
     pub difference: Difference,
 }
 
 /// A field that another manager has.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FieldPart {
     /// Its path.
     pub field: String,
     /// Who has it.
     pub manager: String,
     /// `taken`, `left` or `open`.
-    pub settlement: &'static str,
+    // With a plain `str`, serde would borrow the field from its input.
+    #[serde(deserialize_with = "settlement")]
+    pub settlement: &'static std::primitive::str,
+}
+
+fn settlement<'de, D: Deserializer<'de>>(deserializer: D) -> Result<&'static str, D::Error> {
+    known_word(deserializer, &["taken", "left", "open"])
 }
 
 /// What stands in the way.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProblemPart {
     /// Stable reason in PascalCase.
     pub reason: String,
     /// What is wrong.
     pub message: String,
     /// What to do.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
     /// It is a matter of rights.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub denied: bool,
 }
 
 /// Counts of objects and hooks.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Summary {
     /// Objects to create.
@@ -329,7 +336,8 @@ impl Summary {
 }
 
 /// `1 hook`, `2 hooks`.
-pub(super) fn counted(count: usize, what: &str) -> String {
+#[must_use]
+pub fn counted(count: usize, what: &str) -> String {
     match count {
         1 => format!("1 {what}"),
         count => format!("{count} {what}s"),

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::{DeleteCause, HookEvent, Plan, Step, StepId, Work};
-use serde::Serialize;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use super::known_word;
 
 /// A step, ready to be shown.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StepPart {
     /// Its number.
@@ -15,22 +17,23 @@ pub struct StepPart {
     /// Numbers of the steps that must have ended before.
     pub after: Vec<u32>,
     /// What it does: `apply`, `ready`, `hook`, `delete`…
-    #[serde(rename = "do")]
-    pub act: &'static str,
+    // With a plain `str`, serde would borrow the field from its input.
+    #[serde(rename = "do", deserialize_with = "known_act")]
+    pub act: &'static std::primitive::str,
     /// The same in words, such as `apply ConfigMap default/a`.
     pub words: String,
     /// The object that it is about.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<ObjectRef>,
     /// Moment of a Helm hook.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub event: Option<HookEvent>,
     /// The operation is not over before it has ended.
     pub blocking: bool,
 }
 
 /// Steps that begin together.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stage {
     /// What is done, by act: `apply` and the objects.
     pub acts: Vec<(String, Vec<String>)>,
@@ -40,7 +43,7 @@ pub struct Stage {
 
 /// All steps of a plan.
 #[must_use]
-pub(super) fn steps(plan: &Plan) -> Vec<StepPart> {
+pub(crate) fn steps(plan: &Plan) -> Vec<StepPart> {
     plan.steps
         .iter()
         .map(|step| StepPart {
@@ -57,7 +60,7 @@ pub(super) fn steps(plan: &Plan) -> Vec<StepPart> {
 
 /// Steps that change the cluster, those together that begin together.
 #[must_use]
-pub(super) fn stages(plan: &Plan) -> Vec<Stage> {
+pub(crate) fn stages(plan: &Plan) -> Vec<Stage> {
     let mut levels: Vec<usize> = Vec::with_capacity(plan.steps.len());
     let mut stages: BTreeMap<usize, Stage> = BTreeMap::new();
     for step in &plan.steps {
@@ -86,6 +89,12 @@ pub(super) fn stages(plan: &Plan) -> Vec<Stage> {
     stages.into_values().collect()
 }
 
+fn known_act<'de, D: Deserializer<'de>>(deserializer: D) -> Result<&'static str, D::Error> {
+    let acts = &["stage", "define", "defined", "apply", "ready", "await", "hook", "hookEnd", "delete", "gone"];
+    known_word(deserializer, acts)
+}
+
+/// A new word also goes into [`known_act`].
 fn act(work: &Work) -> &'static str {
     match work {
         Work::Stage { .. } => "stage",
@@ -114,7 +123,7 @@ fn name(plan: &Plan, step: &Step) -> String {
 
 /// `ConfigMap/a`, `Deployment.apps/web`: the namespace is that of the application.
 #[must_use]
-pub(super) fn short(target: &ObjectRef) -> String {
+pub fn short(target: &ObjectRef) -> String {
     match target.gvk.group.as_str() {
         "" => format!("{}/{}", target.gvk.kind, target.name),
         group => format!("{}.{group}/{}", target.gvk.kind, target.name),

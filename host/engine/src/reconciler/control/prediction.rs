@@ -1,0 +1,148 @@
+//! Compares a dry run with the cluster, and describes it as a [`Review`] in which nothing is secret.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use barbless_cluster::Cluster;
+use barbless_domain::application::ApplicationInput;
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::reason::Code;
+use barbless_domain::release::conflict::Rule;
+use barbless_domain::release::scope::{InputDigests, live_secret_changes};
+use tokio::sync::broadcast;
+
+use self::writer::{LOG_LINES_MAX, Writer};
+use super::dry_run::{DryRun, dry_run};
+use crate::progress::Notice;
+use crate::reconciler::environment::instance::Instance;
+use crate::reconciler::environment::services::Services;
+use crate::redaction::Redactor;
+use crate::redaction::secrets::Secrets;
+use crate::report::Report;
+use crate::review::Review;
+use crate::run_store::shown;
+
+mod writer;
+
+/// What a plan is about, and how it is shown.
+pub struct PlanSubject {
+    pub application: String,
+    pub package: String,
+    pub version: String,
+    /// The cluster, in words.
+    pub cluster: String,
+    pub maintenance: bool,
+    pub take_over: bool,
+    pub integer_settings: Vec<String>,
+    /// Conflict rules that precede those of the input.
+    pub rules: Vec<Rule>,
+    /// Notes that precede those of the dry run.
+    pub notes: Vec<String>,
+    pub show_secrets: bool,
+}
+
+impl PlanSubject {
+    /// The subject of a dry run with this input. Secrets are masked.
+    #[must_use]
+    pub fn new(id: &ApplicationId, input: &ApplicationInput, cluster: String) -> Self {
+        Self {
+            application: id.to_string(),
+            package: input.spec.package_name.clone(),
+            version: input.version().to_owned(),
+            cluster,
+            maintenance: input.is_in_maintenance(),
+            take_over: input.requests.take_over,
+            integer_settings: input.spec.integer_settings.clone(),
+            rules: Vec::new(),
+            notes: Vec::new(),
+            show_secrets: false,
+        }
+    }
+}
+
+/// A dry run and its description.
+pub struct Prediction {
+    pub review: Review,
+    /// Those of the package, the attachments and the values.
+    pub inputs: InputDigests,
+    /// It is not redacted.
+    pub run: DryRun,
+    /// What the dry run has shown to be secret.
+    pub secrets: Arc<Secrets>,
+}
+
+impl Prediction {
+    /// Makes a dry run and describes it. The cluster of `services` must not be writable, and the settings of `input` must be
+    /// resolved.
+    ///
+    /// # Errors
+    /// If the dry run fails before any hook or template has run, or the API server does not answer.
+    pub async fn make(
+        services: Arc<Services>,
+        instance: Instance,
+        input: ApplicationInput,
+        mut subject: PlanSubject,
+    ) -> Result<Self, Report> {
+        let cluster = services.cluster.with_record_source(input.requests.take_over_from.as_deref());
+        let mut notices = services.notices.subscribe();
+        let redactor = Arc::clone(&instance.redactor);
+        let run = Box::pin(dry_run(services, instance, input)).await;
+        let mut after_render = BTreeSet::new();
+        loop {
+            match notices.try_recv() {
+                Ok((_, Notice::Progress { text })) => subject.notes.push(text),
+                // Only `afterRender` hooks leave records in a dry run, one for each render.
+                Ok((_, Notice::Ran(record))) => {
+                    let secrets = shown::secrets_of(&record, subject.show_secrets);
+                    let lines = record.log.iter().take(LOG_LINES_MAX);
+                    let lines = lines.map(|it| secrets.mask_text(&format!("hook '{}': {it}", record.hook)));
+                    let lines = Vec::from_iter(lines);
+                    subject.notes.retain(|it| !lines.contains(it));
+                    subject.notes.extend(lines);
+                    after_render.insert(record.hook.clone());
+                }
+                Ok(_) | Err(broadcast::error::TryRecvError::Lagged(_)) => {}
+                Err(_) => break,
+            }
+        }
+        let mut prediction = Box::pin(Self::describe(&cluster, run, subject, &redactor)).await?;
+        prediction.review.document.summary.hooks += after_render.len();
+        Ok(prediction)
+    }
+
+    /// Describes a finished dry run. Its plan is tried on `cluster`, which must not be writable.
+    ///
+    /// # Errors
+    /// As [`Prediction::make`].
+    pub async fn describe(
+        cluster: &Cluster,
+        mut run: DryRun,
+        subject: PlanSubject,
+        redactor: &Redactor,
+    ) -> Result<Self, Report> {
+        // Without a run there is nothing to show but the failure.
+        if run.planned.is_none() && run.runs.is_empty() {
+            let mut failure = run.failure.take();
+            failure.iter_mut().filter(|_| !subject.show_secrets).for_each(|failure| redactor.redact_failure(failure));
+            return Err(failure.unwrap_or_else(|| Code::InternalError.failure("planning produced no result")).into());
+        }
+        let foreseen = match &run.planned {
+            Some(planned) => {
+                let rules = [subject.rules.as_slice(), &run.rules].concat();
+                let cluster = cluster.with_predicted_writes(&run.writes);
+                cluster.foresee_release(&planned.plan, &rules, subject.take_over).await?
+            }
+            None => Vec::new(),
+        };
+        let notes = Vec::from_iter(subject.notes.iter().cloned().chain(run.waiting()));
+        let writer = Writer::new(subject.show_secrets, &run, &foreseen, &redactor.secrets());
+        let secrets = Arc::clone(&writer.secrets);
+        let inputs = writer.input_digests(&run, &subject.integer_settings);
+        let document = writer.document(&subject, &run, &foreseen, &notes);
+        let mut writes = run.guarded_writes.clone();
+        if run.applies {
+            writes.extend(live_secret_changes(&foreseen));
+        }
+        Ok(Self { review: Review::new(document, &writes), inputs, run, secrets })
+    }
+}
