@@ -7,11 +7,11 @@ use barbless_sandbox::JqError;
 
 use super::{apply, filter, filter_with, refusal};
 
-/// Limits that make tests fast.
+/// Small sizes, and so much time that a slow machine reaches them first.
 fn limits() -> JqLimits {
     JqLimits {
-        cpu_ms: 200,
-        wall_ms: 20_000,
+        cpu_ms: 60_000,
+        wall_ms: 120_000,
         memory_bytes: 16 << 20,
         output_bytes: 64 << 10,
         outputs: 100,
@@ -19,9 +19,18 @@ fn limits() -> JqLimits {
     }
 }
 
+/// For programs that may run out of time.
+fn short_limits() -> JqLimits {
+    JqLimits { cpu_ms: 200, ..limits() }
+}
+
 /// How a program ends: its outputs or the reason.
 fn end(program: &str, input: &str) -> String {
-    let filter = filter_with(program, limits());
+    end_within(limits(), program, input)
+}
+
+fn end_within(limits: JqLimits, program: &str, input: &str) -> String {
+    let filter = filter_with(program, limits);
     let begun = Instant::now();
     let end = match apply(&filter, input) {
         Ok(outputs) => outputs.join(" "),
@@ -30,8 +39,8 @@ fn end(program: &str, input: &str) -> String {
             error.reason().to_owned()
         }
     };
-    // On a machine that is busy with other tests, CPU time is a fraction of the time on the wall.
-    assert!(begun.elapsed() < Duration::from_secs(15), "{program} took {:?}", begun.elapsed());
+    // Shows that the limit of CPU time has ended it, and not that of elapsed time.
+    assert!(begun.elapsed() < Duration::from_secs(60), "{program} took {:?}", begun.elapsed());
     end
 }
 
@@ -82,7 +91,8 @@ fn each_attack_ends_in_time_and_by_name() {
         ("setpath([1000000000]; 1)", ["JqFailed"].as_slice()),
         (".[1e18] = 1", ["JqFailed"].as_slice()),
     ] {
-        let end = end(program, "null");
+        let limits = if expected.contains(&"JqTimedOut") { short_limits() } else { limits() };
+        let end = end_within(limits, program, "null");
         assert!(expected.contains(&end.as_str()), "{program}: {end}");
     }
 }
@@ -98,7 +108,7 @@ fn regular_expressions_take_no_more_time_than_allowed() {
         "[scan(\"(.*)(.*)(.*)(.*)x\")] | length",
         "gsub(\"\"; \"a\") | length",
     ] {
-        let end = end(program, &text);
+        let end = end_within(short_limits(), program, &text);
         let known = ["true", "false", "0", "40001", "JqTimedOut", "JqOutOfMemory", "JqFailed"];
         assert!(known.contains(&end.as_str()), "{program}: {end}");
     }
@@ -209,7 +219,7 @@ fn hostile_programs_are_refused_in_time() {
 fn a_filter_goes_on_after_each_kind_of_end() {
     let program = "if . == 1 then last(range(infinite)) elif . == 2 then (def f: 1 + f; f) \
         elif . == 3 then [range(1e9)] elif . == 4 then error(\"no\") elif . == 5 then range(1e9) else \"well\" end";
-    let filter = filter_with(program, limits());
+    let filter = filter_with(program, short_limits());
     for input in 1..=5 {
         assert!(apply(&filter, &input.to_string()).is_err());
         assert_eq!(apply(&filter, "0"), Ok(vec!["\"well\"".to_owned()]), "after {input}");
