@@ -21,6 +21,7 @@ pub(in crate::commands) async fn review(
     connection: Connection,
 ) -> Result<Review, Report> {
     release::check_name(&name).map_err(|report| report.hint("use another --name"))?;
+    plan.out.as_deref().map(plan_file::clear).transpose()?;
     let args = Install::of_plan(plan, name, connection);
     let reuses_values = plan.reuse_values || args.values.is_empty();
     let request = Request::of_chart(&args, chart, args.attachments.read()?, reuses_values, RequestPurpose::Plan)?;

@@ -13,18 +13,25 @@ use super::preview::Preview;
 const KIND: &str = "Plan";
 const FORMAT_VERSION: u64 = 1;
 
-/// It replaces only an earlier plan.
-pub(super) fn write(path: &Path, preview: &Preview) -> Result<(), Report> {
-    let existing = if path.is_file() { std::fs::read(path).unwrap_or_default() } else { Vec::new() };
+/// Deletes an earlier plan, which a pipeline would otherwise take for the result of a command that fails. It refuses other files.
+pub(super) fn clear(path: &Path) -> Result<(), Report> {
+    let existing =
+        if path.is_file() { std::fs::read(path).map_err(|error| not_writable(path, &error))? } else { Vec::new() };
     if !existing.is_empty() && !serde_json::from_slice::<Value>(&existing).is_ok_and(|it| it["kind"] == KIND) {
         return Err(Report::new(Code::BadArguments.as_str(), "the file exists, and is not a saved plan")
             .at(path.display().to_string())
             .hint("pass another path with --out, or delete the file"));
     }
+    if existing.is_empty() { Ok(()) } else { std::fs::remove_file(path).map_err(|error| not_writable(path, &error)) }
+}
+
+pub(super) fn write(path: &Path, preview: &Preview) -> Result<(), Report> {
     let file = json!({"kind": KIND, "formatVersion": FORMAT_VERSION, "scope": preview.scope, "plan": preview.review});
-    std::fs::write(path, format!("{file:#}\n")).map_err(|error| {
-        Report::of(Code::BadArguments.as_str(), &error).at(path.display().to_string()).hint("check the path of --out")
-    })
+    std::fs::write(path, format!("{file:#}\n")).map_err(|error| not_writable(path, &error))
+}
+
+fn not_writable(path: &Path, error: &std::io::Error) -> Report {
+    Report::of(Code::BadArguments.as_str(), error).at(path.display().to_string()).hint("check the path of --out")
 }
 
 pub(super) fn read(path: &Path) -> Result<PlanScope, Report> {

@@ -54,8 +54,11 @@ pub(super) async fn review(args: &Plan, manifest: &Manifest, name: &str, target:
         if args.skip_schema_validation {
             input.spec.release.get_or_insert_default().skip_schema_validation = Some(true);
         }
-        if args.history.history_max.is_some() && !id.is_module() {
-            input.spec.release.get_or_insert_default().history_limit = args.history.history_max;
+        match args.history.history_max {
+            // Not an error, because HELM_MAX_HISTORY sets it too.
+            Some(_) if id.is_module() => crate::output::tell("warning: --history-max does not apply to a module"),
+            Some(limit) => input.spec.release.get_or_insert_default().history_limit = Some(limit),
+            None => {}
         }
         let cluster = Cluster::new(harmless(target.client.clone()));
         let role = Role::Dev(DevRole {
