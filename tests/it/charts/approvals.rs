@@ -55,6 +55,11 @@ async fn an_upgrade_approves_neither_a_pending_attachment_nor_what_was_revoked()
     let revoked = run(&env, &upgrade("--attach own.yaml --set a=2"), 6).await;
     assert_eq!(revoked.matches("the installed ones have no approval").count(), 2, "{revoked}");
     assert_eq!(approvals(&env).await, []);
+
+    // One approval would cover both releases.
+    let second = run(&env, &format!("install second packages/web --yes {}", operator_flags(&env)), 6).await;
+    assert!(second.contains("the installed ones have no approval"), "{second}");
+    assert_eq!(approvals(&env).await, []);
 }
 
 #[tokio::test(flavor = "multi_thread")]

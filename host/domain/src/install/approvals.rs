@@ -1,7 +1,10 @@
 //! Which approvals `install` and `upgrade` create.
 
+use serde_json::Value;
+
 use crate::attachment::policy::{AttachmentRequest, references};
 use crate::attachment::{Content, Resolved};
+use crate::catalogue::LOCAL;
 use crate::grant::Permission;
 use crate::grant::approval::{Approval, ApprovalRequest};
 
@@ -34,6 +37,26 @@ pub fn of_permissions(
     } else {
         ApprovalAction::Create
     }
+}
+
+/// Whether an installed Application of the same package waits because its approval is gone. One approval covers the namespace, so
+/// a new one would let that Application run again.
+#[must_use]
+pub fn is_revoked_for_neighbour(request: &ApprovalRequest<'_>, neighbours: &[Value], approvals: &[Approval]) -> bool {
+    let ApprovalRequest { application, repository, package, .. } = *request;
+    let is_revoked = |neighbour: &Value| {
+        let spec = &neighbour["spec"];
+        let pending = &neighbour["status"]["pendingApproval"];
+        let source = spec["packageRepositoryName"].as_str().filter(|it| !it.is_empty()).unwrap_or(LOCAL);
+        spec["packageName"] == package
+            && source == repository
+            && pending["attachments"].is_null()
+            && pending["version"].is_string()
+            && pending["version"] == neighbour["status"]["currentVersion"]["version"]
+    };
+    let covers_package =
+        |it: &Approval| it.attachments.is_empty() && it.is_about(repository, package, application.namespace());
+    neighbours.iter().any(is_revoked) && !approvals.iter().any(covers_package)
 }
 
 /// `given` are the attachments if they come from the command's flags. `installed` are those of the revision that the operator runs.

@@ -4,7 +4,7 @@ use barbless_cluster::{Record, approval_object, attachment_approval_object};
 use barbless_domain::attachment::policy::AttachmentRequest;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::install::approvals::{ApprovalAction, of_attachments, of_permissions};
+use barbless_domain::install::approvals::{ApprovalAction, is_revoked_for_neighbour, of_attachments, of_permissions};
 use barbless_domain::release::scope::ReleaseOwner;
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
 use barbless_engine::format::text_of;
@@ -56,6 +56,11 @@ impl<'a> Approvals<'a> {
         let requested = installed.as_ref().map(|it| it.requested_permissions.as_deref().unwrap_or_default());
         decided.of_permissions =
             of_permissions(&decided.request(), requested.or(is_unknown.then_some(&[][..])), &existing);
+        if is_revoked_for_neighbour(&package, &release.neighbours, &existing)
+            && decided.of_permissions == ApprovalAction::Create
+        {
+            decided.of_permissions = ApprovalAction::LeaveRevoked;
+        }
         if let Some(attachments) = &decided.attachments
             && let Some(preview) = preview
         {

@@ -37,6 +37,8 @@ pub(super) struct Release {
     pub(super) name: String,
     pub(super) id: ApplicationId,
     pub(super) application: Option<Value>,
+    /// All Applications of its namespace.
+    pub(super) neighbours: Vec<Value>,
     /// The revisions of Barbless. Empty if the user may not read them.
     pub(super) history: Vec<Record>,
     /// Whether Helm has a release of this name.
@@ -54,6 +56,7 @@ impl Release {
             name,
             id,
             application: None,
+            neighbours: Vec::new(),
             history: Vec::new(),
             is_of_helm: false,
             unreadable: None,
@@ -74,6 +77,7 @@ impl Release {
                 let by_release = all.iter().find(|it| it["spec"]["release"]["name"] == name);
                 let by_name = || all.iter().find(|it| it["metadata"]["name"] == release.id.name());
                 (release.application, release.has_operator) = (by_release.or_else(by_name).cloned(), true);
+                release.neighbours = all;
             }
             Err(report) if report.code == Code::KindNotServed => {}
             Err(report) if report.code == Code::Forbidden => (release.has_operator, forbidden) = (true, Some(report)),
