@@ -5,6 +5,7 @@ mod commands;
 mod confirmation;
 mod listing;
 mod operator;
+mod operator_confirmation;
 mod parity;
 mod release;
 mod sources;

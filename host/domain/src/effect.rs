@@ -130,7 +130,7 @@ pub enum Effect {
         /// What the check before found.
         edits: Vec<ObjectEdit>,
     },
-    /// Internal. Remove the approval of a deletion from the object, unless it is another one by now.
+    /// Internal. Remove the approval of a deletion or the confirmation of a plan from the object, unless it is another one by now.
     #[doc(hidden)]
     ClearApproval {
         /// To be given back.

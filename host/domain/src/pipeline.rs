@@ -104,6 +104,8 @@ pub struct App {
     pending: Option<Box<PendingSubject>>,
     /// The ID of a deletion approval that has served its purpose and is removed next.
     used_approval: Option<String>,
+    /// The ID of the confirmation that the current run has removed.
+    used_confirmation: Option<String>,
     package_conditions: Tracked<Vec<StatusCondition>>,
     /// The ModuleConfig of this module has `enabled: false`.
     is_switched_off: bool,
@@ -247,6 +249,7 @@ impl App {
             retention: None,
             pending: None,
             used_approval: None,
+            used_confirmation: None,
             package_conditions: Tracked::default(),
             is_switched_off: false,
             is_namespace_terminating: false,
@@ -540,6 +543,7 @@ impl App {
             Some(Reaction::Update) => self.begin_update(Cause::UpdateStarted, now, out),
             Some(Reaction::Reschedule(cause)) => self.reschedule(cause, now, out),
             Some(Reaction::Retry) => self.retry(now, out),
+            Some(Reaction::EndBackoff) => self.end_backoff(),
             None => {}
         }
         if new.rollback_to().is_none() && self.rollback_under_way() {

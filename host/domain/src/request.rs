@@ -27,6 +27,9 @@ pub const TAKE_OVER_FROM: &str = "packages.deckhouse.io/take-over-from";
 /// Internal. `true`: the webhook admits a version that the catalog does not have yet.
 #[doc(hidden)]
 pub const AWAIT_PACKAGE: &str = "packages.deckhouse.io/await-package";
+/// Internal. What the user of a command has confirmed. The operator stays within it, and then removes it.
+#[doc(hidden)]
+pub const CONFIRMED_PLAN: &str = "packages.deckhouse.io/confirmed-plan";
 /// `true`: generated values that no release record has are read back from the existing Secrets.
 pub const KEEP_SECRETS: &str = "packages.deckhouse.io/keep-secrets";
 /// `NAME[/KEY][@TAG]`, separated by commas: the generated values of these Secrets are replaced, once for each item.

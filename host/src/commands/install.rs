@@ -7,6 +7,7 @@ use barbless_domain::attachment::AttachmentSpec;
 use barbless_domain::package::Manifest;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::PlanScope;
+use barbless_domain::request::TAKE_OVER_FROM;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::errors::refusal;
@@ -22,7 +23,7 @@ use crate::{local_package, output};
 
 mod application;
 mod approvals;
-mod confirmation;
+pub(super) mod confirmation;
 mod manifests;
 mod operator;
 pub(super) mod plan;
@@ -120,7 +121,10 @@ pub(crate) async fn install(args: &Install) -> Result<Exit, Report> {
 pub(crate) async fn upgrade(args: &Upgrade) -> Result<Exit, Report> {
     let reuses_values = args.reuse_values || (!args.reset_values && args.release.values.is_empty());
     let check = |release: &Release| {
-        if !(args.install || args.release.take_ownership || release.exists()) {
+        // Helm's records may be where this command does not look.
+        let is_elsewhere = args.release.annotation.iter().any(|(name, _)| name == TAKE_OVER_FROM);
+        let may_adopt = args.release.take_ownership && (is_elsewhere || release.unreadable.is_some());
+        if !(args.install || may_adopt || release.exists()) {
             release.require_known()?;
             return Err(release::not_found().hint("check --namespace, or add --install"));
         }

@@ -132,6 +132,9 @@ async fn a_saved_plan_applies_once_and_only_with_its_inputs() {
         assert_eq!(note(&env, release).await, "b");
         assert!(run(&env, &upgrade(values), 1).await.contains("starts from revision 1"));
     }
+    run(&env, "plan packages/web --name alone --set checked=no --out plan.json", 1).await;
+    assert!(!env.path("plan.json").exists());
+    run(&env, "upgrade typo packages/web --take-ownership --yes --no-operator", 5).await;
     assert!(run(&env, "upgrade alone packages/web --plan values.yaml", 2).await.contains("not a saved plan"));
     assert!(run(&env, "plan packages/web --name alone --out values.yaml", 2).await.contains("the file exists"));
 }

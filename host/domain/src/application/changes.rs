@@ -19,6 +19,8 @@ pub(crate) enum Reaction {
     Reschedule(Cause),
     /// What has failed or waits is tried again at once.
     Retry,
+    /// A failed step is tried again at once. An idle application stays idle.
+    EndBackoff,
 }
 
 /// The differences between two inputs.
@@ -71,6 +73,7 @@ impl Changes {
             rotations,
             deletion_approval,
             field_conflicts,
+            confirmation,
         } = &new.requests;
 
         let has_other_attachments = *patches != old.spec.patches
@@ -102,11 +105,16 @@ impl Changes {
         } else if new.release() != old.release() {
             // The running apply may be waiting for something that the new spec does not wait for.
             Some(Reaction::Reschedule(Cause::RetryRequested))
+        } else if confirmation.is_some() && *confirmation != old.requests.confirmation {
+            // Only a reconciliation that began after it may remove it.
+            Some(Reaction::Reschedule(Cause::RetryRequested))
         } else if *take_over && !old.requests.take_over && !is_module {
             // The values of the Helm release now apply, so hooks have to run again.
             Some(Reaction::Reschedule(Cause::RetryRequested))
+        } else if may_unblock || has_other_requests {
+            Some(Reaction::Retry)
         } else {
-            (may_unblock || has_other_requests).then_some(Reaction::Retry)
+            (*confirmation != old.requests.confirmation).then_some(Reaction::EndBackoff)
         };
         Self { reaction, may_unblock }
     }

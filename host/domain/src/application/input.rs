@@ -105,10 +105,11 @@ impl ApplicationInput {
         Self { spec, requests, observed, refused }
     }
 
-    /// The input for a preview: no rollback is requested, and nothing is known of an earlier process.
+    /// The input for a preview: no rollback is requested, no plan is confirmed, and nothing is known of an earlier process.
     #[must_use]
     pub fn for_preview(mut self) -> Self {
         self.requests.rollback_to = None;
+        self.requests.confirmation = None;
         self.observed.automatic_rollback = None;
         self.observed.recorded = Recorded::default();
         self.observed.is_reconciled = false;

@@ -8,6 +8,7 @@ use super::{ApplicationInput, Retention};
 use crate::event::Failure;
 use crate::release::Plan;
 use crate::release::conflict::{self, Rule};
+use crate::release::scope::PlanScope;
 
 /// For how long an application is reconciled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -43,6 +44,13 @@ impl Intent {
     #[must_use]
     pub fn is_uninstalling(&self) -> bool {
         self.input.observed.is_deleting || self.input.observed.recorded.suspension_step.is_some()
+    }
+
+    /// The plan that a command has confirmed for this input. It does not restrict an uninstall or a repair.
+    #[must_use]
+    pub fn confirmed_plan(&self) -> Option<&Arc<PlanScope>> {
+        let confirmation = self.input.requests.confirmation.as_ref()?;
+        confirmation.scope_for(&self.input).filter(|_| !self.is_uninstalling() && !self.is_change_waiting)
     }
 
     /// Whether `spec.autoRollback` asked for the rollback to this revision.

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Confirmation;
 use crate::approval::{APPROVE_DELETION, approved_id};
 use crate::event::RefusedRequest;
 use crate::limits::FIELD_CONFLICTS_BYTES;
 use crate::reason::Code;
 use crate::release::{conflict, rendering};
 use crate::request::{
-    FIELD_CONFLICTS, KEEP_SECRETS, RETRY, ROLLBACK_TO, SKIP_DELETE_HOOKS, SKIP_HOOKS, TAKE_OVER,
+    CONFIRMED_PLAN, FIELD_CONFLICTS, KEEP_SECRETS, RETRY, ROLLBACK_TO, SKIP_DELETE_HOOKS, SKIP_HOOKS, TAKE_OVER,
     TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM,
 };
 
@@ -37,6 +38,8 @@ pub struct AnnotationRequests {
     pub deletion_approval: Option<String>,
     /// [`FIELD_CONFLICTS`], which is valid or empty.
     pub field_conflicts: String,
+    /// [`CONFIRMED_PLAN`].
+    pub confirmation: Option<Confirmation>,
 }
 
 impl AnnotationRequests {
@@ -91,6 +94,14 @@ impl AnnotationRequests {
             let failure = failure.hint("remove the attachment instead");
             refused.push(RefusedRequest { place: SKIP_HOOKS.to_owned(), failure });
         }
+        let confirmation = text(CONFIRMED_PLAN).and_then(|value| {
+            let confirmation = Confirmation::read(value);
+            if confirmation.is_none() {
+                let hint = "remove it, and use the command of the operator's version";
+                refused.push(refusal(CONFIRMED_PLAN, value, "not a plan that this operator can read", hint));
+            }
+            confirmation
+        });
         let requests = Self {
             skip_delete_hooks,
             skip_hooks: skip_hooks.into_iter().collect(),
@@ -103,6 +114,7 @@ impl AnnotationRequests {
             rotations: rendering::rotation_requests(annotations),
             deletion_approval: text(APPROVE_DELETION).map(|it| approved_id(it).to_owned()),
             field_conflicts: field_conflicts.unwrap_or_default().to_owned(),
+            confirmation,
         };
         (requests, refused)
     }

@@ -149,6 +149,7 @@ impl ApplicationInput {
             keeps_secrets: live.requests.keeps_secrets,
             rotations: live.requests.rotations,
             deletion_approval: live.requests.deletion_approval,
+            confirmation: live.requests.confirmation,
             ..self.requests
         };
         let observed = Observed { retention: live.observed.retention, is_partial: false, ..self.observed };

@@ -176,14 +176,17 @@ impl App {
     }
 
     pub(super) fn retry(&mut self, now: Time, out: &mut Vec<Effect>) {
+        self.end_backoff();
+        if self.lifecycle.is_empty() {
+            self.reschedule(Cause::RetryRequested, now, out);
+        }
+    }
+
+    pub(super) fn end_backoff(&mut self) {
         for queue in self.hooks.values_mut() {
             queue.hurry();
         }
-        if self.lifecycle.is_empty() {
-            self.reschedule(Cause::RetryRequested, now, out);
-        } else {
-            self.lifecycle.hurry();
-        }
+        self.lifecycle.hurry();
     }
 
     /// Stops what the lifecycle queue is doing, apart from a suspension and a rollback: half a removal is no state to

@@ -17,6 +17,7 @@ use crate::event::Failure;
 use crate::hook::{Stage, Trigger};
 use crate::identity::ObjectRef;
 use crate::reason::Code;
+use crate::request::CONFIRMED_PLAN;
 
 #[cfg(test)]
 mod tests;
@@ -156,7 +157,7 @@ impl PlanScope {
     /// `PlanOutdated`, with each write that was not shown.
     pub fn allows(&self, writes: &BTreeSet<GuardedWrite>) -> Result<(), Failure> {
         let differences = Vec::from_iter(self.not_shown(writes));
-        if differences.is_empty() || self.base.is_none() { Ok(()) } else { Err(outdated(&differences)) }
+        if differences.is_empty() || self.base.is_none() { Ok(()) } else { Err(self.exceeded(&differences)) }
     }
 
     /// Whether the plan has shown what hooks do on this trigger. Later hooks act on objects that a preview does not have, and the
@@ -174,15 +175,26 @@ impl PlanScope {
     /// `PlanOutdated`.
     pub fn allows_hook_deletion(&self, hook: &str, object: &ObjectRef) -> Result<(), Failure> {
         let write = GuardedWrite::HookDelete { hook: hook.to_owned(), object: object.clone() };
-        if self.writes.contains(&write) { Ok(()) } else { Err(outdated(&[format!("it would also {write}")])) }
+        if self.writes.contains(&write) { Ok(()) } else { Err(self.exceeded(&[format!("it would also {write}")])) }
     }
 
-    /// Checks the package that is about to be applied.
+    /// Checks the package that is about to be applied, if the plan was made from a package.
     ///
     /// # Errors
     /// `PlanOutdated`.
     pub fn allows_package(&self, digest: &str) -> Result<(), Failure> {
-        if self.inputs.package == digest { Ok(()) } else { Err(outdated(&[OTHER_PACKAGE.to_owned()])) }
+        let is_same = self.inputs.package == digest || self.inputs.package.is_empty();
+        if is_same { Ok(()) } else { Err(self.exceeded(&[OTHER_PACKAGE.to_owned()])) }
+    }
+
+    /// The failure of a run. The Application is written by then, so its operator keeps trying.
+    fn exceeded(&self, differences: &[String]) -> Failure {
+        match self.applied_by {
+            ReleaseOwner::Operator => outdated(differences).hint(format!(
+                "run the command again and review its plan, or remove the annotation {CONFIRMED_PLAN} to apply this"
+            )),
+            ReleaseOwner::Helm | ReleaseOwner::CommandLine => outdated(differences),
+        }
     }
 
     fn not_shown<'a>(&'a self, writes: &'a BTreeSet<GuardedWrite>) -> impl Iterator<Item = String> + 'a {

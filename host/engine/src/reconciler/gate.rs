@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use barbless_cluster::RevisionFence;
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Confirmation, Intent};
 use barbless_domain::approval::{APPROVE_DELETION, PendingDecision, approved_id};
 use barbless_domain::attachment::Resolved;
 use barbless_domain::configuration::Configuration;
@@ -18,8 +18,10 @@ use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::policy::Exemptions;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::scope::PlanScope;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{Plan, PlanInput, ReleaseAction};
+use barbless_domain::request::CONFIRMED_PLAN;
 
 use super::environment::instance::DeletionApproval;
 use super::environment::{Environment, cluster_failure, locked};
@@ -75,7 +77,7 @@ pub(crate) struct Proposal {
 
 impl Proposal {
     /// Runs `decide` with the authority of this moment.
-    async fn with_authority<T>(&self, gate: &Gate, decide: impl FnOnce(&Authority<'_>) -> T) -> Result<T, Failure> {
+    async fn with_authority<T>(&self, gate: &Gate, decide: impl FnOnce(Authority<'_>) -> T) -> Result<T, Failure> {
         let (instance, PlanOrigin { package, version, requested, grant, is_loaded, attachments }) =
             (&gate.env.instance, &self.origin);
         let needs_authority = rules::needs_authority(&self.plan);
@@ -89,7 +91,7 @@ impl Proposal {
             false => Ok(()),
         };
         let exemptions = gate.exemptions();
-        Ok(decide(&Authority {
+        Ok(decide(Authority {
             version,
             grant,
             grants_on_demand: gate.env.purpose().is_some(),
@@ -100,28 +102,47 @@ impl Proposal {
             }),
             signature,
             attachments,
-            confirmed: instance.confirmed.as_deref(),
+            confirmed: None,
         }))
     }
 
     /// Checks everything but the loss of data, so that a render fails early.
     pub(crate) async fn authorize(&self, gate: &Gate) -> Result<(), Failure> {
-        let authorization = self.with_authority(gate, |it| rules::authorize(&self.plan, it, &self.findings)).await??;
+        let authorization = self.with_authority(gate, |it| rules::authorize(&self.plan, &it, &self.findings)).await??;
         record(gate, &authorization).await
     }
 
     /// What [`Self::admit`] would answer. It records nothing.
-    pub(crate) async fn foresee(&self, gate: &Gate, data: (DeletionRule, DataAtRisk)) -> Result<(), Answer> {
-        self.decide(gate, data).await.map(drop)
+    pub(crate) async fn foresee(
+        &self,
+        gate: &Gate,
+        intent: &Intent,
+        data: (DeletionRule, DataAtRisk),
+    ) -> Result<(), Answer> {
+        self.decide(gate, intent, data).await.map(drop)
     }
 
-    async fn decide(&self, gate: &Gate, data: (DeletionRule, DataAtRisk)) -> Result<AdmittedPlan, Answer> {
-        self.with_authority(gate, |it| rules::admit(Arc::clone(&self.plan), it, &self.findings, data)).await?
+    async fn decide(
+        &self,
+        gate: &Gate,
+        intent: &Intent,
+        data: (DeletionRule, DataAtRisk),
+    ) -> Result<AdmittedPlan, Answer> {
+        let confirmed = confirmed_plan(&gate.env, intent, self.plan.action).map(|it| &**it);
+        let admit = |authority: Authority<'_>| {
+            rules::admit(Arc::clone(&self.plan), &Authority { confirmed, ..authority }, &self.findings, data)
+        };
+        self.with_authority(gate, admit).await?
     }
 
     /// Passes the gate. An approval of its deletions is bound to the objects before this returns.
-    pub(crate) async fn admit(&self, gate: &Gate, data: (DeletionRule, DataAtRisk)) -> Result<AdmittedPlan, Answer> {
-        let admitted = self.decide(gate, data).await?;
+    pub(crate) async fn admit(
+        &self,
+        gate: &Gate,
+        intent: &Intent,
+        data: (DeletionRule, DataAtRisk),
+    ) -> Result<AdmittedPlan, Answer> {
+        let admitted = self.decide(gate, intent, data).await?;
         record(gate, admitted.authorization()).await?;
         record_deletion(&gate.env, admitted.deletion()).await?;
         Ok(admitted)
@@ -158,6 +179,15 @@ pub(crate) async fn record_deletion(env: &Environment, verdict: &DeletionVerdict
     Ok(())
 }
 
+/// The confirmed plan that an operation of this kind has to stay within: that of this process, or that in the Application.
+pub(crate) fn confirmed_plan<'a>(
+    env: &'a Environment,
+    intent: &'a Intent,
+    action: ReleaseAction,
+) -> Option<&'a Arc<PlanScope>> {
+    env.instance.confirmed.as_ref().or_else(|| intent.confirmed_plan().filter(|_| action != ReleaseAction::Uninstall))
+}
+
 /// What happens if an operation of this kind destroys data.
 pub(crate) fn deletion_rule(env: &Environment, intent: &Intent, action: ReleaseAction) -> DeletionRule {
     let is_unattended = |configuration: &Configuration| configuration.unattended_deletion;
@@ -179,7 +209,7 @@ pub(crate) async fn data_at_risk(
     mut at_risk: DataAtRisk,
 ) -> Result<(DeletionRule, DataAtRisk), Failure> {
     let (cluster, rule) = (&env.cluster, deletion_rule(env, intent, plan.action));
-    if rule != DeletionRule::Allowed || env.instance.confirmed.is_some() {
+    if rule != DeletionRule::Allowed || confirmed_plan(env, intent, plan.action).is_some() {
         at_risk.deleted = Box::pin(cluster.endangered_by(plan, also)).await.map_err(cluster_failure)?;
     }
     // Read here and not taken from the watch, which may not have seen yet that the approval was withdrawn.
@@ -208,15 +238,19 @@ pub(crate) async fn propose(
     })
 }
 
-/// Removes the approval with this ID. After an error, the next reconciliation tries again.
+/// Removes the approval or confirmation with this ID. After an error, the next reconciliation tries again.
 pub(crate) async fn clear_approval(env: &Environment, approval: &str) {
     let (cluster, id) = (&env.cluster, &env.id);
     let cleared = async {
-        match cluster.application_annotations(id).await?.remove(APPROVE_DELETION) {
-            Some(live) if approved_id(&live) == approval => {
-                cluster.replace_annotation(id, APPROVE_DELETION, &live, None).await
-            }
-            _ => Ok(false),
+        let annotations = cluster.application_annotations(id).await?;
+        let used = annotations.iter().find(|(name, live)| match name.as_str() {
+            APPROVE_DELETION => approved_id(live) == approval,
+            CONFIRMED_PLAN => Confirmation::read(live).is_some_and(|it| it.id() == approval),
+            _ => false,
+        });
+        match used {
+            Some((name, live)) => cluster.replace_annotation(id, name, live, None).await,
+            None => Ok(false),
         }
     };
     if let Err(error) = cleared.await {

@@ -7,7 +7,7 @@ use barbless_cluster::{Record, SeenApplication};
 use barbless_domain::attachment::{self, AttachmentSpec};
 use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
-use barbless_domain::request::TAKE_OVER;
+use barbless_domain::request::{CONFIRMED_PLAN, TAKE_OVER};
 use barbless_domain::values::integers::{self, Integers};
 use barbless_engine::report::{Exit, Report, printable};
 use serde::Deserialize as _;
@@ -38,6 +38,7 @@ impl Draft {
                 all_annotations = live["metadata"]["annotations"].as_object().cloned().unwrap_or_default();
                 // It has a copy of an earlier spec.
                 all_annotations.remove("kubectl.kubernetes.io/last-applied-configuration");
+                all_annotations.remove(CONFIRMED_PLAN);
             }
             None if release.is_of_helm && !args.take_ownership => {
                 return Err(Report::new(Code::ReleaseOfHelm.as_str(), "Helm manages a release of this name")
@@ -81,6 +82,11 @@ impl Draft {
             Some(refused) => Err(Report::from(refused.failure).at(refused.place).exit(Exit::Usage)),
             None => Ok(draft),
         }
+    }
+
+    pub(super) fn annotate(&mut self, name: &str, value: String) {
+        self.object["metadata"]["annotations"][name] = value.as_str().into();
+        self.annotations.insert(name.to_owned(), value);
     }
 
     /// As the reconciler reads it.

@@ -1,14 +1,29 @@
 //! Gets the user's consent to a plan, and makes sure that the plan still holds when it is given.
 
+use barbless_domain::application::Confirmation;
 use barbless_domain::reason::Code;
+use barbless_domain::release::scope::PlanScope;
 use barbless_engine::report::Report;
+use serde_json::Value;
 
 use super::preview::Preview;
-use super::{Request, terminal};
+use super::{Request, release, terminal};
+use crate::output;
 
 /// Fails if `--plan` names another plan than this one.
 pub(super) fn check_saved(request: &Request<'_>, preview: &Preview) -> Result<(), Report> {
     Ok(request.saved_plan.as_ref().map_or(Ok(()), |saved| saved.covers(&preview.scope))?)
+}
+
+/// The annotation that binds the operator to a plan. `application` is the object as it is about to be stored.
+pub(in crate::commands) fn for_operator(application: &Value, shown: &PlanScope) -> Result<Option<String>, Report> {
+    let annotation = Confirmation::annotation(&release::parse(application)?.input(), shown, jiff::Timestamp::now());
+    if annotation.is_none() {
+        output::tell(
+            "warning: the plan is too large for an annotation, so the operator compares only a loss of data with it",
+        );
+    }
+    Ok(annotation)
 }
 
 /// Asks once, unless a flag answers. No flag but `--allow-data-loss` confirms a loss of data.

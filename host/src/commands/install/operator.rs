@@ -9,7 +9,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
-use barbless_domain::request::ROTATE_SECRETS;
+use barbless_domain::request::CONFIRMED_PLAN;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::status::Operator;
@@ -21,7 +21,7 @@ use super::approvals::Approvals;
 use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release, create_namespace};
 use super::repository::Repository;
-use super::{Request, ask, confirmation, terminal};
+use super::{Request, ask, ask_if_allowed, confirmation, terminal};
 use crate::commands::debug::Session;
 use crate::output;
 
@@ -89,22 +89,34 @@ pub(super) async fn apply(
 
     create_namespace(session, request.args, release).await?;
     Box::pin(repository.write(session, request)).await?;
-    let rotated_from = preview.as_ref().filter(|it| rotates(&draft, it)).and_then(|it| it.scope.base.as_ref());
-    let rotated_from = rotated_from.map(|it| it.number);
-    let written = Box::pin(submit::write(session, request, release, draft, &approvals)).await?;
+    let scope = preview.as_ref().map(|it| &it.scope);
+    let written = Box::pin(submit::write(session, request, release, draft, &approvals, scope)).await?;
+    let replaced = preview.as_ref().and_then(|it| replaced_in_same_generation(release, &written, it));
     let confirmed = preview.as_ref().and_then(|it| it.data_loss.as_ref()).map(|it| it.objects.clone());
-    Box::pin(follow(session, release, &written, confirmed, rotated_from, request.timeout())).await?;
+    Box::pin(follow(session, release, &written, confirmed, replaced, request.timeout())).await?;
     terminal::succeeded(session, request, release, preview.as_ref().map(|it| &*it.secrets)).await
 }
 
-/// Whether the flags ask for a rotation that changes a Secret.
-fn rotates(draft: &Draft, preview: &Preview) -> bool {
-    draft.annotations.contains_key(ROTATE_SECRETS) && !preview.review.changed_secret_keys.is_empty()
+/// The revision that a plan replaces although the spec stays the same, as for a rotation or a missing object.
+fn replaced_in_same_generation(release: &Release, written: &Value, preview: &Preview) -> Option<u32> {
+    let is_same = release.application.as_ref()?["metadata"]["generation"] == written["metadata"]["generation"];
+    let applies = preview.review.document.action != "none";
+    preview.scope.base.as_ref().filter(|_| is_same && applies).map(|it| it.number)
 }
 
-/// Whether a revision after this one is deployed.
-async fn is_deployed_after(session: &Session, release: &Release, revision: u32) -> Result<bool, Report> {
-    let last = ask(session, session.cluster.latest_release(&release.id)).await?;
+/// Whether the operator has removed the confirmation, or a revision after this one is deployed.
+async fn is_replaced(
+    session: &Session,
+    release: &Release,
+    written: &Value,
+    live: &Value,
+    revision: u32,
+) -> Result<bool, Report> {
+    let is_confirmed = |application: &Value| application["metadata"]["annotations"][CONFIRMED_PLAN].is_string();
+    if is_confirmed(written) && !is_confirmed(live) {
+        return Ok(true);
+    }
+    let last = ask_if_allowed(session, session.cluster.latest_release(&release.id)).await?.flatten();
     Ok(last.is_some_and(|it| it.revision > revision && it.status == ReleaseStatus::Deployed))
 }
 
@@ -123,13 +135,13 @@ fn operator_may_succeed(request: &Request<'_>, report: &Report, draft: &Draft) -
 }
 
 /// Shows the status until `written` is applied, or gone if it is being deleted. `confirmed` are the objects whose deletion the
-/// user has seen. An annotation does not change the generation, so a rotation is done only after the revision `rotated_from`.
+/// user has seen. If the generation has stayed, the status may be that of the revision `replaced`.
 pub(super) async fn follow(
     session: &Session,
     release: &Release,
     written: &Value,
     mut confirmed: Option<Vec<String>>,
-    rotated_from: Option<u32>,
+    replaced: Option<u32>,
     timeout: Duration,
 ) -> Result<(), Report> {
     let target = ObjectRef::of(written).map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
@@ -147,8 +159,8 @@ pub(super) async fn follow(
         }
         let progress = Progress::of(&live);
         if progress == Progress::Applied && !is_deleting {
-            match rotated_from {
-                Some(revision) if !is_deployed_after(session, release, revision).await? => {}
+            match replaced {
+                Some(revision) if !is_replaced(session, release, written, &live, revision).await? => {}
                 _ => return Ok(()),
             }
         }
@@ -187,6 +199,7 @@ fn hint(reason: &str) -> &'static str {
         Some(Code::ClusterScopeNotGranted | Code::NotGranted | Code::ForeignNamespace) => {
             "approvals count only if the package's grant has `asApproved: true`; the operator retries by itself"
         }
+        Some(Code::PlanOutdated) => "run the command again, and review its plan",
         Some(Code::RolledBack) => {
             "the rollback holds until the templates render something else; change the version or the values"
         }

@@ -1,9 +1,11 @@
 //! Decisions that follow from the fields that release 0.1.0 lacked: retention, drift correction and used approvals.
 
 use super::*;
+use crate::application::Confirmation;
 use crate::approval::{DeletionRequest, PendingDecision};
 use crate::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use crate::identity::ObjectRef;
+use crate::release::scope::{InputDigests, PlanScope, ReleaseOwner};
 
 fn input(desired: Desired, change: impl FnOnce(&mut ApplicationInput)) -> Event {
     let mut input = ApplicationInput::from(desired);
@@ -114,6 +116,28 @@ fn a_pending_deletion_is_shown_until_it_is_approved_and_the_approval_is_then_rem
     world.settle();
     assert!(world.take_log().ends_with(&["Apply", "ClearApproval", "afterHelm a"].map(String::from)));
     assert_eq!(world.app.pending_deletion(), None);
+}
+
+#[test]
+fn a_confirmation_starts_one_reconciliation_which_removes_it() {
+    let mut world = installed();
+    let scope = PlanScope {
+        release: "demo/a".to_owned(),
+        applied_by: ReleaseOwner::Operator,
+        base: None,
+        inputs: InputDigests::default(),
+        permissions: [].into(),
+        writes: [].into(),
+    };
+    let text = Confirmation::annotation(world.app.input().unwrap(), &scope, jiff::Timestamp::UNIX_EPOCH).unwrap();
+    world.send(input(desired("1.0.0"), |it| it.requests.confirmation = Confirmation::read(&text)));
+    assert_eq!(world.app.intent().confirmed_plan().map(|it| &**it), Some(&scope));
+    world.settle();
+    assert!(world.take_log().ends_with(&["afterHelm a", "ClearApproval"].map(String::from)));
+
+    world.send(input(desired("1.0.0"), |_| {}));
+    world.settle();
+    assert_eq!(world.take_log(), [""; 0]);
 }
 
 #[test]

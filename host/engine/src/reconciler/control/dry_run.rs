@@ -163,7 +163,7 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
         let admission = async {
             let assessment = planned.assess(&parts.release, &intent).await?;
             result.guarded_writes.extend(planned.guarded_writes(&assessment.at_risk));
-            planned.admit(&parts.release, assessment.rule, assessment.at_risk).await
+            planned.admit(&parts.release, &intent, assessment.rule, assessment.at_risk).await
         };
         let refusal = if result.applies { Box::pin(admission).await.err() } else { None };
         let rules = planned.conflict_rules(&intent);
@@ -234,7 +234,7 @@ impl DryRunPerformer {
             Effect::EnsureCrds { .. } if goal != Goal::Plan => {
                 // The scope of the module's own kinds is known only with its CRDs, so a survey checks its bindings again.
                 env.instance.auto_grant.iter().for_each(|it| it.findings().granted.clear());
-                Box::pin(crds::ensure(release, true)).await?;
+                Box::pin(crds::ensure(release, &intent, true)).await?;
                 if goal == Goal::Survey {
                     Box::pin(load::load(packages, &intent, intent.input.version())).await?;
                     load::adopt(packages, &intent)?;

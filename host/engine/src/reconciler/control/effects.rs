@@ -138,7 +138,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::CheckEnabled { platform, .. } => Box::pin(async move {
             check_enabled(packages, intent, &platform).await.map_or_else(Answer::Failed, Answer::Requirements)
         }),
-        Effect::EnsureCrds { .. } => Box::pin(crds::ensure(release, false).map(done)),
+        Effect::EnsureCrds { .. } => Box::pin(crds::ensure(release, intent, false).map(done)),
         Effect::SetWebhooks { registered, .. } => Box::pin(async move {
             let set =
                 if registered { webhooks::register(&parts.webhooks).await } else { webhooks::unregister(env).await };

@@ -22,11 +22,14 @@ use crate::reconciler::package::jq::JqPatches;
 
 /// What happens if a run destroys data. A delete hook has the rule of its removal.
 pub(crate) fn rule(env: &Environment, intent: &Intent, trigger: &Trigger) -> DeletionRule {
-    let action = match trigger {
+    gate::deletion_rule(env, intent, action_of(trigger))
+}
+
+fn action_of(trigger: &Trigger) -> ReleaseAction {
+    match trigger {
         Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm) => ReleaseAction::Uninstall,
         _ => ReleaseAction::Upgrade,
-    };
-    gate::deletion_rule(env, intent, action)
+    }
 }
 
 /// What the operations of one run may delete.
@@ -39,7 +42,8 @@ pub(crate) struct OperationRules {
 impl OperationRules {
     /// `env` is that of the application, also for a hook of an attachment.
     pub(crate) fn new(env: &Environment, intent: &Intent, trigger: &Trigger) -> Self {
-        let confirmed = env.instance.confirmed.clone().filter(|it| it.shows_hooks(trigger));
+        let confirmed =
+            gate::confirmed_plan(env, intent, action_of(trigger)).filter(|it| it.shows_hooks(trigger)).cloned();
         Self { deletion: rule(env, intent, trigger), confirmed }
     }
 }

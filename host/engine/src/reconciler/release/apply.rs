@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::progress::{MANAGER, reporting_options};
 use super::{Release, executor, lasting};
 use crate::reconciler::package::{transition, unrecorded};
-use crate::reconciler::{health, records};
+use crate::reconciler::{gate, health, records};
 use crate::redaction::sources::copied_secrets;
 
 /// What a new revision stores beside its objects, and how they are applied. See [`NewRevision`] for the fields.
@@ -44,13 +44,13 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
     let Some(planned) = release.cache().planned.clone() else {
         return Err(Code::InternalError.failure("nothing was rendered").into());
     };
-    if let Some(confirmed) = &release.env.instance.confirmed {
+    if let Some(confirmed) = gate::confirmed_plan(&release.env, intent, planned.plan.action) {
         confirmed.allows_package(&planned.package_digest)?;
     }
     // Before the gate, whose reads would fail on the first kind that is forbidden.
     check_rbac(release, &planned.plan, token).await?;
     let assessment = Box::pin(planned.assess(release, intent)).await?;
-    let admitted = Box::pin(planned.admit(release, assessment.rule, assessment.at_risk)).await?;
+    let admitted = Box::pin(planned.admit(release, intent, assessment.rule, assessment.at_risk)).await?;
     let computed = release.packages.computed();
     let settings = release.packages.documents().settings;
     let patches = release.packages.patches();

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::limits;
@@ -23,7 +24,7 @@ use crate::reconciler::webhooks::Conversions;
 
 /// Creates and updates the definitions of the package in force, and waits until they are established. It can be dropped at
 /// any point. A dry run serves no webhook, so its definitions get no conversion.
-pub(crate) async fn ensure(release: &Release, is_dry_run: bool) -> Result<(), Answer> {
+pub(crate) async fn ensure(release: &Release, intent: &Intent, is_dry_run: bool) -> Result<(), Answer> {
     let package = release.packages.current()?;
     let files = Arc::clone(&package.package);
     let (mut definitions, warnings) = tokio::task::spawn_blocking(move || read_crds(&files))
@@ -47,7 +48,8 @@ pub(crate) async fn ensure(release: &Release, is_dry_run: bool) -> Result<(), An
         let proposal =
             Box::pin(propose(&release.gate, package.origin(), input, PlanOptions::default(), Vec::new())).await?;
         // The administrator who enables a module decides what its CRDs are.
-        let admitted = Box::pin(proposal.admit(&release.gate, (DeletionRule::Allowed, DataAtRisk::default()))).await?;
+        let admitted =
+            Box::pin(proposal.admit(&release.gate, intent, (DeletionRule::Allowed, DataAtRisk::default()))).await?;
         let (mut options, reported) =
             reporting_options(release, limits::DEFINITIONS_DEADLINE, &CancellationToken::new());
         // The status tracks releases, and this is none.

@@ -53,7 +53,7 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
     }
     // No object is deleted, and the executor skips an edit whose correction would scale PVCs away.
     let data = (DeletionRule::NeedsApproval(intent.input.observed.generation), DataAtRisk::default());
-    let admitted = Box::pin(planned.proposal.admit(&release.gate, data)).await?;
+    let admitted = Box::pin(planned.proposal.admit(&release.gate, intent, data)).await?;
     let (rules, mut corrected) = (intent.drift_rules(admitted.plan())?, Vec::new());
     for edit in edits {
         if Box::pin(executor::undo_edit(&release.env.cluster, &admitted, &rules, edit))

@@ -135,11 +135,12 @@ impl Planned {
     pub(crate) async fn admit(
         &self,
         release: &Release,
+        intent: &Intent,
         rule: DeletionRule,
         at_risk: DataAtRisk,
     ) -> Result<AdmittedPlan, Answer> {
         let is_incomplete = !self.without_template.is_empty();
-        Box::pin(self.proposal.admit(&release.gate, (rule, at_risk))).await.map_err(|mut answer| {
+        Box::pin(self.proposal.admit(&release.gate, intent, (rule, at_risk))).await.map_err(|mut answer| {
             if let Some(failure) = answer.failure_mut().filter(|it| it.reason == APPROVAL_REQUIRED && is_incomplete) {
                 failure.message += "; cause: templates are missing from the package (if its folder is incomplete, repair it and restart the operator)";
             }

@@ -68,7 +68,7 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
     } else {
         Box::pin(gate::data_at_risk(env, intent, &proposal.plan, &[], DataAtRisk::default())).await?
     };
-    let admitted = Box::pin(proposal.admit(&release.gate, data)).await?;
+    let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
     // In the order of the plan, which has a Namespace or a CRD before the objects that need it.
     for target in admitted.plan().objects.iter().map(|it| &it.target).filter(|it| missing.contains(*it)) {
         if Box::pin(executor::recreate(&env.cluster, &admitted, target)).await.map_err(cluster_failure)? {

@@ -79,7 +79,7 @@ pub(crate) async fn foresee(
     is_needed(release, intent, history, revision)?;
     let PreparedRollback { proposal, .. } = Box::pin(prepare_rollback(release, intent, history, revision)).await?;
     let data = Box::pin(gate::data_at_risk(&release.env, intent, &proposal.plan, &[], DataAtRisk::default())).await?;
-    let pending = match Box::pin(proposal.foresee(&release.gate, data)).await {
+    let pending = match Box::pin(proposal.foresee(&release.gate, intent, data)).await {
         Ok(()) => None,
         Err(Answer::NeedsApproval(pending)) => match pending.subject {
             PendingSubject::Deletion(deletion) => Some(deletion),
@@ -234,7 +234,7 @@ async fn apply_rollback(
     }
     let plan = &proposal.plan;
     let data = Box::pin(gate::data_at_risk(&release.env, intent, plan, &[], DataAtRisk::default())).await?;
-    let admitted = Box::pin(proposal.admit(&release.gate, data)).await?;
+    let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
     check_rbac(release, plan, token).await?;
     let rules = intent.conflict_rules(
         plan,

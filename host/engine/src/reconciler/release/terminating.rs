@@ -91,7 +91,7 @@ async fn delete_outside(release: &Release, intent: &Intent, token: &Cancellation
         skip_hooks: true,
     });
     let data = Box::pin(gate::data_at_risk(&release.env, intent, &removal, &[], DataAtRisk::default())).await?;
-    let admitted = Box::pin(without_authority(removal).admit(&release.gate, data)).await?;
+    let admitted = Box::pin(without_authority(removal).admit(&release.gate, intent, data)).await?;
     let deadline = intent.input.release().timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
     let (options, reported) = reporting_options(release, deadline, token);
     let result = Box::pin(executor::remove_objects(cluster, &admitted, options)).await;

@@ -5,8 +5,8 @@ use barbless_domain::attachment;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
-use barbless_domain::release::scope;
-use barbless_domain::request::RETRY;
+use barbless_domain::release::scope::{self, PlanScope};
+use barbless_domain::request::{CONFIRMED_PLAN, RETRY};
 use barbless_engine::report::Report;
 use serde_json::Value;
 
@@ -14,24 +14,28 @@ use crate::commands::debug::Session;
 use crate::commands::install::application::Draft;
 use crate::commands::install::approvals::{self, Approvals};
 use crate::commands::install::release::Release;
-use crate::commands::install::{Request, ask};
+use crate::commands::install::{Request, ask, confirmation};
 
-/// Returns the Application as it was written.
+/// Returns the Application as it was written. The operator has to stay within `confirmed`.
 pub(super) async fn write(
     session: &Session,
     request: &Request<'_>,
     release: &Release,
     mut draft: Draft,
     approvals: &Approvals<'_>,
+    confirmed: Option<&PlanScope>,
 ) -> Result<Value, Report> {
     if release.application.as_ref().is_some_and(|it| Progress::of(it) != Progress::Applied) {
-        draft.annotations.insert(RETRY.to_owned(), jiff::Timestamp::now().to_string());
+        draft.annotate(RETRY, jiff::Timestamp::now().to_string());
     }
     let mut created = Vec::new();
     let attempt = async {
         let dry_run = Cluster::new(harmless(session.cluster.client().clone()));
         let stored = send(session, &dry_run, release, &draft).await?;
         Box::pin(require_fields(session, request, &draft, &stored)).await?;
+        if let Some(annotation) = confirmed.map(|it| confirmation::for_operator(&stored, it)).transpose()?.flatten() {
+            draft.annotate(CONFIRMED_PLAN, annotation);
+        }
         approvals.create(session, &mut created).await?;
         send(session, &session.cluster, release, &draft).await
     };
