@@ -19,6 +19,10 @@ fn is_confirmed(application: &Value) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_that_becomes_due_after_the_confirmation_waits_for_a_new_one() {
     let (env, _running) = with_operator(&[EXTRA]).await;
+    env.configure(
+        &json!({}),
+        &json!([{"packages": ["web"], "asApproved": true}, {"packages": ["db"], "asRequested": true}]),
+    );
     let upgrade = |flags: &str| format!("upgrade web packages/web --install --yes {flags} {}", operator_flags(&env));
     run(&env, &upgrade(""), 0).await;
     env.wait_for_application("web", "the confirmation is used", |it| !is_confirmed(it)).await;
@@ -43,6 +47,10 @@ async fn a_deletion_that_becomes_due_after_the_confirmation_waits_for_a_new_one(
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_that_leaves_the_spec_returns_once_its_plan_is_applied() {
     let (env, _running) = with_operator(&[EXTRA]).await;
+    env.configure(
+        &json!({}),
+        &json!([{"packages": ["web"], "asApproved": true}, {"packages": ["db"], "asRequested": true}]),
+    );
     let upgrade = format!("upgrade web packages/web --install --yes {}", operator_flags(&env));
     run(&env, &upgrade, 0).await;
     let switch = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "switch"}});

@@ -39,24 +39,19 @@ pub fn of_permissions(
     }
 }
 
-/// Whether an installed Application of the same package waits because its approval is gone. One approval covers the namespace, so
-/// a new one would let that Application run again.
+/// Whether the package is installed in the namespace without an approval. One approval covers the namespace, so a new one would
+/// undo a revocation.
 #[must_use]
 pub fn is_revoked_for_neighbour(request: &ApprovalRequest<'_>, neighbours: &[Value], approvals: &[Approval]) -> bool {
     let ApprovalRequest { application, repository, package, .. } = *request;
-    let is_revoked = |neighbour: &Value| {
+    let is_installed = |neighbour: &Value| {
         let spec = &neighbour["spec"];
-        let pending = &neighbour["status"]["pendingApproval"];
         let source = spec["packageRepositoryName"].as_str().filter(|it| !it.is_empty()).unwrap_or(LOCAL);
-        spec["packageName"] == package
-            && source == repository
-            && pending["attachments"].is_null()
-            && pending["version"].is_string()
-            && pending["version"] == neighbour["status"]["currentVersion"]["version"]
+        spec["packageName"] == package && source == repository && !neighbour["status"]["currentVersion"].is_null()
     };
     let covers_package =
         |it: &Approval| it.attachments.is_empty() && it.is_about(repository, package, application.namespace());
-    neighbours.iter().any(is_revoked) && !approvals.iter().any(covers_package)
+    neighbours.iter().any(is_installed) && !approvals.iter().any(covers_package)
 }
 
 /// `given` are the attachments if they come from the command's flags. `installed` are those of the revision that the operator runs.
