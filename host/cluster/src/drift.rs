@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::application::MANAGER;
 use crate::limits::CONFLICT_RETRIES;
+use crate::release::other_release;
 use crate::request::{Target, label, metadata};
 use crate::{Cluster, Error};
 
@@ -82,9 +83,15 @@ impl Cluster {
             label(live, INSTANCE_LABEL) == Some(&application.label()) && metadata(live, "deletionTimestamp").is_none()
         };
         for _ in 0..CONFLICT_RETRIES {
-            let live =
-                self.get_in(&at).await?.filter(|live| is_ours(live) && !changes_nothing(&expected, live, MANAGER));
-            let Some(live) = live else { return Ok(None) };
+            let Some(live) = self.get_in(&at).await?.filter(is_ours) else { return Ok(None) };
+            if let Some(owner) = other_release(application, &live) {
+                let state = EditState::Taken(owner);
+                let edit = ObjectEdit { target: object.target.clone(), fields: Vec::new(), fingerprint: 0, state };
+                return Ok(Some((edit, false)));
+            }
+            if changes_nothing(&expected, &live, MANAGER) {
+                return Ok(None);
+            }
             match self.compare(&at, expected.clone(), &live, rules, undo).await {
                 Err(error) if error.is_lost_race() => {}
                 outcome => return outcome,

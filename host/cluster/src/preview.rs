@@ -27,7 +27,8 @@ use crate::limits::PARALLEL;
 use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
 use crate::release::{
-    claimed_by, foreign_owner, is_immutable, is_job, must_be_ours, other_release, owner_before_deletion, with_creator,
+    claimed_by, foreign_owner, is_immutable, is_job, must_be_ours, other_release, owner_before_deletion,
+    owner_by_label, with_creator,
 };
 use crate::request::Target;
 use crate::{Cluster, helm_marks};
@@ -234,7 +235,9 @@ impl Look<'_> {
         if let Some(live) = &live {
             let owned = seen.role != Role::Definition && must_be_ours(target, object);
             let is_taken = self.take_over && helm_marks(live).is_some_and(|marks| marks.are_of(self.application));
+            let takes_back = self.take_over && seen.role == Role::Object;
             let owner = match owned {
+                true if takes_back => owner_by_label(self.application, target, live, managed || is_taken),
                 true => foreign_owner(self.application, target, live, managed || is_taken),
                 false => claimed_by(self.application, target, live),
             };

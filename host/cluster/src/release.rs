@@ -44,7 +44,7 @@ pub(crate) use data_loss::DataLossFinder;
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
 pub(crate) use ownership::{
-    claimed_by, foreign_owner, must_be_ours, other_release, owner_before_deletion, with_creator,
+    claimed_by, foreign_owner, must_be_ours, other_release, owner_before_deletion, owner_by_label, with_creator,
 };
 pub use pods::PodTrouble;
 
@@ -339,9 +339,10 @@ impl ReleaseError {
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {
         match self {
-            Self::NotOurs { .. } => {
-                Some("remove or rename these objects, or label them as this application's to adopt them")
-            }
+            Self::NotOurs { .. } => Some(
+                "remove or rename these objects, or label them as this application's to adopt them; if Helm has taken \
+                     one from this release, an upgrade with the annotation packages.deckhouse.io/take-over takes it back",
+            ),
             Self::FieldConflict { .. } => Some(
                 "have the other field manager release the fields, remove them from the templates, or resolve the \
                  conflict with the annotation packages.deckhouse.io/field-conflicts of the Application \

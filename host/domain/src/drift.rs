@@ -117,6 +117,8 @@ pub enum EditState {
     WouldDeleteData,
     /// The API server refuses the release's object, with this reason.
     Rejected(String),
+    /// This other release has taken the object.
+    Taken(String),
 }
 
 /// Internal. The result of a drift correction.

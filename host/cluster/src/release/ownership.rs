@@ -41,6 +41,16 @@ pub(crate) fn foreign_owner(
     live: &Value,
     managed: bool,
 ) -> Option<String> {
+    owner_by_label(application, target, live, managed).or_else(|| other_release(application, live))
+}
+
+/// As [`foreign_owner`], but an object that has our label is ours whatever Helm's marks say. A take-over gets it back.
+pub(crate) fn owner_by_label(
+    application: &ApplicationId,
+    target: &ObjectRef,
+    live: &Value,
+    managed: bool,
+) -> Option<String> {
     if belongs_to_host(application, target, live).is_some() {
         return Some("the host".to_owned());
     }
@@ -72,11 +82,10 @@ pub(crate) fn foreign_owner(
 /// application deletes only what it has applied itself: Helm's marks are not enough.
 pub(crate) fn owner_before_deletion(application: &ApplicationId, target: &ObjectRef, live: &Value) -> Option<String> {
     foreign_owner(application, target, live, application.is_module() || target.namespace == application.namespace())
-        .or_else(|| other_release(application, live))
 }
 
 /// The other release that Helm's marks on a live object name. `helm install --take-ownership` rewrites the marks and leaves
-/// our label, so the label alone does not allow a deletion. Marks that only our own templates have set do not count.
+/// our label, so the label alone does not allow a write. Marks that only our own templates have set do not count.
 pub(crate) fn other_release(application: &ApplicationId, live: &Value) -> Option<String> {
     let marks = helm_marks(live).filter(|it| !it.are_of(application))?;
     let fields = [RELEASE_NAME, RELEASE_NAMESPACE].map(|key| format!("f:{key}"));
@@ -195,7 +204,9 @@ impl Run<'_> {
             // Helm's marks are taken for ours where the operator has asked for that.
             let is_marked = || helm_marks(object).is_some_and(|marks| marks.are_of(self.application()));
             let of_helm = take_over && (hooks_of_helm.contains(&hook_identity(target)) || is_marked());
+            let takes_back = take_over && plan.objects().any(|it| it.target == *target);
             let owner = match own {
+                true if takes_back => owner_by_label(self.application(), target, object, of_helm || is_managed(target)),
                 true => foreign_owner(self.application(), target, object, of_helm || is_managed(target)),
                 false => claimed_by(self.application(), target, object),
             };

@@ -41,8 +41,7 @@ impl Run<'_> {
         let Some(uid) = uid else {
             return self
                 .delete_if(target, propagation, |live| {
-                    let owner = foreign_owner(self.application(), target, live, false)
-                        .or_else(|| other_release(self.application(), live))?;
+                    let owner = foreign_owner(self.application(), target, live, false)?;
                     Some(format!("it belongs to {owner}"))
                 })
                 .await;

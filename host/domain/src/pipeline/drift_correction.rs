@@ -137,6 +137,7 @@ impl App {
                 EditState::Rejected(reason) => {
                     return Some(format!("{}: the API server refuses to apply it ({reason})", edit.target));
                 }
+                EditState::Taken(owner) => return Some(format!("{}: it now belongs to {owner}", edit.target)),
                 _ if !self.corrects_drift() => return Some(drift::describe(&edit.target, &edit.fields)),
                 EditState::WouldDeleteData => "that would delete PVCs",
                 EditState::Correctable if self.corrections.is_contested(edit) => CONTESTED,
