@@ -17,6 +17,7 @@ mod missing_package;
 mod mistakes;
 mod namespaces;
 mod neighbours;
+mod other_releases;
 pub(crate) mod permission_approval;
 mod pod_security;
 mod policy;

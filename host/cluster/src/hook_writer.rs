@@ -7,6 +7,7 @@ use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::grant::policy::hook_manager;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::release::access::ReleaseAccess;
 
 use crate::release::DataLossFinder;
 use crate::{Cluster, ForeseenOperation, Jq, WriteCheck};
@@ -19,10 +20,16 @@ pub struct HookWriter {
 }
 
 impl HookWriter {
-    /// A writer whose every write passes `check`.
+    /// A writer whose every write passes `check`. `access` protects a release that the application has not adopted.
     #[must_use]
-    pub fn new(cluster: &Cluster, application: &ApplicationId, check: Arc<dyn WriteCheck>) -> Self {
-        Self { cluster: cluster.with_write_check(check), application: application.clone() }
+    pub fn new(
+        cluster: &Cluster,
+        application: &ApplicationId,
+        access: ReleaseAccess,
+        check: Arc<dyn WriteCheck>,
+    ) -> Self {
+        let cluster = Cluster { release_access: access, ..cluster.with_write_check(check) };
+        Self { cluster, application: application.clone() }
     }
 
     /// The objects with data that these operations would delete, with their UIDs. An operation that cannot be examined yet,

@@ -114,6 +114,8 @@ pub struct Cluster {
     record_key: record::CurrentKey,
     /// See [`Self::with_write_check`].
     write_check: Option<Arc<dyn WriteCheck>>,
+    /// See [`HookWriter::new`].
+    release_access: barbless_domain::release::access::ReleaseAccess,
     /// See [`Self::with_predicted_writes`].
     predicted: Option<PredictedWrites>,
 }
@@ -149,6 +151,7 @@ impl Cluster {
             revision_fence: None,
             record_key: record::CurrentKey::default(),
             write_check: None,
+            release_access: barbless_domain::release::access::ReleaseAccess::Own,
             predicted: None,
             inner: Arc::new(Inner {
                 client: retry::with_retries(&client),

@@ -21,6 +21,7 @@ use crate::Cluster;
 use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES};
+use crate::release::other_release;
 use crate::request::{Target, label, metadata};
 use crate::write_recovery::Written;
 
@@ -294,6 +295,7 @@ impl Work<'_> {
         }
         let sets = Box::pin(self.cluster.sets_of_claim(&self.operation.target)).await?;
         grant::allows_claim(self.application, self.operation, &sets).into_result()?;
+        sets.iter().try_for_each(|set| self.check_release(set))?;
         let mut pause = CONFLICT_PAUSE;
         let mut in_doubt = false;
         match Box::pin(self.merge_into_watched_copy()).await {
@@ -332,6 +334,7 @@ impl Work<'_> {
             return None;
         }
         grant::allows_object(self.application, self.operation, &copy).into_result().ok()?;
+        self.check_release(&copy).ok()?;
         let after = patch::merge(Value::clone(&copy), patch).ok().filter(|after| *after != *copy)?;
         self.check_replacement(&copy, &copy, &after).await.ok()?;
         Some(self.send_replacement(&copy, &copy, after).await)
@@ -355,8 +358,19 @@ impl Work<'_> {
         let live = self.cluster.get_in(&self.target()).await?;
         if let Some(live) = &live {
             grant::allows_object(self.application, self.operation, live).into_result()?;
+            self.check_release(live)?;
         }
         Ok(live)
+    }
+
+    /// Refuses what the grant takes for the application's own: an object that Helm has taken from its release, and one of a
+    /// release of the same name that it has not adopted.
+    fn check_release(&self, live: &Value) -> Result<(), Refusal> {
+        let unadopted = || self.cluster.release_access.other_owner(self.application, live);
+        match other_release(self.application, live).or_else(unadopted) {
+            Some(owner) => Err(Refusal::bad(Code::ForeignObject.as_str(), format_args!("it belongs to {owner}"))),
+            None => Ok(()),
+        }
     }
 
     async fn check_write(&self, before: Option<&Value>, after: &Value) -> Result<(), Refusal> {

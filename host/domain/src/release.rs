@@ -17,6 +17,8 @@ use crate::operation::Propagation;
 use crate::reason::Code;
 
 mod accept;
+#[doc(hidden)]
+pub mod access;
 pub mod adoption;
 #[doc(hidden)]
 pub mod claims;

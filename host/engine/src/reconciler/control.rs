@@ -76,7 +76,7 @@ struct Parts {
 impl Parts {
     fn new(services: Arc<Services>, instance: Instance, events: inbox::EventSender) -> Arc<Self> {
         let (id, cluster) = (instance.id.clone(), services.cluster.clone());
-        let env = Arc::new(Environment { id, cluster, services, instance, events });
+        let env = Arc::new(Environment { id, cluster, services, instance, events, access: Arc::default() });
         let gate = Arc::new(Gate::new(env.clone()));
         let packages = Arc::new(Packages::new(env.clone(), gate.clone()));
         let bindings = Arc::new(Bindings::new(env.clone(), packages.clone()));

@@ -7,6 +7,7 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::grant::Denial;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
+use barbless_domain::release::access::ReleaseAccess;
 use jiff::Timestamp;
 
 use self::auto_grant::Purpose;
@@ -27,7 +28,7 @@ pub(crate) mod seed;
 pub(crate) mod services;
 pub(crate) mod stop;
 
-/// It has no state of the reconciliation. Each part keeps its own.
+/// Apart from `access`, it has no state of the reconciliation. Each part keeps its own.
 pub(crate) struct Environment {
     pub(crate) id: ApplicationId,
     /// That of `services`.
@@ -35,6 +36,8 @@ pub(crate) struct Environment {
     pub(crate) services: Arc<Services>,
     pub(crate) instance: Instance,
     pub(crate) events: inbox::EventSender,
+    /// Shared with the environments of attachments.
+    pub(crate) access: Arc<Mutex<ReleaseAccess>>,
 }
 
 impl Environment {
@@ -45,7 +48,22 @@ impl Environment {
             services.sandbox = services.sandbox.with_overrides(limits.clone());
         }
         let (id, cluster, instance) = (self.id.clone(), self.cluster.clone(), self.instance.for_attachments());
-        Self { id, cluster, services: Arc::new(services), instance, events: self.events.clone() }
+        Self {
+            id,
+            cluster,
+            services: Arc::new(services),
+            instance,
+            events: self.events.clone(),
+            access: Arc::clone(&self.access),
+        }
+    }
+
+    pub(crate) fn release_access(&self) -> ReleaseAccess {
+        locked(&self.access).clone()
+    }
+
+    pub(crate) fn set_release_access(&self, access: ReleaseAccess) {
+        *locked(&self.access) = access;
     }
 
     pub(crate) fn notice(&self, mut notice: Notice) {

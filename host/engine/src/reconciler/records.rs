@@ -13,6 +13,10 @@ use serde_json::{Map, Value};
 
 use super::environment::{Environment, cluster_failure};
 
+mod claim;
+
+pub(crate) use claim::continued_history;
+
 /// The name of an application in [`SIGN_RECORDS`].
 #[must_use]
 pub fn signing_name(id: &ApplicationId) -> String {
@@ -70,7 +74,7 @@ pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) ->
     intent.input.release().check_name(&env.id)?;
     let source = source(env, intent);
     let cluster = env.cluster.with_record_source(source);
-    let mut history = history(env, intent).await?;
+    let mut history = continued_history(env, intent).await?;
     // The grant is needed only until the records are moved.
     if let Some(denied) = requested_source(env, intent).filter(|_| source.is_none())
         && history.iter().all(|it| it.written_by_helm)

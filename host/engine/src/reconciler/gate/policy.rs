@@ -69,6 +69,7 @@ pub(crate) fn hook_writer(gate: &Arc<Gate>, PlanOrigin { grant, version, .. }: P
     HookWriter::new(
         &gate.env.cluster,
         &gate.env.id,
+        gate.env.release_access(),
         Arc::new(OperationCheck { gate: Arc::clone(gate), grant, version }),
     )
 }

@@ -52,7 +52,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let grant = packages.env.instance.grant_for(&requested);
     let mut loaded = Box::pin(link(packages, (compiled, loan), (requested, grant), None)).await?;
     // The package is good; that the API server does not answer passes.
-    let history = records::history(&packages.env, intent).await.map_err(transient)?;
+    let history = records::continued_history(&packages.env, intent).await.map_err(transient)?;
     let mut suspended = records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?;
     let name = &loaded.package.manifest.name;
     let foreign = suspended.take_if(|it| it.is_left_behind && it.package.as_ref().is_some_and(|it| it != name));
@@ -71,6 +71,12 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     // A bare chart without hooks has only what an approval gives it. The gate checks its Helm delete hooks.
     if !(intent.is_uninstalling() && loaded.package.source.is_bare_chart() && loaded.package.components.is_empty()) {
         approvals::check(&packages.env, &loaded.package.manifest, &loaded.requested).await?;
+    }
+    let has_hooks = !loaded.hooks.is_empty() || loaded.attachments.packages().any(|it| !it.hooks.is_empty());
+    let is_first = history.is_empty() && !packages.env.id.is_module() && !intent.is_uninstalling();
+    if has_hooks && is_first && !intent.input.requests.take_over {
+        // The render would refuse a release of somebody else too, but hooks run before it.
+        Box::pin(records::read(&packages.env, intent, false)).await.map_err(transient)?;
     }
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     for record in &history {

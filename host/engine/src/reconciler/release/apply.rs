@@ -8,6 +8,7 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
+use barbless_domain::release::access::ReleaseAccess;
 use barbless_domain::release::spec::ReleaseSpec;
 use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history, scope};
 use barbless_domain::values::Patches;
@@ -145,6 +146,7 @@ pub(super) async fn deploy(
         return Err(scope::overtaken().into());
     }
     result.map_err(deploy_failure)?;
+    release.env.set_release_access(ReleaseAccess::Own);
     Box::pin(unrecorded::note_recorded(&release.packages, content.patches)).await;
     release.cache().lasting = Some(lasting(plan.inventory()));
     release.packages.data().transition.record(state, is_rollback, holds);
