@@ -24,5 +24,6 @@ mod policy;
 mod predicted_writes;
 mod records;
 mod removal_ownership;
+mod renaming;
 mod retention;
 mod settings_from;

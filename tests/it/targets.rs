@@ -88,6 +88,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
         "wants all that happened within five seconds; a watch that broke shows the rest later",
     ),
     ("hooks::patches::conflicts_are_repeated_and_not_for_ever", "counts the attempts at a conflict that it makes"),
+    ("safety::renaming::a_rename_goes_on_after_a_crash_at_each_write", "lets one write of each process through"),
     ("hostile::", "spends its minute in the sandbox; what it asks of the API others ask, too"),
     ("operator::observability::", "count reconciliations, of which a fault makes more"),
     ("operator::chart::", "is about rights, and asks the API past the faults"),

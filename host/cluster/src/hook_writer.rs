@@ -1,16 +1,22 @@
 //! The way in which the operations of hooks reach the cluster.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use barbless_domain::event::Failure;
 use barbless_domain::gate::AdmittedOperations;
+use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::grant::policy::hook_manager;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::operation::{Action, Operation, OperationResult};
 use barbless_domain::release::access::ReleaseAccess;
+use barbless_domain::release::rename::Obstacle;
 
+use crate::former_marks::{is_written_by_hooks, rename_marks};
 use crate::release::DataLossFinder;
-use crate::{Cluster, ForeseenOperation, Jq, WriteCheck};
+use crate::request::label;
+use crate::{Cluster, Error, ForeseenOperation, Jq, WriteCheck};
 
 /// Internal. Applies the operations of one application's hooks. It cannot be built without a check.
 #[derive(Debug)]
@@ -35,28 +41,89 @@ impl HookWriter {
     /// The objects with data that these operations would delete, with their UIDs. An operation that cannot be examined yet,
     /// for example because it depends on an earlier one, is left to [`Self::apply`].
     pub async fn endangered_by(&self, operations: &[Operation], jq: &dyn Jq) -> BTreeMap<ObjectRef, String> {
-        let mut finder = DataLossFinder::new(&self.cluster, &self.application);
+        let mut finders = BTreeMap::new();
         let mut found = BTreeMap::new();
         for operation in operations {
-            found.extend(Box::pin(finder.endangered_by(operation, jq)).await.unwrap_or_default());
+            let Ok(Write { application, operation }) = Box::pin(self.attribute(operation)).await else { continue };
+            let finder = finders.entry(application).or_insert_with(|| DataLossFinder::new(&self.cluster, application));
+            found.extend(Box::pin(finder.endangered_by(&operation, jq)).await.unwrap_or_default());
         }
         found
     }
 
     /// See [`Cluster::perform`]. It fails if it would delete data that was not admitted, or if that cannot be found out.
     pub async fn apply(&self, operation: &Operation, jq: &dyn Jq, admitted: &AdmittedOperations) -> OperationResult {
+        let Write { application, operation } = match Box::pin(self.attribute(operation)).await {
+            Ok(write) => write,
+            Err(failure) => return failed(failure),
+        };
         if admitted.is_restricted() {
-            let mut finder = DataLossFinder::new(&self.cluster, &self.application);
-            let deleted = Box::pin(finder.endangered_by(operation, jq)).await;
+            let mut finder = DataLossFinder::new(&self.cluster, application);
+            let deleted = Box::pin(finder.endangered_by(&operation, jq)).await;
             if let Err(failure) = deleted.and_then(|it| admitted.check(&it)) {
-                return OperationResult::Failed { reason: failure.reason, message: failure.message };
+                return failed(failure);
             }
         }
-        self.cluster.perform(&self.application, &hook_manager(&self.application), operation, jq).await
+        self.cluster.perform(application, &hook_manager(application), &operation, jq).await
     }
 
     /// See [`Cluster::foresee_operation`].
     pub async fn foresee(&self, operation: &Operation, jq: &dyn Jq) -> ForeseenOperation {
-        self.cluster.foresee_operation(&self.application, &hook_manager(&self.application), operation, jq).await
+        match Box::pin(self.attribute(operation)).await {
+            Ok(Write { application, operation }) => {
+                self.cluster.foresee_operation(application, &hook_manager(application), &operation, jq).await
+            }
+            Err(failure) => ForeseenOperation { result: failed(failure), before: None, after: None },
+        }
     }
+
+    /// Hooks run before the plan of a rename is admitted, and must not change whose an object is. So they write an object of
+    /// the former Application under its name.
+    async fn attribute<'a>(&'a self, operation: &'a Operation) -> Result<Write<'a>, Failure> {
+        let failure = |error: Error| Failure::new(error.reason(), error.chain());
+        let Some(former) = self.former_owner(&operation.target).await.map_err(failure)? else {
+            return Ok(Write { application: &self.application, operation: Cow::Borrowed(operation) });
+        };
+        if self.cluster.application_exists(former).await.map_err(failure)? {
+            return Err(Obstacle::Exists.failure(former.release_name(), former.name()));
+        }
+        let mut operation = operation.clone();
+        if let Action::Create { object }
+        | Action::CreateIfNotExists { object }
+        | Action::CreateOrUpdate { object }
+        | Action::Apply { object }
+        | Action::MergePatch { patch: object } = &mut operation.action
+        {
+            rename_marks(&self.application, former, object);
+        }
+        Ok(Write { application: former, operation: Cow::Owned(operation) })
+    }
+
+    /// The former Application that has an object, or the StatefulSet of a PVC. It makes no request unless there is one.
+    async fn former_owner(&self, target: &ObjectRef) -> Result<Option<&ApplicationId>, Error> {
+        let former = self.cluster.release_access.former();
+        if former.is_empty() {
+            return Ok(None);
+        }
+        let mut objects = match self.cluster.get(target).await {
+            Err(Error::KindNotServed { .. }) => Vec::new(),
+            live => Vec::from_iter(live?),
+        };
+        objects.extend(self.cluster.sets_of_claim(target).await?);
+        let labelled = objects.iter().find_map(|it| label(it, INSTANCE_LABEL));
+        Ok(former.iter().find(|application| match labelled {
+            Some(name) => name == application.name(),
+            None => objects.iter().any(|it| is_written_by_hooks(application, it)),
+        }))
+    }
+}
+
+/// An operation, and the application under whose name it is made.
+struct Write<'a> {
+    application: &'a ApplicationId,
+    operation: Cow<'a, Operation>,
+}
+
+fn failed(failure: Failure) -> OperationResult {
+    OperationResult::Failed { reason: failure.reason, message: failure.message }
 }

@@ -20,6 +20,7 @@ mod discovery;
 mod drift;
 mod error;
 mod event;
+mod former_marks;
 mod gate;
 mod hook_writer;
 mod input;
@@ -65,6 +66,8 @@ pub use discovery::Resource;
 pub use drift::Edit;
 pub use error::{ApiError, Cause, ConflictingField, Error, FieldConflict};
 pub use event::EventType;
+#[doc(hidden)]
+pub use former_marks::renamed;
 pub use gate::Fence;
 #[doc(hidden)]
 pub use hook_writer::HookWriter;

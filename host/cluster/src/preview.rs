@@ -31,7 +31,7 @@ use crate::release::{
     owner_by_label, with_creator,
 };
 use crate::request::Target;
-use crate::{Cluster, helm_marks};
+use crate::{Cluster, helm_marks, renamed};
 
 /// Field manager of what a release applies.
 const MANAGER: &str = "barbless";
@@ -102,7 +102,7 @@ type Work<'a> = BoxFuture<'a, Result<Foreseen, Error>>;
 impl Cluster {
     /// What carrying out a plan would do to each object, in the order of the plan: definitions, hooks, objects, what
     /// goes, what stays. `rules` are those of the operator for fields of other managers. With `take_over`, what hooks of
-    /// Helm's release of the same name left is ours.
+    /// Helm's release of the same name left is ours, and so is the release of a renamed Application.
     ///
     /// # Assumptions
     /// The client of this cluster is [`harmless`].
@@ -116,12 +116,16 @@ impl Cluster {
             |it: &ObjectRef| (it.gvk.group.clone(), it.gvk.kind.clone(), it.namespace.clone(), it.name.clone());
         let managed: BTreeSet<_> = plan.previous.iter().map(identity).collect();
         let rules: Vec<Rule> = rules.iter().cloned().chain(conflict::own_rules(&plan.objects)).collect();
-        let (hooks_of_helm, managers_of_helm) = match take_over {
+        let (hooks_of_helm, mut managers_of_helm) = match take_over {
             true => (self.hooks_of_helm(&plan.application).await?, self.managers_of_helm(plan).await?),
             false => (BTreeSet::new(), BTreeSet::new()),
         };
         let application = &plan.application;
-        let look = Look { cluster: self, application, defined, rules, hooks_of_helm, managers_of_helm, take_over };
+        let former = if take_over { Box::pin(self.former_applications(application)).await? } else { Vec::new() };
+        // An earlier rename has patched the marks, and this one patches them again before the apply.
+        managers_of_helm.extend((!former.is_empty()).then(|| MANAGER.to_owned()));
+        let look =
+            Look { cluster: self, application, former, defined, rules, hooks_of_helm, managers_of_helm, take_over };
         let look = &look;
 
         let mut hooks: BTreeMap<&ObjectRef, (&HelmHook, Vec<HookEvent>)> = BTreeMap::new();
@@ -173,6 +177,8 @@ impl Cluster {
 struct Look<'a> {
     cluster: &'a Cluster,
     application: &'a ApplicationId,
+    /// The Applications whose objects become ours first.
+    former: Vec<ApplicationId>,
     /// Kinds that the release defines.
     defined: BTreeSet<(String, String)>,
     rules: Vec<Rule>,
@@ -232,7 +238,8 @@ impl Look<'_> {
             let outlook = PlannedChange::Left("it exists, and is only created".to_owned());
             return Ok(Foreseen { outlook, ..seen });
         }
-        if let Some(live) = &live {
+        let as_renamed = live.clone().map(|it| renamed(&self.former, self.application, target, it));
+        if let Some(live) = &as_renamed {
             let owned = seen.role != Role::Definition && must_be_ours(target, object);
             let is_taken = self.take_over && helm_marks(live).is_some_and(|marks| marks.are_of(self.application));
             let takes_back = self.take_over && seen.role == Role::Object;
@@ -262,7 +269,7 @@ impl Look<'_> {
             seen.outlook = outlook;
             return Ok(seen);
         }
-        let mut object = with_creator(self.application, target, object, seen.before.as_ref()).into_owned();
+        let mut object = with_creator(self.application, target, object, as_renamed.as_ref()).into_owned();
         if let Some(replicas) = Directives::of(&object).replicas_on_creation
             && let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut)
         {
@@ -405,6 +412,7 @@ impl Look<'_> {
         };
         match self.live(&hook.target).await? {
             Live::Found(_, live) => {
+                let live = renamed(&self.former, self.application, &hook.target, live);
                 if let Some(owner) = foreign_owner(self.application, &hook.target, &live, of_helm) {
                     seen.outlook = not_ours(&hook.target, &owner);
                 } else {

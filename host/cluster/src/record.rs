@@ -37,6 +37,7 @@ mod identity;
 mod listing;
 mod managers;
 mod manifest;
+mod rename;
 mod signature;
 mod sources;
 mod store;

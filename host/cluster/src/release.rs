@@ -44,7 +44,8 @@ pub(crate) use data_loss::DataLossFinder;
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
 pub(crate) use ownership::{
-    claimed_by, foreign_owner, must_be_ours, other_release, owner_before_deletion, owner_by_label, with_creator,
+    claimed_by, creator, foreign_owner, must_be_ours, other_release, owner_before_deletion, owner_by_label,
+    with_creator,
 };
 pub use pods::PodTrouble;
 

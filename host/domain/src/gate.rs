@@ -18,6 +18,7 @@ use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
 use crate::grant::{self, Grant};
 use crate::identity::{ApplicationId, ObjectRef};
 use crate::reason::Code;
+use crate::release::rename::Rename;
 use crate::release::scope::{self, GuardedWrite, PlanScope};
 use crate::release::{HookEvent, Plan, ReleaseAction};
 
@@ -59,6 +60,8 @@ pub struct PlanFindings {
     pub violations: Vec<Violation>,
     /// The keys of the release's Secrets that the plan changes.
     pub secret_changes: BTreeSet<GuardedWrite>,
+    /// The first step, if the plan continues the release of a deleted Application.
+    pub rename: Option<Rename>,
 }
 
 /// The data that a plan would destroy, as read from the cluster.
@@ -127,9 +130,16 @@ pub struct AdmittedPlan {
     plan: Arc<Plan>,
     authorization: Authorization,
     deletion: DeletionVerdict,
+    rename: Option<Rename>,
 }
 
 impl AdmittedPlan {
+    /// See [`PlanFindings::rename`].
+    #[must_use]
+    pub fn rename(&self) -> Option<&Rename> {
+        self.rename.as_ref()
+    }
+
     /// The plan.
     #[must_use]
     pub fn plan(&self) -> &Plan {
@@ -175,7 +185,7 @@ pub fn admit(
         confirmed.allows(&guarded_writes(&plan, findings, &at_risk))?;
     }
     let deletion = check_deletion(&plan, rule, at_risk)?;
-    Ok(AdmittedPlan { plan, authorization, deletion })
+    Ok(AdmittedPlan { plan, authorization, deletion, rename: findings.rename.clone() })
 }
 
 /// The writes of a plan that [`admit`] compares with a confirmed one.

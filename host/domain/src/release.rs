@@ -48,6 +48,8 @@ pub mod object_names;
 mod order;
 mod output;
 mod removal;
+#[doc(hidden)]
+pub mod rename;
 pub mod rendering;
 #[doc(hidden)]
 pub mod revision;

@@ -5,7 +5,7 @@ use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::ReleaseStatus;
 
-use super::{Record, store, suspended};
+use super::{Record, rename, store, suspended};
 use crate::Cluster;
 use crate::error::Error;
 use crate::request::label;
@@ -15,6 +15,9 @@ impl Record {
     #[doc(hidden)]
     #[must_use]
     pub fn unadopted_owner(history: &[Self]) -> Option<OtherOwner> {
+        if !Self::former_applications(&history.last()?.application, history).is_empty() {
+            return Some(OtherOwner::OtherApplication);
+        }
         // An uninstall that has begun is finished: half a release is of no use to its owner.
         let current = Self::awaiting_adoption(history).filter(|it| it.status != ReleaseStatus::Uninstalling)?;
         Some(if current.is_standalone() { OtherOwner::CommandLine } else { OtherOwner::Helm })
@@ -61,6 +64,16 @@ impl Cluster {
             return Ok(Some(other.to_owned()));
         }
         let saved = self.get(&suspended::secret_ref(application)).await?;
-        Ok(saved.and_then(|it| suspended::saved_by_other(application, &it).map(str::to_owned)))
+        let Some(name) = saved.as_ref().and_then(|it| suspended::saved_by_other(application, it)) else {
+            return Ok(None);
+        };
+        // A state whose Application and PVCs are gone only waits for the garbage collector.
+        let is_abandoned = match rename::namesake(application, name) {
+            Some(other) => {
+                matches!(self.suspended_release(&other).await, Ok(None)) && !self.application_exists(&other).await?
+            }
+            None => false,
+        };
+        Ok((!is_abandoned).then(|| name.to_owned()))
     }
 }

@@ -108,7 +108,7 @@ impl Record {
     }
 
     /// Helm stores the templates of a chart; we never do.
-    fn has_templates(&self) -> bool {
+    pub(super) fn has_templates(&self) -> bool {
         self.document.get("chart").is_some_and(|chart| chart["templates"].get(0).is_some())
     }
 

@@ -158,7 +158,7 @@ pub(crate) fn with_creator<'o>(
     object
 }
 
-fn creator(application: &ApplicationId) -> String {
+pub(crate) fn creator(application: &ApplicationId) -> String {
     format!("{}/{}", application.namespace(), application.label())
 }
 

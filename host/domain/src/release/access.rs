@@ -19,6 +19,8 @@ pub enum ReleaseAccess {
     NotInstalled,
     /// The records are those of the command line or of another Application.
     NotAdopted,
+    /// It continues the release of these deleted Applications. The objects keep their marks until a plan is admitted.
+    Renaming(Vec<ApplicationId>),
 }
 
 impl ReleaseAccess {
@@ -26,6 +28,15 @@ impl ReleaseAccess {
     #[must_use]
     pub fn of(has_records: bool, take_over: bool) -> Self {
         if has_records || take_over { Self::Own } else { Self::NotInstalled }
+    }
+
+    /// The Applications whose release it continues.
+    #[must_use]
+    pub fn former(&self) -> &[ApplicationId] {
+        match self {
+            Self::Renaming(former) => former,
+            Self::Own | Self::NotInstalled | Self::NotAdopted => &[],
+        }
     }
 
     /// The owner of a live object that has the marks of the application's release name, and still is not its own.
@@ -38,7 +49,7 @@ impl ReleaseAccess {
             && annotations[RELEASE_NAMESPACE] == application.namespace();
         let is_from_plan = labels[INSTANCE_LABEL].is_string() && labels[HERITAGE_LABEL].is_string();
         let is_foreign = match self {
-            Self::Own => false,
+            Self::Own | Self::Renaming(_) => false,
             Self::NotInstalled => is_of_helm,
             Self::NotAdopted => is_of_helm || is_from_plan,
         };

@@ -33,6 +33,7 @@ pub(crate) mod jq;
 mod link;
 pub(crate) mod load;
 mod process_options;
+pub(crate) mod renamed;
 pub(crate) mod requirements;
 pub(crate) mod settings;
 pub(crate) mod transition;
@@ -72,6 +73,8 @@ pub(crate) struct PackageData {
     pub(crate) applied: Option<Computed>,
     /// The attachments that were last found to lack an approval.
     pub(crate) unapproved: Option<Arc<[Resolved]>>,
+    /// Whether the values are those of the release that the application takes over from a renamed one.
+    pub(crate) continues_renamed: bool,
     /// The last change of the release's version or settings.
     pub(crate) transition: Transition,
     /// The objects that lifecycle hooks have written since the last apply.

@@ -6,6 +6,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
+use barbless_domain::release::rename::Obstacle;
 use barbless_domain::release::{ReleaseStatus, adoption};
 use barbless_domain::request::TAKE_OVER;
 use barbless_domain::values::Patches;
@@ -15,7 +16,7 @@ use super::environment::{Environment, cluster_failure};
 
 mod claim;
 
-pub(crate) use claim::continued_history;
+pub(crate) use claim::{continued_history, unrecorded_of_former};
 
 /// The name of an application in [`SIGN_RECORDS`].
 #[must_use]
@@ -34,9 +35,20 @@ pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
     ))
 }
 
-/// The revisions of the application, oldest first. A forged one stops all but a deletion: going on without it would lose the
-/// generated values.
+/// The revisions of the application, oldest first. They are not its own while a rename is unfinished.
 pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
+    let history = labelled_history(env, intent).await?;
+    match Record::former_applications(&env.id, &history).first() {
+        Some(other) if !intent.is_uninstalling() => {
+            Err(Obstacle::NotRequested.failure(env.id.release_name(), other.name()))
+        }
+        _ => Ok(history),
+    }
+}
+
+/// The revisions with the application's label. A forged one stops all but a deletion: going on without it would lose the
+/// generated values.
+async fn labelled_history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
     let mut history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
     if intent.input.requests.take_over && intent.mode == ReconcileMode::Continuous {
         // A preview has no key, and must read these records as the operator does.
@@ -85,11 +97,7 @@ pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) ->
     if history.iter().all(|it| it.written_by_helm)
         && let Some(other) = Box::pin(cluster.release_claimant(&env.id)).await.map_err(cluster_failure)?
     {
-        let name = env.id.release_name();
-        return Err(Code::ReleaseOfApplication.failure(format!("release '{name}' belongs to Application '{other}'")).hint(format!(
-            "create this Application with another spec.release.name; if '{other}' was deleted, an Application of that name \
-             resumes its release"
-        )));
+        return Err(claim::refusal(env, &other).await);
     }
     if (take_over || history.is_empty())
         && let Some(theirs) = cluster.helm_release(&env.id).await.map_err(cluster_failure)?

@@ -32,6 +32,7 @@ pub(crate) mod planning;
 mod progress;
 pub(crate) mod remaining;
 pub(crate) mod removal;
+mod rename;
 pub(crate) mod repair;
 pub(crate) mod rollback;
 mod stored;

@@ -131,7 +131,10 @@ async fn live_object(env: &Environment, target: &ObjectRef, is_referenced: bool)
     match Box::pin(env.cluster.get(target)).await {
         Err(barbless_cluster::Error::KindNotServed { .. }) => Ok(None),
         Err(error) if is_referenced && matches!(error.code(), Some(400 | 403)) => Ok(None),
-        live => live.map_err(cluster_failure),
+        live => {
+            let access = env.release_access();
+            Ok(live.map_err(cluster_failure)?.map(|it| barbless_cluster::renamed(access.former(), &env.id, target, it)))
+        }
     }
 }
 

@@ -122,7 +122,9 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
             uses_hooks: !facts.hooks.is_empty() || !hook_values.is_empty(),
         };
         let newer = Box::pin(unrecorded::read(packages, intent, stored)).await.map_err(transient)?;
-        hook_values = newer.unwrap_or(hook_values);
+        let of_former = Box::pin(records::unrecorded_of_former(&packages.env, &history)).await.map_err(transient)?;
+        hook_values = newer.or(of_former).unwrap_or(hook_values);
+        packages.data().continues_renamed = !packages.env.release_access().former().is_empty();
     }
     let mut data = packages.data();
     data.released_settings =

@@ -18,7 +18,7 @@ use barbless_template as template;
 use serde_json::{Map, Value};
 
 use super::load::transient;
-use super::{LoadedPackage, Packages};
+use super::{LoadedPackage, Packages, renamed};
 use crate::reconciler::environment::Environment;
 use crate::reconciler::records;
 use crate::report::failure_of;
@@ -29,6 +29,7 @@ pub(crate) async fn configure(packages: &Packages, intent: &Intent, settings: Va
     let take_over = intent.input.requests.take_over;
     if take_over {
         let history = records::read(&packages.env, intent, true).await.map_err(transient)?;
+        Box::pin(renamed::restore_state(packages, &history)).await.map_err(transient)?;
         (helm_values, _) = records::values(
             &history,
             records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?,

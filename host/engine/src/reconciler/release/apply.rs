@@ -140,6 +140,7 @@ pub(super) async fn deploy(
     let cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
     let cluster = cluster.with_revision_fence(release.gate.fence.clone());
     unrecorded::begin_release(&release.packages).await;
+    Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;
     let result = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options)).await;
     reported.await;
     if release.gate.fence.as_ref().is_some_and(|it| it.is_overtaken()) {

@@ -23,7 +23,8 @@ pub(crate) async fn render(
 ) -> Result<Rendered, Failure> {
     let mut planned = planned(release, intent, maintenance, take_over).await?;
     // The plan is kept, and the record is as large as it.
-    let mut last = planned.last.take();
+    // The records of a former Application are written only by the admitted plan.
+    let mut last = planned.last.take().filter(|_| planned.proposal.findings.rename.is_none());
     if let Some(last) = last.as_ref().filter(|it| planned.several_deployed && it.status == ReleaseStatus::Deployed) {
         let superseded = release.env.cluster.supersede(last, Timestamp::now()).await;
         superseded.map_err(|error| Failure::new(error.reason(), error.chain()))?;

@@ -4,10 +4,20 @@ use barbless_cluster::{
     AfterRemoval, Cluster, DeployError, Error, NewRevision, PurgeReport, Record, ReleaseError, ReleaseOptions,
 };
 use barbless_domain::drift::ObjectEdit;
+use barbless_domain::event::Failure;
 use barbless_domain::gate::{AdmittedPlan, AdmittedPurge};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::conflict::Rule;
+use barbless_domain::values::Patches;
+
+/// Takes the release over from a deleted Application, if the plan has that step.
+pub(super) async fn rename(cluster: &Cluster, admitted: &AdmittedPlan, hook_values: &Patches) -> Result<(), Failure> {
+    match admitted.rename() {
+        Some(rename) => cluster.rename_release(&admitted.plan().application, rename, hook_values).await,
+        None => Ok(()),
+    }
+}
 
 /// Applies the plan as a new revision.
 pub(super) async fn deploy(

@@ -25,7 +25,7 @@ use serde_json::json;
 
 use super::manifests::ReleaseRenderer;
 use super::stored::{self, StoredRelease};
-use super::{Release, adoption, generated, lasting};
+use super::{Release, adoption, generated, lasting, rename};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal, permissions, propose};
 use crate::reconciler::package::{ChartValues, LoadedPackage, load};
@@ -232,6 +232,8 @@ pub(crate) async fn planned(
         let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
         proposal.findings.secret_changes = scope::secret_changes(&proposal.plan, objects.chain(hooks));
     }
+    Box::pin(rename::add_step(release, intent, &package, &history, &mut proposal)).await?;
+    let is_rename = proposal.findings.rename.is_some();
     Box::pin(proposal.authorize(&release.gate)).await?;
     let plan = Arc::clone(&proposal.plan);
     let objects = history.iter().flat_map(|it| &it.objects).chain(plan.objects()).map(|it| &it.object);
@@ -248,13 +250,16 @@ pub(crate) async fn planned(
     release::check_release_name(&plan, &identity.name, deployed_objects, lineage != Lineage::New)?;
     Box::pin(adoption::check_plan(env, intent, &plan, adoption, take_over && deployed.is_none())).await?;
     let missing = match last {
-        Some(record) if record.status == ReleaseStatus::Deployed => {
+        Some(record) if record.status == ReleaseStatus::Deployed && !is_rename => {
             env.cluster.missing_items(&env.id, &lasting(previous)).await.map_err(cluster_failure)?
         }
         _ => Vec::new(),
     };
     let stored = Vec::from_iter(history.iter().map(Record::stored));
     let mut released = revisions::released(&stored, &plan, &unlabelled, maintenance);
+    if is_rename {
+        released = released.map(release::rename::compared);
+    }
     if let (ReconcileMode::Once, Some(last)) = (intent.mode, last) {
         let settings = release.packages.documents().settings;
         released = released.map(|it| revision::compared_once(it, &recorded_input(last), &source, &settings));

@@ -11,8 +11,8 @@ use barbless_domain::values::integers;
 use barbless_template::ReleaseState;
 
 use super::{Release, adoption, after_render, generated};
-use crate::reconciler::package::LoadedPackage;
-use crate::reconciler::package::values::follow_helm_values;
+use crate::reconciler::package::values::{configure, follow_helm_values};
+use crate::reconciler::package::{LoadedPackage, renamed};
 use crate::reconciler::records;
 use crate::reconciler::templates::default_release_name;
 
@@ -38,6 +38,9 @@ pub(super) async fn read(
 ) -> Result<StoredRelease, Failure> {
     let env = &release.env;
     let history = records::read(env, intent, take_over).await?;
+    if Box::pin(renamed::restore_state(&release.packages, &history)).await? {
+        Box::pin(configure(&release.packages, intent, intent.input.settings().clone())).await?;
+    }
     let suspended = records::suspended(env, intent, &history).await?;
     let resumes = suspended.is_some();
     let stored = Record::identity_of(&history).or_else(|| Some(suspended.as_ref()?.identity.clone()));
