@@ -6,6 +6,7 @@ mod confirmation;
 mod listing;
 mod operator;
 mod operator_confirmation;
+mod operator_plan;
 mod parity;
 mod release;
 mod sources;

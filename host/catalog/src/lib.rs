@@ -78,6 +78,8 @@ struct Inner {
     /// Where the Secrets of repositories are.
     namespace: OnceLock<String>,
     offers: OnceLock<offers::Reflectors>,
+    /// See [`Catalogue::of_draft`].
+    draft: Option<Value>,
 }
 
 /// One generation of a PackageRepository, with one set of credentials.
@@ -174,7 +176,24 @@ impl Catalogue {
     pub fn new(cluster: Cluster, folders: Vec<PathBuf>, cache: Option<PathBuf>) -> Self {
         let disk = cache.map(|folder| Disk { folder, bytes_max: CACHE_BYTES });
         let (memory, remotes, changes, namespace, offers) = Default::default();
-        Self(Arc::new(Inner { cluster, folders, disk, memory, remotes, changes, namespace, offers }))
+        Self(Arc::new(Inner { cluster, folders, disk, memory, remotes, changes, namespace, offers, draft: None }))
+    }
+
+    /// A catalog whose only repository has this name and spec, whatever the cluster says. It shares no cache with this one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_draft(&self, name: &str, spec: &Value) -> Self {
+        Self(Arc::new(Inner {
+            cluster: self.0.cluster.clone(),
+            folders: Vec::new(),
+            disk: None,
+            memory: Memory::default(),
+            remotes: Mutex::default(),
+            changes: watch::Sender::default(),
+            namespace: self.0.namespace.clone(),
+            offers: OnceLock::new(),
+            draft: Some(serde_json::json!({"metadata": {"name": name}, "spec": spec})),
+        }))
     }
 
     /// The bundles of a package. No repository is [`LOCAL`].
@@ -249,7 +268,10 @@ impl Catalogue {
     }
 
     async fn remote_of(&self, id: &VersionId) -> Result<Arc<Remote>, Failure> {
-        let object = self.0.cluster.catalogue_object(Kind::Repository, id.repository()).await;
+        let object = match &self.0.draft {
+            Some(draft) => Ok(Some(draft.clone()).filter(|it| it["metadata"]["name"] == id.repository())),
+            None => self.0.cluster.catalogue_object(Kind::Repository, id.repository()).await,
+        };
         let object = object.map_err(|error| api_failure(&error))?.ok_or_else(|| {
             Code::RepositoryNotFound
                 .failure(format!("there is no PackageRepository '{}'", id.repository()))

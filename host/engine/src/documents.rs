@@ -52,6 +52,11 @@ impl Redacted {
         redacted
     }
 
+    /// A plan is redacted while it is made, and a failure by the application's redactor.
+    pub fn draft_plan(response: &crate::review::DraftResponse) -> Self {
+        Self(json!(response))
+    }
+
     /// A [`List`] of documents, each of which was redacted with the secrets of its own application.
     pub fn list(items: impl IntoIterator<Item = Self>) -> Self {
         Self(Value::from_iter([("items", Value::from_iter(items.into_iter().map(Self::into_json)))]))

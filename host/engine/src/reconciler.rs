@@ -28,6 +28,7 @@ mod release;
 mod templates;
 mod webhooks;
 
+pub use control::draft::{DraftSubject, OperatorDraft};
 pub use control::dry_run::{DryRun, dry_run};
 pub use control::handle::{Handle, purge_module, start};
 pub use control::inspect::{ADDON_OPERATOR, Inspection};

@@ -6,6 +6,7 @@ use barbless_domain::release::scope::GuardedWrite;
 use serde::{Deserialize, Deserializer, Serialize};
 
 mod document;
+mod draft;
 pub(crate) mod resizes;
 pub(crate) mod steps;
 
@@ -13,6 +14,7 @@ pub use document::{
     Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Revision, Summary,
     counted,
 };
+pub use draft::{DraftPlan, DraftRequest, DraftResponse, PlanSource};
 pub use steps::{Stage, StepPart, short};
 
 /// Internal. Everything in it may be shown.
@@ -39,6 +41,9 @@ pub struct Review {
     /// The PVCs, Namespaces and CRDs that are deleted, and the CRDs that lose fields.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deleted_data: Vec<String>,
+    /// Who made it. Only the plan of a draft for the operator has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<PlanSource>,
     /// The writes that a confirmation of this plan covers.
     #[serde(skip)]
     pub writes: BTreeSet<GuardedWrite>,
@@ -56,6 +61,7 @@ impl Review {
             pruned_revisions: Vec::new(),
             changed_secret_keys: Vec::new(),
             deleted_data: Vec::new(),
+            source: None,
         };
         for write in writes {
             match write {

@@ -203,7 +203,27 @@ impl Query {
     }
 }
 
-/// All paths.
+/// Where the draft of an Application is posted to get its plan.
+pub fn plan_path(id: &ApplicationId) -> String {
+    format!("{ROOT}/namespaces/{}/applications/{}/plan", id.namespace(), id.name())
+}
+
+/// The application of a [`plan_path`].
+pub fn parse_plan_path(uri: &Uri) -> Result<ApplicationId, Report> {
+    if uri.query().is_some_and(|it| !it.is_empty()) {
+        return Err(Report::new(Code::BadQuery.as_str(), "a plan has no query parameters").hint("put them in the body"));
+    }
+    let segments: Vec<&str> = uri.path().strip_prefix(ROOT).unwrap_or_default().split('/').collect();
+    match segments[..] {
+        ["", "namespaces", namespace, "applications", name, "plan"] => {
+            ApplicationId::new(namespace, name).map_err(|bad| bad_name(&bad))
+        }
+        _ => Err(Report::new(Code::NoSuchRoute.as_str(), "there is no such path for POST")
+            .hint(format!("only {ROOT}/namespaces/NAMESPACE/applications/NAME/plan takes it"))),
+    }
+}
+
+/// All paths for GET.
 pub fn paths() -> Vec<String> {
     let mut paths = Vec::new();
     for view in View::ALL {
@@ -235,7 +255,10 @@ pub fn decode_error(status: StatusCode, body: &[u8]) -> Report {
     let field = |name: &str| document[name].as_str().map(str::to_owned);
     Report {
         code: field("reason").unwrap_or_else(|| Code::OperatorUnreachable.as_str().to_owned()),
-        message: field("message").unwrap_or_else(|| format!("the response status is {status}")),
+        message: field("message").unwrap_or_else(|| match status {
+            StatusCode::METHOD_NOT_ALLOWED => "the operator is older than this command".to_owned(),
+            _ => format!("the response status is {status}"),
+        }),
         place: field("place"),
         hint: field("hint"),
         exit: STATUSES.iter().find(|it| it.1 == status).map_or(Exit::Failed, |it| it.0),

@@ -37,7 +37,7 @@ use request::{ALL_NODES, AdmissionReview, Metadata, RawReview, Request};
 
 mod module_configs;
 mod request;
-mod sources;
+pub(crate) mod sources;
 mod take_over;
 
 /// Where the API server calls.

@@ -169,6 +169,14 @@ impl Fleet {
         }
     }
 
+    /// What is known about the modules that [`Self::platform_for`] lacks.
+    pub(crate) fn absent_modules_for(&self, id: &ApplicationId) -> AbsentModules {
+        match self.locked().get(id.namespace()) {
+            Some(namespace) => namespace.absent_modules.borrow().clone(),
+            None => self.absent_modules(),
+        }
+    }
+
     /// The state of an Application's `spec.dependsOn`. Every replica sees all Applications, whatever its shards.
     pub(crate) fn dependencies(&self, seen: &SeenApplication, watched: Option<&str>) -> Vec<DependencyStatus> {
         if seen.application.spec.depends_on.is_empty() {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse as _, Response};
@@ -22,6 +23,7 @@ use crate::shared::Shared;
 
 mod auth;
 mod ownership;
+mod plan;
 mod replica;
 
 /// Callers that are checked at once: anybody can cause these requests to the API server.
@@ -30,6 +32,8 @@ const REVIEWS: usize = 4;
 const ANSWERS: usize = 4;
 /// Renderings at once, beside those: each may keep a core busy for half a minute.
 const RENDERINGS: usize = 1;
+/// Plans of drafts at once, beside those.
+const PLANS: usize = 2;
 /// For making an answer, after which its permit is free again; rendering alone may take 30 s.
 const WORK_TIME: Duration = Duration::from_secs(45);
 
@@ -38,6 +42,7 @@ struct Api {
     reviews: Semaphore,
     answers: Arc<Semaphore>,
     renderings: Arc<Semaphore>,
+    plans: Arc<Semaphore>,
 }
 
 /// The routes, for [`crate::server::Server::spawn`].
@@ -47,10 +52,11 @@ pub fn router(shared: Arc<Shared>) -> Router {
         reviews: Semaphore::new(REVIEWS),
         answers: Arc::new(Semaphore::new(ANSWERS)),
         renderings: Arc::new(Semaphore::new(RENDERINGS)),
+        plans: Arc::new(Semaphore::new(PLANS)),
     };
     Router::new()
         .route(ROOT, get(async || Json(json!({"paths": query::paths()}))))
-        .route(&format!("{ROOT}/{{*path}}"), get(handle))
+        .route(&format!("{ROOT}/{{*path}}"), get(handle).post(handle_plan))
         .with_state(Arc::new(api))
 }
 
@@ -70,18 +76,52 @@ async fn handle(
         }
         let renders = matches!(query.view, View::Render | View::Approval | View::Recording)
             || query.options.plan_rollback == Some(true);
-        let permit = Arc::clone(if renders { &api.renderings } else { &api.answers }).acquire_owned().await;
-        let (shared, runtime) = (Arc::clone(&api.shared), tokio::runtime::Handle::current());
-        // Masking is work for the processor. The permit goes with the work, which outlives a caller who leaves.
-        let work = tokio::task::spawn_blocking(move || {
-            let _permit = permit;
-            runtime
-                .block_on(in_time(Box::pin(document(&shared, &query))))
-                .map(|document| Json(document).into_response())
-        });
-        work.await.map_err(|error| Report::of(Code::InternalError.as_str(), &error))?
+        let shared = Arc::clone(&api.shared);
+        let permits = if renders { &api.renderings } else { &api.answers };
+        work(permits, move || async move { Box::pin(document(&shared, &query)).await }).await
     };
-    let response = answer.await.unwrap_or_else(|report| {
+    respond(answer.await)
+}
+
+/// Plans the draft of an Application. It is a POST only because of its body.
+async fn handle_plan(
+    State(api): State<Arc<Api>>,
+    Extension(chain): Extension<ClientCertificates>,
+    uri: Uri,
+    headers: HeaderMap,
+    body: Body,
+) -> Response {
+    let answer = async {
+        let id = query::parse_plan_path(&uri)?;
+        let review = api.reviews.acquire().await;
+        let user = Box::pin(auth::identify(&api.shared.cluster, &headers, &chain.0)).await?;
+        let live = Box::pin(plan::access::admit(&api.shared, &user, &id)).await?;
+        drop(review);
+        let body = plan::read_body(body).await?;
+        let shared = Arc::clone(&api.shared);
+        work(&api.plans, move || async move { Box::pin(plan::answer(&shared, &user, &id, live.as_ref(), &body)).await })
+            .await
+    };
+    respond(Box::pin(answer).await)
+}
+
+/// Makes a document on a thread of its own, because masking is work for the processor. The permit goes with the work, which
+/// outlives a caller who leaves.
+async fn work<F: Future<Output = Result<Redacted, Report>> + 'static>(
+    permits: &Arc<Semaphore>,
+    start: impl FnOnce() -> F + Send + 'static,
+) -> Result<Response, Report> {
+    let permit = Arc::clone(permits).acquire_owned().await;
+    let runtime = tokio::runtime::Handle::current();
+    let work = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        runtime.block_on(in_time(start())).map(|document| Json(document).into_response())
+    });
+    work.await.map_err(|error| Report::of(Code::InternalError.as_str(), &error))?
+}
+
+fn respond(answer: Result<Response, Report>) -> Response {
+    let response = answer.unwrap_or_else(|report| {
         let (status, document) = query::encode_error(report);
         (status, Json(document)).into_response()
     });

@@ -8,6 +8,7 @@ pub mod config;
 pub mod controller;
 pub mod fleet;
 pub mod inspect_api;
+mod instance;
 mod module_controller;
 pub mod modules;
 pub mod server;

@@ -26,6 +26,7 @@ mod approvals;
 pub(super) mod confirmation;
 mod manifests;
 mod operator;
+mod operator_plan;
 pub(super) mod plan;
 mod plan_file;
 mod preview;
@@ -56,6 +57,8 @@ struct Request<'a> {
     /// Whether it is a chart without `package.yaml`, which declares no permissions.
     is_bare: bool,
     has_hooks: bool,
+    /// Of the files of the chart.
+    package_digest: String,
     /// The merged value flags.
     values: GivenValues,
     /// Whether they are merged into the values of the release.
@@ -96,6 +99,7 @@ impl<'a> Request<'a> {
             manifest,
             is_bare,
             has_hooks,
+            package_digest: files.digest(),
             values,
             reuses_values,
             attachments,

@@ -98,7 +98,9 @@ async fn assert_plan_equals_dry_run(env: &OperatorEnv, release: &str, flags: &st
     let plan = run(env, &format!("plan packages/web --name {release} {flags}"), code).await;
     let dry_run =
         run(env, &format!("upgrade {release} packages/web --install --dry-run {flags} {upgrade_flags}"), 0).await;
-    assert!(dry_run.starts_with(&plan), "{flags}: plan printed\n{plan}\nand the dry run\n{dry_run}");
+    // This operator has no inspect API. The warning about that follows the standard output.
+    let plan = plan.split("warning: the plan is not the operator's").next().unwrap();
+    assert!(dry_run.starts_with(plan), "{flags}: plan printed\n{plan}\nand the dry run\n{dry_run}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

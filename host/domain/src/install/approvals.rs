@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::attachment::policy::{AttachmentRequest, references};
-use crate::attachment::{Content, Resolved};
+use crate::attachment::{AttachmentSpec, Resolved};
 use crate::catalogue::LOCAL;
 use crate::grant::Permission;
 use crate::grant::approval::{Approval, ApprovalRequest};
@@ -58,15 +58,13 @@ pub fn is_revoked_for_neighbour(request: &ApprovalRequest<'_>, neighbours: &[Val
 #[must_use]
 pub fn of_attachments(
     request: &AttachmentRequest<'_>,
-    given: Option<&[Resolved]>,
+    given: Option<&AttachmentSpec>,
     installed: &[Resolved],
     approvals: &[Approval],
 ) -> ApprovalAction {
-    let is_from_cluster =
-        |it: &Resolved| matches!(&it.attachment.content, Content::Hook(hook) if hook.script_from.is_some());
     if request.check(approvals).is_ok() {
         ApprovalAction::Keep
-    } else if given.is_none_or(|all| all.iter().any(is_from_cluster)) {
+    } else if given.is_none_or(|it| !it.script_sources().is_empty()) {
         ApprovalAction::LeaveUnseen
     } else if references(installed) == request.references {
         ApprovalAction::LeaveRevoked
@@ -81,7 +79,7 @@ mod tests {
 
     use super::ApprovalAction::{Create, Keep, LeaveRevoked, LeaveUnseen};
     use super::*;
-    use crate::attachment::{Attachment, InlineHook, ScriptSource};
+    use crate::attachment::{Attachment, Content, InlineHook, ScriptSource};
     use crate::identity::ApplicationId;
 
     fn watch(kinds: &[&str]) -> Vec<Permission> {
@@ -120,10 +118,19 @@ mod tests {
         };
         let inline = hook("new", None);
         let referred = hook("new", Some(ScriptSource { name: "scripts".to_owned(), key: "tune.js".to_owned() }));
-        assert_eq!(of_attachments(&request(&inline), Some(&inline), &hook("old", None), &[]), Create);
-        assert_eq!(of_attachments(&request(&inline), Some(&inline), &inline, &[]), LeaveRevoked);
+        assert_eq!(
+            of_attachments(&request(&inline), Some(&AttachmentSpec::of_resolved(&inline)), &hook("old", None), &[]),
+            Create
+        );
+        assert_eq!(
+            of_attachments(&request(&inline), Some(&AttachmentSpec::of_resolved(&inline)), &inline, &[]),
+            LeaveRevoked
+        );
         assert_eq!(of_attachments(&request(&inline), None, &[], &[]), LeaveUnseen);
-        assert_eq!(of_attachments(&request(&referred), Some(&referred), &[], &[]), LeaveUnseen);
+        assert_eq!(
+            of_attachments(&request(&referred), Some(&AttachmentSpec::of_resolved(&referred)), &[], &[]),
+            LeaveUnseen
+        );
         assert_eq!(of_attachments(&request(&inline), None, &[], &[request(&inline).approval()]), Keep);
     }
 }

@@ -23,6 +23,7 @@ use super::webhooks::Webhooks;
 use crate::state::Changes;
 
 mod derived_request;
+pub(crate) mod draft;
 pub(crate) mod dry_run;
 mod effects;
 pub(crate) mod handle;

@@ -11,7 +11,7 @@ use barbless_domain::settings_from::{SETTINGS_FROM, SOURCES_MAX, SettingsSource}
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-pub(super) async fn authorize(
+pub(crate) async fn authorize(
     cluster: &Cluster,
     user: &User,
     namespace: &str,

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use barbless_cluster::{Error, SeenApplication};
 use barbless_domain::application::ApplicationInput;
-use barbless_domain::catalogue::LOCAL;
 use barbless_domain::configuration::Trust;
 use barbless_domain::depends_on::DependencyStatus;
 use barbless_domain::event::{Event, Failure};
@@ -15,15 +14,14 @@ use barbless_domain::pipeline::App;
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::{AbsentModules, Platform};
 use barbless_engine::bundle::Bundles;
-use barbless_engine::reconciler::{
-    self, ApprovalSource, Grants, Handle, Instance, OperatorRole, Role, Services, SpecObserver,
-};
+use barbless_engine::reconciler::{self, Handle, Services, SpecObserver};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::applications::Assignment;
 use super::updates::Updater;
 use crate::fleet::{ObservedApplication, trust};
+use crate::instance::{launch, uses_approvals};
 use crate::shared::Shared;
 
 /// Applications that start at once. All of them at once would end no sooner, and take the memory of all their renderings.
@@ -145,23 +143,7 @@ impl Supervisor {
         bundles: Arc<dyn Bundles>,
         turn: Turn,
     ) -> Handle {
-        let approvals = uses_approvals(&trust).then(|| ApprovalSource {
-            repository: seen.application.spec.package_repository_name.as_deref().unwrap_or(LOCAL).to_owned(),
-            approvals: self.shared.approvals.subscribe(),
-        });
-        let config = &self.shared.config;
-        let role = Role::Operator(OperatorRole {
-            uid: seen.uid.clone(),
-            configuration: self.shared.fleet.configuration(),
-            approvals,
-            repositories: Arc::new(self.shared.catalogue.clone()),
-            attachment_limits: trust.of_attachments().limits(self.assignment.services.sandbox.overrides()),
-            in_operator_namespace: seen.id.namespace() == config.namespace && config.watch_namespace.is_none(),
-            absent_modules: self.absent_modules.clone(),
-            intervals: config.intervals,
-            auto_grant: self.shared.auto_grant(&seen.application.spec.package_name),
-        });
-        let instance = Instance::launch(role, seen.id.clone(), bundles, Grants::Configured(trust));
+        let instance = launch(&self.shared, seen, trust, bundles, self.absent_modules.clone());
         let handle = reconciler::start(services, instance);
         let starting = handle.clone();
         tokio::spawn(async move {
@@ -278,10 +260,6 @@ impl Supervisor {
             tell(&mut observer, &known, &mut told, updater.input(&known), dependencies(&known)).await;
         }
     }
-}
-
-fn uses_approvals(trust: &Trust) -> bool {
-    trust.needs_approval() || trust.attachments().may_need_approval()
 }
 
 /// A new spec and the current state of its dependencies are one input, so that an upgrade never starts on an older state.

@@ -27,15 +27,7 @@ pub(super) async fn admit(
     query: &Query,
 ) -> Result<User, Report> {
     let cluster = &shared.cluster;
-    let caller = authenticate(cluster, headers, chain).await?.ok_or_else(|| {
-        Report::new(
-            Code::Unauthorized.as_str(),
-            "the request has neither a token nor a client certificate that the cluster accepts",
-        )
-        .hint("if the kubeconfig uses an authenticating proxy, pass --operator-token-file")
-        .exit(Exit::Denied)
-    })?;
-    let user = impersonate(cluster, caller, headers).await?;
+    let user = identify(cluster, headers, chain).await?;
     let access = Access {
         verb: "get",
         group: barbless_cluster::crd::GROUP,
@@ -64,6 +56,23 @@ pub(super) async fn admit(
         require(cluster, &user, Access { verb: "reveal", ..access }).await?;
     }
     Ok(user)
+}
+
+/// The caller, or the user whom they impersonate.
+pub(super) async fn identify(
+    cluster: &Cluster,
+    headers: &HeaderMap,
+    chain: &[CertificateDer<'_>],
+) -> Result<User, Report> {
+    let caller = authenticate(cluster, headers, chain).await?.ok_or_else(|| {
+        Report::new(
+            Code::Unauthorized.as_str(),
+            "the request has neither a token nor a client certificate that the cluster accepts",
+        )
+        .hint("if the kubeconfig uses an authenticating proxy, pass --operator-token-file")
+        .exit(Exit::Denied)
+    })?;
+    impersonate(cluster, caller, headers).await
 }
 
 /// The caller may be anybody, so the details go to the log.
@@ -155,8 +164,12 @@ async fn impersonate(cluster: &Cluster, caller: User, headers: &HeaderMap) -> Re
     Ok(User { username, groups, ..User::default() })
 }
 
-async fn require(cluster: &Cluster, user: &User, access: Access<'_>) -> Result<(), Report> {
-    if cluster.review_access(user, access).await.map_err(review_failed)? {
+pub(super) async fn is_allowed(cluster: &Cluster, user: &User, access: Access<'_>) -> Result<bool, Report> {
+    cluster.review_access(user, access).await.map_err(review_failed)
+}
+
+pub(super) async fn require(cluster: &Cluster, user: &User, access: Access<'_>) -> Result<(), Report> {
+    if is_allowed(cluster, user, access).await? {
         return Ok(());
     }
     let Access { verb, group, resource, subresource, namespace, .. } = access;

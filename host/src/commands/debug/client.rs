@@ -8,15 +8,17 @@ use std::sync::Arc;
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, StatusCode, header};
 use barbless_cluster::TrustStore;
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::shard::Shard;
 use barbless_engine::documents::{self, List};
 use barbless_engine::report::Report;
+use barbless_engine::review::DraftRequest;
 use barbless_engine::setup::{self, Authentication};
 use barbless_inspect::endpoint::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME, TUNNEL_PATH, TUNNEL_PROTOCOL};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::leader::NO_SUCH_HOOK;
-use barbless_inspect::query::{ANSWER_BYTES, Options, Query, Scope, decode_error};
+use barbless_inspect::query::{ANSWER_BYTES, Options, Query, Scope, decode_error, plan_path};
 use barbless_inspect::routing;
 use barbless_inspect::runs::keep_tail;
 use hyper_util::rt::TokioIo;
@@ -46,14 +48,33 @@ fn no_operator(namespace: &str, message: &str) -> Report {
         .hint("this command needs a running operator with --secure-listen; name its namespace with --operator-namespace. The runs of barbless dev are read with --data-dir")
 }
 
+/// A request to the inspect API.
+#[derive(Clone, Copy)]
+enum ApiRequest<'a> {
+    View(&'a Query),
+    Plan(&'a ApplicationId, &'a DraftRequest),
+}
+
+async fn shard_count(session: &Session) -> Result<u32, Report> {
+    match session.args.operator_address {
+        Some(_) => Ok(1),
+        None => routing::shard_count(&session.cluster, &session.args.operator_namespace).await.map_err(refusal),
+    }
+}
+
+/// Asks the replica that would reconcile a draft for its plan.
+pub(super) async fn plan(session: &Session, id: &ApplicationId, draft: &DraftRequest) -> Result<Value, Report> {
+    let config = configuration(session).await?;
+    let lease = routing::lease_of(Some(id.namespace()), shard_count(session).await?);
+    ask_holder(session, &config, &lease, ApiRequest::Plan(id, draft)).await
+}
+
 pub(super) async fn ask(session: &Session, query: &Query) -> Result<Value, Report> {
     let config = configuration(session).await?;
-    let count = match session.args.operator_address.is_some() || query.scope.has_modules() {
-        true => 1,
-        false => routing::shard_count(&session.cluster, &session.args.operator_namespace).await.map_err(refusal)?,
-    };
+    let count = if query.scope.has_modules() { 1 } else { shard_count(session).await? };
     if count == 1 || query.scope != Scope::All {
-        return ask_holder(session, &config, &routing::lease_of(query.scope.namespace(), count), query).await;
+        let lease = routing::lease_of(query.scope.namespace(), count);
+        return ask_holder(session, &config, &lease, ApiRequest::View(query)).await;
     }
     if query.options.run.is_some() {
         return Err(Report::new(Code::ShardRequired.as_str(), "each replica numbers its own runs")
@@ -62,7 +83,7 @@ pub(super) async fn ask(session: &Session, query: &Query) -> Result<Value, Repor
     let mut answers = Vec::new();
     for index in 0..count {
         let query = Query { options: Options { shard: Some(index), ..query.options.clone() }, ..query.clone() };
-        let answer = Box::pin(ask_holder(session, &config, &Shard::lease_name(index), &query)).await;
+        let answer = Box::pin(ask_holder(session, &config, &Shard::lease_name(index), ApiRequest::View(&query))).await;
         answers.push(answer.map_err(|report| match Code::parse(&report.code) {
             Some(Code::OperatorUnreachable | Code::ShardNotHeld) => {
                 let hint = "another replica takes it over when its Lease expires; the namespaces of other shards can be selected now";
@@ -96,19 +117,29 @@ fn merge(query: &Query, mut answers: Vec<Result<Value, Report>>) -> Result<Value
     Ok(json!(List { items }))
 }
 
-async fn ask_holder(session: &Session, config: &kube::Config, lease: &str, query: &Query) -> Result<Value, Report> {
+async fn ask_holder(
+    session: &Session,
+    config: &kube::Config,
+    lease: &str,
+    request: ApiRequest<'_>,
+) -> Result<Value, Report> {
     // Before the connection is made: a credential plugin may wait for the user.
     let authentication = Box::pin(setup::authenticate(config)).await?;
-    match ask_as(session, &authentication, lease, query).await {
+    match ask_as(session, &authentication, lease, request).await {
         Err(report) if report.code == Code::Unauthorized && authentication.reject() => {
             let renewed = Box::pin(setup::authenticate(config)).await?;
-            Box::pin(ask_as(session, &renewed, lease, query)).await
+            Box::pin(ask_as(session, &renewed, lease, request)).await
         }
         answer => answer,
     }
 }
 
-async fn ask_as(session: &Session, user: &Authentication, lease: &str, query: &Query) -> Result<Value, Report> {
+async fn ask_as(
+    session: &Session,
+    user: &Authentication,
+    lease: &str,
+    request: ApiRequest<'_>,
+) -> Result<Value, Report> {
     if user.has_legacy_certificate {
         return Err(Report::new(
             Code::BadKubeconfig.as_str(),
@@ -116,7 +147,14 @@ async fn ask_as(session: &Session, user: &Authentication, lease: &str, query: &Q
         )
         .hint("save the output of `kubectl create token` and pass it with --operator-token-file"));
     }
-    let request = Request::get(query.uri()).header(header::HOST, SERVER_NAME).body(Body::empty());
+    let builder = Request::builder().header(header::HOST, SERVER_NAME);
+    let request = match request {
+        ApiRequest::View(query) => builder.uri(query.uri()).body(Body::empty()),
+        ApiRequest::Plan(id, draft) => {
+            let builder = builder.method("POST").uri(plan_path(id)).header(header::CONTENT_TYPE, "application/json");
+            builder.body(Body::from(json!(draft).to_string()))
+        }
+    };
     let mut request = request.map_err(|error| Report::of(Code::BadArguments.as_str(), &error))?;
     request.headers_mut().extend(user.headers.clone());
     if !user.tls.client_auth_cert_resolver.has_certs() {

@@ -9,6 +9,7 @@ use barbless_domain::reason::Code;
 use barbless_engine::documents::{self, Diagnosis, List, OperatorStatus, Redacted, SessionInfo};
 use barbless_engine::format::MODULE;
 use barbless_engine::report::{Exit, Report};
+use barbless_engine::review::{DraftRequest, DraftResponse};
 use barbless_engine::run_store::Recording;
 use barbless_inspect::errors::not_found;
 use barbless_inspect::query::{Options, Query, Scope, View, bad_name};
@@ -156,6 +157,11 @@ impl Session {
     /// The documents of a view that responds with a list.
     pub(crate) async fn items<T: DeserializeOwned>(&self, query: &Query) -> Result<Vec<T>, Report> {
         Ok(documents::parse::<List<T>>(&self.ask(query).await?)?.items)
+    }
+
+    /// The operator's plan of an Application that is not written yet.
+    pub(crate) async fn plan(&self, id: &ApplicationId, draft: &DraftRequest) -> Result<DraftResponse, Report> {
+        documents::parse(&self.within(client::plan(self, id, draft)).await?)
     }
 
     /// Whether there is a leader.

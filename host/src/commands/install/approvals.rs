@@ -61,10 +61,8 @@ impl<'a> Approvals<'a> {
         {
             decided.of_permissions = ApprovalAction::LeaveRevoked;
         }
-        if let Some(attachments) = &decided.attachments
-            && let Some(preview) = preview
-        {
-            let given = request.attachments.as_ref().map(|_| preview.attachments.as_slice());
+        if let Some(attachments) = &decided.attachments {
+            let given = request.attachments.as_ref();
             let installed = installed.map(|it| it.attachments.all).unwrap_or_default();
             decided.of_attachments = of_attachments(attachments, given, &installed, &existing);
         }

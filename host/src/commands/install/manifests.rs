@@ -1,7 +1,6 @@
 //! `install -o yaml`: the objects for the operator, to keep in Git.
 
 use barbless_cluster::Cluster;
-use barbless_domain::catalogue::LOCAL;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::install::approvals::{ApprovalAction, of_attachments};
 use barbless_domain::request::AWAIT_PACKAGE;
@@ -38,9 +37,7 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     };
     let repository = Box::pin(Repository::for_git(session.as_ref(), request, &release)).await?;
     let mut draft = Draft::new(request, &release, Reconciler::Operator)?;
-    if repository.name != LOCAL {
-        draft.object["spec"]["packageRepositoryName"] = repository.name.as_str().into();
-    }
+    repository.name_in(&mut draft);
     if repository.object().is_some() {
         draft.object["metadata"]["annotations"][AWAIT_PACKAGE] = "true".into();
     }
@@ -56,8 +53,7 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
         && let Some(session) = &session
     {
         let existing = ask_if_allowed(session, session.cluster.approvals()).await?.unwrap_or_default();
-        let given = request.attachments.as_ref().map(|_| preview.attachments.as_slice());
-        if of_attachments(needed, given, &[], &existing) == ApprovalAction::LeaveUnseen {
+        if of_attachments(needed, request.attachments.as_ref(), &[], &existing) == ApprovalAction::LeaveUnseen {
             output::tell(
                 "the attachments get no approval, because this command was not given their text; use `barbless approve`",
             );

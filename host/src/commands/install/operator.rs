@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use barbless_domain::approval::APPROVE_DELETION;
-use barbless_domain::catalogue::LOCAL;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
@@ -18,6 +17,7 @@ use tokio::time::Instant;
 
 use super::application::Draft;
 use super::approvals::Approvals;
+use super::operator_plan::{OperatorPlan, PlanQuery, fall_back};
 use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release, create_namespace};
 use super::repository::Repository;
@@ -31,10 +31,43 @@ pub(super) const POLL: Duration = Duration::from_millis(250);
 /// How long a stalled status must stand. The operator may not have seen an approval or a retry yet.
 const SETTLED: Duration = Duration::from_secs(5);
 
-/// What the operator would do with the draft.
+/// What the operator would do with the draft, as far as this process can tell.
 pub(super) async fn preview(session: &Session, request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
     let setup = Box::pin(Setup::of(session, request, draft, Reconciler::Operator)).await?;
     Box::pin(preview::of(session.cluster.client().clone(), request, draft, setup)).await
+}
+
+/// The operator's plan, or else a local one. `None` if that fails where the operator may succeed.
+async fn first_plan(query: &PlanQuery<'_>) -> Result<Option<Preview>, Report> {
+    let PlanQuery { session, request, draft, .. } = *query;
+    let source = match query.send().await {
+        OperatorPlan::Made(outcome) => return preview::check(*outcome?).map(Some),
+        OperatorPlan::Unavailable(why) => fall_back(why),
+    };
+    match Box::pin(preview(session, request, draft)).await {
+        Ok(mut preview) => {
+            preview.review.source = Some(source);
+            Ok(Some(preview))
+        }
+        Err(report) if request.saved_plan.is_none() && operator_may_succeed(request, &report, draft) => {
+            output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));
+            Ok(None)
+        }
+        Err(report) => Err(report),
+    }
+}
+
+/// The plan after a prompt. It has the same source as the one that was shown, or the two could not be compared.
+async fn plan_again(query: &PlanQuery<'_>, shown: Option<&Preview>) -> Result<Preview, Report> {
+    if !shown.is_some_and(Preview::is_from_operator) {
+        return Box::pin(preview(query.session, query.request, query.draft)).await;
+    }
+    match query.send().await {
+        OperatorPlan::Made(outcome) => preview::check(*outcome?),
+        OperatorPlan::Unavailable(why) => {
+            Err(Report { message: format!("the plan cannot be checked again: {}", why.message), ..why })
+        }
+    }
 }
 
 /// Fails if the operator is known to be down.
@@ -52,17 +85,9 @@ pub(super) async fn apply(
     mut draft: Draft,
 ) -> Result<Exit, Report> {
     let repository = Box::pin(Repository::find(session, request, release)).await?;
-    if repository.name != LOCAL {
-        draft.object["spec"]["packageRepositoryName"] = repository.name.as_str().into();
-    }
-    let preview = match Box::pin(preview(session, request, &draft)).await {
-        Ok(preview) => Some(preview),
-        Err(report) if request.saved_plan.is_none() && operator_may_succeed(request, &report, &draft) => {
-            output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));
-            None
-        }
-        Err(report) => return Err(report),
-    };
+    repository.name_in(&mut draft);
+    let query = PlanQuery { session, request, draft: &draft, repository: Some(&repository), show_secrets: false };
+    let preview = Box::pin(first_plan(&query)).await?;
     match &preview {
         Some(preview) => {
             confirmation::check_saved(request, preview)?;
@@ -85,7 +110,7 @@ pub(super) async fn apply(
         return terminal::end_dry_run(preview.as_ref());
     }
     require_running(session, release).await?;
-    confirmation::obtain(request, preview.as_ref(), self::preview(session, request, &draft)).await?;
+    confirmation::obtain(request, preview.as_ref(), plan_again(&query, preview.as_ref())).await?;
 
     create_namespace(session, request.args, release).await?;
     Box::pin(repository.write(session, request)).await?;

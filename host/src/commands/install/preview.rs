@@ -2,28 +2,24 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Record, harmless};
+use barbless_cluster::{Cluster, harmless};
 use barbless_domain::approval::{APPROVAL_REQUIRED, PendingDeletion};
-use barbless_domain::attachment::Resolved;
-use barbless_domain::attachment::policy::{AttachmentRequest, references};
+use barbless_domain::attachment::policy::AttachmentRequest;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::configuration::Configuration;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::grant::difference::describe;
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
-use barbless_domain::release::digest;
-use barbless_domain::release::scope::{PlanScope, options_digest};
+use barbless_domain::release::scope::PlanScope;
 use barbless_engine::bundle::Folder;
 use barbless_engine::reconciler::{
-    ApprovalSource, AutoGrant, DeletionApproval, Grants, InstallRole, Instance, Prediction, Purpose, Role,
+    ApprovalSource, AutoGrant, DeletionApproval, DraftSubject, Grants, InstallRole, Instance, Purpose, Role,
 };
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
-use barbless_engine::review::{ProblemPart, Review};
-use serde_json::json;
+use barbless_engine::review::{DraftPlan, PlanSource, ProblemPart, Review};
 use tokio::sync::watch;
 
 use super::application::Draft;
@@ -38,24 +34,48 @@ pub(super) struct Preview {
     pub(super) review: Review,
     /// What its confirmation covers.
     pub(super) scope: PlanScope,
-    /// The digest of the rendered objects.
+    /// The digest of the rendered objects. Only a local dry run has it.
     pub(super) manifest_digest: Option<String>,
-    /// The reason of the failure that ended the dry run.
-    failure: Option<String>,
+    /// The reason of the problem that stops the release.
+    pub(super) failure: Option<String>,
     /// What the package declares, or what a bare chart's render needs.
     pub(super) permissions: Vec<Permission>,
+    /// Only a local dry run has them.
     pub(super) hooks: Vec<HookDeclaration>,
-    pub(super) attachments: Vec<Resolved>,
+    /// What an approval of its attachments has to list.
+    pub(super) attachments: Vec<String>,
     pub(super) data_loss: Option<PendingDeletion>,
-    /// What its render has shown to be secret.
+    /// What a local render has shown to be secret.
     pub(super) secrets: Arc<Secrets>,
 }
 
+impl From<DraftPlan> for Preview {
+    fn from(plan: DraftPlan) -> Self {
+        let DraftPlan { review, scope, failure, permissions, attachments, data_loss } = plan;
+        Self {
+            review,
+            scope,
+            manifest_digest: None,
+            failure,
+            permissions,
+            hooks: Vec::new(),
+            attachments,
+            data_loss,
+            secrets: Arc::default(),
+        }
+    }
+}
+
 impl Preview {
+    /// Whether the operator made it, and not this process.
+    pub(super) fn is_from_operator(&self) -> bool {
+        self.review.source == Some(PlanSource::Operator)
+    }
+
     /// The approval that its attachments may need, if it has any.
     pub(super) fn attachment_request<'a>(&self, of: &ApprovalRequest<'a>) -> Option<AttachmentRequest<'a>> {
-        let (ApprovalRequest { application, repository, package, .. }, references) =
-            (*of, references(&self.attachments));
+        let ApprovalRequest { application, repository, package, .. } = *of;
+        let references = self.attachments.clone();
         (!references.is_empty()).then_some(AttachmentRequest { application, repository, package, references })
     }
 }
@@ -142,52 +162,24 @@ pub(super) async fn predict(
     };
     let instance = Instance::launch(role, seen.id.clone(), Arc::new(Folder::new(&chart.path)), setup.grants);
     let sandbox = plan::sandbox(&instance.grants, settings.limits.clone())?;
-    let Prediction { mut review, mut inputs, run, secrets } =
+    let prediction =
         Box::pin(plan::predict(&cluster, sandbox, instance, seen.input(), setup.platform, &settings)).await?;
-
-    let permissions = if request.is_bare { run.granted } else { manifest.permissions.clone() };
-    review.permissions = permissions.iter().map(|it| describe(&seen.id, it)).collect();
-    review.attachments = run.attachments.iter().map(|it| it.summary(&seen.id)).collect();
-    if !run.applies && run.planned.as_ref().is_some_and(|it| it.is_held_back()) {
-        review.document.problems.push(rollback_holds());
-    }
-    let attachments = references(&run.attachments);
-    inputs.options = options_digest(&seen.input());
-    inputs.secrets = setup.namespace_uid.map(|key| digest([&json!([key, *run.settings, attachments])]));
-    let scope = PlanScope {
-        release: format!("{}/{}", seen.id.namespace(), args.name),
+    let subject = DraftSubject {
+        application: &seen,
         applied_by: setup.reconciler.into(),
-        base: run.planned.as_ref().and_then(|it| it.last.as_ref().map(Record::as_base)),
-        inputs,
-        permissions: review.permissions.iter().chain(&review.attachments).cloned().collect(),
-        writes: review.writes.clone(),
+        permissions: if request.is_bare { prediction.run.granted.clone() } else { manifest.permissions.clone() },
+        digest_key: setup.namespace_uid.as_deref(),
     };
+    let plan = subject.plan(&prediction);
     Ok(Preview {
-        review,
-        scope,
-        manifest_digest: run.planned.map(|it| it.plan.digest.clone()),
-        failure: run.failure.map(|it| it.reason),
-        permissions,
-        hooks: run.hooks,
-        attachments: run.attachments,
-        data_loss: run.pending_deletion,
-        secrets,
+        manifest_digest: prediction.run.planned.map(|it| it.plan.digest.clone()),
+        hooks: prediction.run.hooks,
+        secrets: prediction.secrets,
+        ..Preview::from(plan)
     })
 }
 
-fn rollback_holds() -> ProblemPart {
-    ProblemPart {
-        reason: Code::RolledBack.as_str().to_owned(),
-        message: "a rollback replaced the objects of this version and these values".to_owned(),
-        hint: Some(
-            "the rollback holds until the templates render something else; change the version or the values".to_owned(),
-        ),
-        denied: false,
-    }
-}
-
-/// Fails with what would stop the reconciler before its first write. An object that the API server refuses is only shown: it
-/// may be accepted once the objects before it exist.
+/// Makes the dry run of a draft that is to be applied, and [checks](check) it.
 pub(super) async fn of(
     client: kube::Client,
     request: &Request<'_>,
@@ -195,15 +187,24 @@ pub(super) async fn of(
     setup: Setup,
 ) -> Result<Preview, Report> {
     let settings = PlanSettings::new(setup.cluster.clone());
-    let mut preview = Box::pin(predict(client, request, draft, setup, settings, confirmed_deletion())).await?;
+    check(Box::pin(predict(client, request, draft, setup, settings, confirmed_deletion())).await?)
+}
+
+/// Fails with what would stop the reconciler before its first write. An object that the API server refuses is only shown: it
+/// may be accepted once the objects before it exist.
+pub(super) fn check(mut preview: Preview) -> Result<Preview, Report> {
     let problems = &mut preview.review.document.problems;
     problems.retain(|it| it.reason != APPROVAL_REQUIRED || preview.data_loss.is_none());
     let stops = problems
         .iter()
         .find(|it| it.denied || Some(&it.reason) == preview.failure.as_ref() || it.reason == Code::FieldConflict);
-    if let Some(problem) = stops {
-        let exit = if problem.denied { Exit::Denied } else { Exit::Failed };
-        return Err(Report { hint: problem.hint.clone(), ..Report::new(&problem.reason, &problem.message).exit(exit) });
+    match stops {
+        Some(problem) => Err(report_of(problem)),
+        None => Ok(preview),
     }
-    Ok(preview)
+}
+
+pub(super) fn report_of(problem: &ProblemPart) -> Report {
+    let exit = if problem.denied { Exit::Denied } else { Exit::Failed };
+    Report { hint: problem.hint.clone(), ..Report::new(&problem.reason, &problem.message).exit(exit) }
 }

@@ -15,6 +15,7 @@ use barbless_engine::report::Report;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::application::Draft;
 use super::operator::POLL;
 use super::release::Release;
 use super::{Request, ask, ask_if_allowed};
@@ -168,6 +169,29 @@ impl Repository {
         let Change::Create { spec } = &self.change else { return None };
         let gvk = crd::gvk("PackageRepository");
         Some(json!({"apiVersion": gvk.api_version(), "kind": gvk.kind, "metadata": {"name": self.name}, "spec": spec}))
+    }
+
+    /// The spec that [`Self::write`] would give it, if that is a new one.
+    ///
+    /// # Errors
+    /// If it needs a login, which reaches the operator only after the confirmation.
+    pub(super) fn draft_spec(&self) -> Result<Option<&Value>, Report> {
+        if self.login.is_some() {
+            let message = "the operator gets the login for this repository only after the confirmation";
+            return Err(Report::new(Code::RegistryUnauthorized.as_str(), message));
+        }
+        Ok(match &self.change {
+            Change::None => None,
+            Change::Create { spec } => Some(spec),
+            Change::Extend { live, spec } => Some(spec).filter(|it| **it != live["spec"]),
+        })
+    }
+
+    /// Makes the draft refer to it.
+    pub(super) fn name_in(&self, draft: &mut Draft) {
+        if self.name != LOCAL {
+            draft.object["spec"]["packageRepositoryName"] = self.name.as_str().into();
+        }
     }
 
     /// What [`Self::object`] does not cover. Neither a login nor an existing repository, which may hold one, is printed.

@@ -8,10 +8,14 @@ use std::fmt::Write as _;
 use barbless_engine::difference::Difference;
 use barbless_engine::report::printable;
 use barbless_engine::review::{
-    Change, Document, FieldPart, HookPart, ObjectPart, OperationPart, ProblemPart, Review, Stage, counted, short,
+    Change, Document, FieldPart, HookPart, ObjectPart, OperationPart, PlanSource, ProblemPart, Review, Stage, counted,
+    short,
 };
 
 use crate::output::{BOLD, CYAN, GREEN, RED, RESET, YELLOW};
+
+const LOCAL_FALLBACK: &str = "WARNING: this plan was made locally, without the operator's required extensions, grant, \
+     platform values and pinned archive";
 
 /// Names in one line of a stage; a list of hundreds is in the JSON.
 const NAMES_MAX: usize = 20;
@@ -24,6 +28,9 @@ pub(crate) fn print(review: &Review, colour: bool) -> String {
     let document = &review.document;
     let mut page = Page { text: String::new(), colour };
     page.head(document);
+    if let Some(PlanSource::LocalFallback { .. }) = review.source {
+        page.line(YELLOW, LOCAL_FALLBACK);
+    }
     page.settings(document);
     page.hooks(document);
     page.steps(document);

@@ -235,6 +235,30 @@ impl Instance {
         })
     }
 
+    /// For the operator's dry run of a draft. It sends no HTTP request and writes no Event.
+    pub(crate) fn for_draft(
+        &self,
+        approvals: Option<ApprovalSource>,
+        purpose: Option<Purpose>,
+        deletion: DeletionApproval,
+    ) -> Self {
+        let grants = match &self.grants {
+            Grants::Configured(trust) => Grants::Configured(trust.clone().without_http()),
+            Grants::AsAsked | Grants::Fixed(_) => self.grants.clone(),
+        };
+        Self {
+            runner: Runner::Operator,
+            approval: deletion,
+            approval_source: approvals,
+            repositories: self.repositories.clone(),
+            attachment_limits: self.attachment_limits.clone(),
+            in_operator_namespace: self.in_operator_namespace,
+            absent_modules: self.absent_modules.clone(),
+            auto_grant: purpose.map(AutoGrant::new),
+            ..self.sibling(grants)
+        }
+    }
+
     fn sibling(&self, grants: Grants) -> Self {
         Self::with_redactor(self.id.clone(), Arc::clone(&self.bundles), grants, Arc::clone(&self.redactor))
     }

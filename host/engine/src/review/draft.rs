@@ -1,0 +1,76 @@
+//! The plan of an Application that is not written yet, and the messages in which a command asks the operator for it.
+
+use barbless_domain::approval::PendingDeletion;
+use barbless_domain::grant::Permission;
+use barbless_domain::release::scope::PlanScope;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Map, Value};
+
+use super::{ProblemPart, Review, SerializedReview};
+
+/// The body of a request for a plan. An operator refuses fields that it does not know, because it would ignore their effect.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct DraftRequest {
+    /// The spec that the Application would have.
+    pub spec: Value,
+    /// All annotations that it would have.
+    pub annotations: Map<String, Value>,
+    /// The spec that its PackageRepository would get. Absent if that stays as it is.
+    pub repository_spec: Option<Value>,
+    /// The operator refuses to plan a package whose files have another digest.
+    pub package_digest: Option<String>,
+    /// Whether the permissions and attachments count as approved. Ignored unless the caller may create approvals.
+    pub assume_approval: bool,
+    /// Whether a loss of data is a note, and not a blocker.
+    pub warn_of_data_loss: bool,
+    pub show_secrets: bool,
+    /// The key for the digest of secret values. Without it, the scope has no such digest.
+    pub digest_key: Option<String>,
+}
+
+/// The response to a [`DraftRequest`]. If the operator cannot tell what it would do, it responds with an error instead.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum DraftResponse {
+    /// The plan, which may have problems.
+    Planned(Box<DraftPlan>),
+    /// The operator would fail before it has anything to show.
+    Failed(ProblemPart),
+}
+
+/// A plan, and what a command needs to have it confirmed and approved.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct DraftPlan {
+    #[serde(serialize_with = "serialize_review", deserialize_with = "deserialize_review")]
+    pub review: Review,
+    /// What its confirmation covers.
+    pub scope: PlanScope,
+    /// The reason of the failure that ended the dry run.
+    pub failure: Option<String>,
+    /// What the package declares, or what a bare chart gets.
+    pub permissions: Vec<Permission>,
+    /// What an approval of its attachments has to list.
+    pub attachments: Vec<String>,
+    /// The loss of data that has to be confirmed.
+    pub data_loss: Option<PendingDeletion>,
+}
+
+/// Who made the plan of a release that the operator applies.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+pub enum PlanSource {
+    /// The operator.
+    Operator,
+    /// The command, without the operator's configuration and packages. The fields say why.
+    LocalFallback { reason: String, message: String },
+}
+
+fn serialize_review<S: Serializer>(review: &Review, serializer: S) -> Result<S::Ok, S::Error> {
+    SerializedReview::from(review.clone()).serialize(serializer)
+}
+
+fn deserialize_review<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Review, D::Error> {
+    SerializedReview::deserialize(deserializer).map(Review::from)
+}

@@ -1,0 +1,131 @@
+//! Who may have a draft planned, and what they see of the plan.
+//!
+//! The dry run has the operator's credentials and leaves no trace in the cluster. So the caller needs the access for writing
+//! the draft, and for reading what the plan compares it with.
+
+use std::collections::BTreeMap;
+
+use barbless_cluster::crd::GROUP;
+use barbless_cluster::{Access, Cluster, SeenApplication, User};
+use barbless_domain::catalogue::LOCAL;
+use barbless_domain::catalogue::usage::Kind;
+use barbless_domain::identity::{ApplicationId, Gvk};
+use barbless_domain::reason::Code;
+use barbless_engine::difference::Difference;
+use barbless_engine::report::{Exit, Report};
+use barbless_engine::review::{Change, Document, DraftRequest};
+use barbless_inspect::query::Scope;
+use serde_json::json;
+
+use crate::admission::sources;
+use crate::inspect_api::auth::{is_allowed, require};
+use crate::inspect_api::ownership;
+use crate::shared::Shared;
+
+const HIDDEN: &str = "the difference is hidden, because you may not get such objects";
+
+fn inspect(id: &ApplicationId) -> Access<'_> {
+    Access {
+        verb: "get",
+        group: GROUP,
+        resource: "applications",
+        subresource: "inspect",
+        namespace: id.namespace(),
+        name: id.name(),
+    }
+}
+
+/// The access for writing an object as commands do. A request to create one has no name.
+fn write(object: Access<'_>, exists: bool) -> Access<'_> {
+    if exists { Access { verb: "patch", ..object } } else { Access { verb: "create", name: "", ..object } }
+}
+
+/// A plan shows the release records, and tells whether a Secret has a guessed value.
+fn read_secrets(namespace: &str) -> Access<'_> {
+    Access { verb: "list", resource: "secrets", namespace, ..Access::default() }
+}
+
+/// The checks that need no draft. Returns the Application, if it exists.
+pub(in crate::inspect_api) async fn admit(
+    shared: &Shared,
+    user: &User,
+    id: &ApplicationId,
+) -> Result<Option<SeenApplication>, Report> {
+    let cluster = &shared.cluster;
+    require(cluster, user, inspect(id)).await?;
+    require(cluster, user, read_secrets(id.namespace())).await?;
+    ownership::check_scope(shared, &Scope::One(id.clone()), None)?;
+    let live = Box::pin(cluster.application(id)).await?;
+    require(cluster, user, write(Access { subresource: "", ..inspect(id) }, live.is_some())).await?;
+    Ok(live)
+}
+
+/// Checks the access to everything that a draft refers to.
+pub(super) async fn check_draft(
+    cluster: &Cluster,
+    user: &User,
+    draft: &SeenApplication,
+    request: &DraftRequest,
+) -> Result<(), Report> {
+    if request.show_secrets {
+        require(cluster, user, Access { verb: "reveal", ..inspect(&draft.id) }).await?;
+    }
+    let decision = sources::authorize(cluster, user, draft.id.namespace(), &json!({"spec": request.spec})).await?;
+    if let Some(violation) = decision.violations.into_iter().next() {
+        return Err(Report::from(violation.failure).exit(Exit::Denied));
+    }
+    if let Some(namespace) = &draft.input().requests.take_over_from {
+        require(cluster, user, read_secrets(namespace)).await?;
+    }
+    if request.repository_spec.is_some() {
+        let name = draft.application.spec.package_repository_name.as_deref().unwrap_or(LOCAL);
+        if name == LOCAL {
+            let message = "repositorySpec needs spec.packageRepositoryName";
+            return Err(Report::new(Code::BadApplication.as_str(), message).exit(Exit::Usage));
+        }
+        // Grants select by the name, so creating repositories must not be enough to stand in for an existing one.
+        let exists = cluster.catalogue_object(Kind::Repository, name).await?.is_some();
+        let repository = Access { group: GROUP, resource: "packagerepositories", name, ..Access::default() };
+        require(cluster, user, write(repository, exists)).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn may_approve(cluster: &Cluster, user: &User) -> Result<bool, Report> {
+    let access = Access { verb: "create", group: GROUP, resource: "applicationapprovals", ..Access::default() };
+    is_allowed(cluster, user, access).await
+}
+
+/// Removes the differences that quote live objects which the user may not get.
+///
+/// # Errors
+/// If the plan has a Secret that the user may not read. Even "unchanged" would confirm a guess at its value.
+pub(super) async fn hide_unreadable(cluster: &Cluster, user: &User, document: &mut Document) -> Result<(), Report> {
+    let operations = document.hooks.iter_mut().flat_map(|it| &mut it.operations).map(|it| &mut it.object);
+    let mut readable: BTreeMap<(Gvk, String), bool> = BTreeMap::new();
+    for object in document.objects.iter_mut().chain(operations) {
+        let target = &object.target;
+        let is_secret = target.gvk.is_core("Secret");
+        if !is_secret && (object.change == Change::Create || object.difference.is_empty()) {
+            continue;
+        }
+        let key = (target.gvk.clone(), target.namespace.clone());
+        let is_readable = match readable.get(&key) {
+            Some(known) => *known,
+            None if is_secret => require(cluster, user, read_secrets(&target.namespace)).await.map(|()| true)?,
+            None => may_get(cluster, user, &target.gvk, &target.namespace).await?,
+        };
+        readable.insert(key, is_readable);
+        if !is_readable {
+            object.difference = Difference::default();
+            object.notes.push(HIDDEN.to_owned());
+        }
+    }
+    Ok(())
+}
+
+async fn may_get(cluster: &Cluster, user: &User, gvk: &Gvk, namespace: &str) -> Result<bool, Report> {
+    let resource = cluster.resolve(gvk).await?.api.plural;
+    let access = Access { verb: "get", group: &gvk.group, resource: &resource, namespace, ..Access::default() };
+    is_allowed(cluster, user, access).await
+}

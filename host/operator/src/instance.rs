@@ -1,0 +1,43 @@
+//! The configuration that the operator gives the reconciler of an Application, and the dry run of a draft.
+
+use std::sync::Arc;
+
+use barbless_cluster::SeenApplication;
+use barbless_domain::catalogue::LOCAL;
+use barbless_domain::configuration::Trust;
+use barbless_domain::requirement::AbsentModules;
+use barbless_engine::bundle::Bundles;
+use barbless_engine::reconciler::{ApprovalSource, Grants, Instance, OperatorRole, Role};
+use tokio::sync::watch;
+
+use crate::shared::Shared;
+
+pub(crate) fn launch(
+    shared: &Shared,
+    seen: &SeenApplication,
+    trust: Trust,
+    bundles: Arc<dyn Bundles>,
+    absent_modules: watch::Receiver<AbsentModules>,
+) -> Instance {
+    let approvals = uses_approvals(&trust).then(|| ApprovalSource {
+        repository: seen.application.spec.package_repository_name.as_deref().unwrap_or(LOCAL).to_owned(),
+        approvals: shared.approvals.subscribe(),
+    });
+    let config = &shared.config;
+    let role = Role::Operator(OperatorRole {
+        uid: seen.uid.clone(),
+        configuration: shared.fleet.configuration(),
+        approvals,
+        repositories: Arc::new(shared.catalogue.clone()),
+        attachment_limits: trust.of_attachments().limits(shared.services.sandbox.overrides()),
+        in_operator_namespace: seen.id.namespace() == config.namespace && config.watch_namespace.is_none(),
+        absent_modules,
+        intervals: config.intervals,
+        auto_grant: shared.auto_grant(&seen.application.spec.package_name),
+    });
+    Instance::launch(role, seen.id.clone(), bundles, Grants::Configured(trust))
+}
+
+pub(crate) fn uses_approvals(trust: &Trust) -> bool {
+    trust.needs_approval() || trust.attachments().may_need_approval()
+}
