@@ -78,7 +78,7 @@ pub use perform::{Jq, JqFailure, WriteCheck};
 #[doc(hidden)]
 pub use policy::stored_exemptions;
 #[doc(hidden)]
-pub use predicted::PredictedWrites;
+pub use predicted::{PredictedWrites, ReplacedPredictions};
 pub use preview::{ForeseenOperation, harmless};
 #[doc(hidden)]
 pub use record::RevisionFence;

@@ -16,10 +16,12 @@ use crate::request::metadata;
 use crate::watch::{field_selector, label_selector};
 use crate::{Cluster, ForeseenOperation, Observation, WatchSpec};
 
+mod release;
 #[cfg(test)]
 mod tests;
 mod writes;
 
+pub use release::ReplacedPredictions;
 pub(crate) use writes::scale_of;
 
 /// Internal. The objects that hooks would have written or deleted. A clone shares them.

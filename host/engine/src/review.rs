@@ -79,7 +79,7 @@ impl Review {
                         review.document.notes.push(note);
                     }
                 }
-                GuardedWrite::Recreate { .. } | GuardedWrite::HookDelete { .. } => {}
+                GuardedWrite::Recreate { .. } | GuardedWrite::HookDelete { .. } | GuardedWrite::RunWithoutPreview { .. } => {}
             }
         }
         review

@@ -136,7 +136,7 @@ pub(crate) fn scale_of(object: &Value) -> Value {
     scale
 }
 
-fn encode_string_data(secret: &mut Value) {
+pub(super) fn encode_string_data(secret: &mut Value) {
     let Some(Value::Object(texts)) = secret.as_object_mut().and_then(|it| it.remove("stringData")) else { return };
     if !secret["data"].is_object() {
         secret["data"] = json!({});

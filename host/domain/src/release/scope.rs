@@ -82,7 +82,7 @@ pub struct InputDigests {
 #[serde(tag = "action", rename_all = "camelCase", deny_unknown_fields)]
 #[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum GuardedWrite {
-    /// An object of the release is deleted.
+    /// An object of the release, or an orphan that its purge finds, is deleted.
     Delete { object: ObjectRef },
     /// An object is deleted and created again.
     Recreate { object: ObjectRef },
@@ -94,6 +94,8 @@ pub enum GuardedWrite {
     HookDelete { hook: String, object: ObjectRef },
     /// The record of a revision is deleted.
     PruneRevision { revision: u32 },
+    /// A hook runs whose operations on this trigger the plan could not show.
+    RunWithoutPreview { hook: String, trigger: String },
 }
 
 impl fmt::Display for GuardedWrite {
@@ -105,7 +107,16 @@ impl fmt::Display for GuardedWrite {
             Self::ChangeSecretKey { object, key } => write!(f, "change the key {key} of {object}"),
             Self::HookDelete { hook, object } => write!(f, "let hook '{hook}' delete {object}"),
             Self::PruneRevision { revision } => write!(f, "delete revision {revision} from the history"),
+            Self::RunWithoutPreview { hook, trigger } => write!(f, "run hook '{hook}' ({trigger}) without a preview"),
         }
+    }
+}
+
+impl GuardedWrite {
+    /// See [`Self::RunWithoutPreview`].
+    #[must_use]
+    pub fn without_preview(hook: &str, trigger: &Trigger) -> Self {
+        Self::RunWithoutPreview { hook: hook.to_owned(), trigger: trigger.as_str().to_owned() }
     }
 }
 
@@ -119,7 +130,7 @@ pub struct PlanScope {
     pub applied_by: ReleaseOwner,
     /// `None` if the release has no revision.
     pub base: Option<BaseRevision>,
-    /// Empty for an uninstall.
+    /// Empty for a rollback or an uninstall, which render nothing.
     pub inputs: InputDigests,
     /// The permissions that the package and its attachments get, in words.
     pub permissions: BTreeSet<String>,
@@ -160,13 +171,24 @@ impl PlanScope {
         if differences.is_empty() || self.base.is_none() { Ok(()) } else { Err(self.exceeded(&differences)) }
     }
 
-    /// Whether the plan has shown what hooks do on this trigger. Later hooks act on objects that a preview does not have, and the
-    /// plan of an uninstall runs no hook.
+    /// Whether the plan has shown what a hook does on this trigger. Only the plan of a render has inputs, and runs the hooks around
+    /// an apply. That of an uninstall runs the delete hooks.
     #[must_use]
-    pub fn shows_hooks(&self, trigger: &Trigger) -> bool {
-        let precedes_apply =
-            matches!(trigger, Trigger::Synchronization(_) | Trigger::Lifecycle(Stage::OnStartup | Stage::BeforeHelm));
-        precedes_apply && self.inputs != InputDigests::default()
+    pub fn shows_hook(&self, hook: &str, trigger: &Trigger) -> bool {
+        let is_of_render = self.inputs != InputDigests::default();
+        let is_previewed = match trigger {
+            Trigger::Synchronization(_)
+            | Trigger::Lifecycle(Stage::OnStartup | Stage::BeforeHelm | Stage::AfterHelm) => is_of_render,
+            Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm) => !is_of_render,
+            _ => false,
+        };
+        is_previewed && !self.writes.contains(&GuardedWrite::without_preview(hook, trigger))
+    }
+
+    /// Whether the plan has shown that the release or its purge deletes this object.
+    #[must_use]
+    pub fn shows_deletion(&self, object: &ObjectRef) -> bool {
+        self.writes.contains(&GuardedWrite::Delete { object: object.clone() })
     }
 
     /// Checks that the plan has shown a hook's deletion of an existing object.

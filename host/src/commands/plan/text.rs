@@ -110,7 +110,7 @@ impl Page {
             self.hook(hook);
         }
         for later in &document.hooks_later {
-            self.line("", &format!("  {} ({}): runs when the plan is applied", later.hook, later.trigger));
+            self.line("", &format!("  {} ({}): runs when the plan is applied, and is not previewed", later.hook, later.trigger));
         }
     }
 

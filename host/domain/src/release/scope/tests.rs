@@ -79,6 +79,21 @@ fn only_a_release_with_a_revision_has_something_to_lose() {
 }
 
 #[test]
+fn a_hook_is_bound_only_where_the_plan_has_run_it() {
+    let after_helm = Trigger::Lifecycle(Stage::AfterHelm);
+    let before_delete = Trigger::Lifecycle(Stage::BeforeDeleteHelm);
+    let upgrade = PlanScope { writes: [GuardedWrite::without_preview("late", &after_helm)].into(), ..shown() };
+    assert!(upgrade.shows_hook("other", &after_helm));
+    assert!(upgrade.shows_hook("late", &Trigger::Lifecycle(Stage::BeforeHelm)));
+    assert!(!upgrade.shows_hook("late", &after_helm));
+    assert!(!upgrade.shows_hook("other", &before_delete));
+
+    let uninstall = PlanScope { inputs: InputDigests::default(), ..shown() };
+    assert!(uninstall.shows_hook("other", &before_delete));
+    assert!(!uninstall.shows_hook("other", &after_helm));
+}
+
+#[test]
 fn replaced_and_removed_keys_change_and_new_and_empty_ones_do_not() {
     let before = secret(&json!({"same": "a", "replaced": "b", "removed": "c", "empty": ""}));
     let after = secret(&json!({"same": "a", "replaced": "x", "empty": "y", "new": "z"}));

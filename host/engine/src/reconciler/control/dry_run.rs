@@ -24,6 +24,7 @@ use barbless_domain::release::scope::GuardedWrite;
 use barbless_domain::values::Computed;
 use serde_json::Value;
 
+use self::late_hooks::PredictedApply;
 use super::effects::{act, done, words};
 use super::{Parts, Performer, run_loop};
 use crate::reconciler::bindings::listing;
@@ -39,6 +40,8 @@ use crate::reconciler::release::{crds, rollback};
 use crate::reconciler::webhooks;
 use crate::state::{Changes, State};
 
+mod late_hooks;
+
 /// What came of it.
 #[derive(Debug, Default)]
 pub struct DryRun {
@@ -46,7 +49,7 @@ pub struct DryRun {
     pub runs: Vec<DryRunHook>,
     /// What their operations would have written. The dry run of the plan starts from that.
     pub writes: PredictedWrites,
-    /// Hooks that run after the apply.
+    /// The `afterHelm` hooks that could not be run.
     pub after: Vec<String>,
     /// The plan is carried out: there is something to apply.
     pub applies: bool,
@@ -76,7 +79,7 @@ pub struct DryRun {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Goal {
     /// Predict a reconciliation. A first installation ends where it would apply, because later hooks would find nothing.
-    /// After an upgrade, they run against the cluster as it is.
+    /// After an upgrade, they see the objects as the apply would leave them.
     Plan,
     /// Reach every hook and template, despite failing hooks and unmet requirements. A module's CRDs are installed.
     Survey,
@@ -89,6 +92,7 @@ pub(super) struct DryRunPerformer {
     pub(super) result: DryRun,
     /// The first answer of the data check to a hook. The dry run continues as if that deletion were approved.
     hook_refusal: Option<Answer>,
+    predicted_apply: PredictedApply,
     goal: Goal,
     moment: Time,
     events: VecDeque<Event>,
@@ -112,6 +116,7 @@ impl DryRunLoop {
             parts: Parts::without_inbox(services, instance),
             result: DryRun::default(),
             hook_refusal: None,
+            predicted_apply: PredictedApply::default(),
             goal,
             events: [Event::Input(Box::new(input))].into_iter().chain(enabled).collect(),
             effects: VecDeque::new(),
@@ -158,7 +163,9 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
     let mut run = DryRunLoop::new(services, instance, input, Goal::Plan);
     let mut failure = run.reconcile().await.err();
     let intent = run.state.read(App::intent);
-    let DryRunPerformer { parts, mut result, hook_refusal, .. } = run.performer;
+    let DryRunPerformer { parts, mut result, hook_refusal, mut predicted_apply, .. } = run.performer;
+    predicted_apply.remove(&parts.env);
+    result.guarded_writes.extend(late_hooks::without_preview(&result));
     if let Some(planned) = &result.planned {
         let admission = async {
             let assessment = planned.assess(&parts.release, &intent).await?;
@@ -217,6 +224,11 @@ impl DryRunPerformer {
     async fn answer(&mut self, effect: Effect, state: &Changes) -> Result<Option<Answer>, Answer> {
         let (parts, goal, intent) = (Arc::clone(&self.parts), self.goal, state.read(App::intent));
         let Parts { env, packages, release, .. } = &*parts;
+        if matches!(effect, Effect::RunHook { trigger: Trigger::Lifecycle(Stage::AfterHelm), .. }) {
+            Box::pin(self.predicted_apply.add(env, &intent, &self.result)).await?;
+        } else {
+            self.predicted_apply.remove(env);
+        }
         Ok(Some(match effect {
             Effect::Deploy { .. }
             | Effect::Load { .. }

@@ -60,7 +60,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),
         Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
-            let rules = hooks::data_loss::OperationRules::new(env, intent, &trigger);
+            let rules = hooks::data_loss::OperationRules::new(env, intent, &hook, &trigger);
             let answer = hooks::run(runner, &hook, trigger, attempt, &rules, stop).await.unwrap_or_else(Answer::Failed);
             if let Answer::HookRan { values_changed } = answer
                 && !deletes

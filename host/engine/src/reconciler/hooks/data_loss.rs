@@ -41,9 +41,9 @@ pub(crate) struct OperationRules {
 
 impl OperationRules {
     /// `env` is that of the application, also for a hook of an attachment.
-    pub(crate) fn new(env: &Environment, intent: &Intent, trigger: &Trigger) -> Self {
+    pub(crate) fn new(env: &Environment, intent: &Intent, hook: &str, trigger: &Trigger) -> Self {
         let confirmed =
-            gate::confirmed_plan(env, intent, action_of(trigger)).filter(|it| it.shows_hooks(trigger)).cloned();
+            gate::confirmed_plan(env, intent, action_of(trigger)).filter(|it| it.shows_hook(hook, trigger)).cloned();
         Self { deletion: rule(env, intent, trigger), confirmed }
     }
 }

@@ -103,7 +103,7 @@ hooks
     ! create Secret demo/s: denied
       [NotGranted] hook 'greet': create Secret demo/s: no permission
         help: grant it
-  after (afterHelm): runs when the plan is applied
+  after (afterHelm): runs when the plan is applied, and is not previewed
 
 2 steps in 1 stage
   1. apply ConfigMap/a, ConfigMap/b

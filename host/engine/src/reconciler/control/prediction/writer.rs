@@ -149,7 +149,7 @@ impl Writer {
             reason,
             settings,
             hooks,
-            hooks_later: plan.map(|_| dry_run.after.iter().map(later).collect()).unwrap_or_default(),
+            hooks_later: dry_run.after.iter().map(later).collect(),
             steps: plan.map(steps::steps).unwrap_or_default(),
             stages: plan.map(steps::stages).unwrap_or_default(),
             objects,
