@@ -29,6 +29,21 @@ pub struct PurgeReport {
     pub entries: Vec<PurgeLine>,
 }
 
+/// Internal. The result of a purge that may delete only some orphans.
+#[derive(Debug)]
+pub struct SelectivePurge {
+    /// What became of the selected ones.
+    pub report: PurgeReport,
+    /// The others, which stay.
+    pub unselected: Vec<ObjectRef>,
+}
+
+/// An object that a purge deletes.
+struct Orphan {
+    target: ObjectRef,
+    uid: Option<String>,
+}
+
 /// One line of a [`PurgeReport`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PurgeLine {
@@ -265,7 +280,19 @@ impl Cluster {
     /// already go, objects that `helm.sh/resource-policy: keep` protects, cluster-scoped kinds and kinds that are not
     /// served. An API error does not stop the rest; the report has a [`PurgeReport::failure`] then.
     pub async fn purge_orphans(&self, application: &ApplicationId, kinds: &[(String, String)]) -> PurgeReport {
+        self.purge_selected_orphans(application, kinds, &|_| true).await.report
+    }
+
+    /// Internal. As [`Self::purge_orphans`], but deletes only the orphans that `is_selected` accepts.
+    #[doc(hidden)]
+    pub async fn purge_selected_orphans(
+        &self,
+        application: &ApplicationId,
+        kinds: &[(String, String)],
+        is_selected: &(dyn Fn(&ObjectRef) -> bool + Sync),
+    ) -> SelectivePurge {
         let mut report = PurgeReport::default();
+        let mut unselected = Vec::new();
         // Kinds may be spelt twice, and both spellings may mean one.
         let mut seen = BTreeSet::new();
         for (kind, version) in kinds {
@@ -284,11 +311,17 @@ impl Cluster {
             }
             for resource in found {
                 if seen.insert((resource.api.group.clone(), resource.api.plural.clone())) {
-                    self.purge_kind(application, &resource, &mut report).await;
+                    for orphan in self.orphans_of_kind(application, &resource, &mut report).await {
+                        if is_selected(&orphan.target) {
+                            self.delete_orphan(application, &resource, orphan, &mut report).await;
+                        } else {
+                            unselected.push(orphan.target);
+                        }
+                    }
                 }
             }
         }
-        report
+        SelectivePurge { report, unselected }
     }
 
     /// The served kinds that a declaration means.
@@ -316,24 +349,33 @@ impl Cluster {
         Ok(found)
     }
 
-    async fn purge_kind(&self, application: &ApplicationId, resource: &Resource, report: &mut PurgeReport) {
+    async fn orphans_of_kind(
+        &self,
+        application: &ApplicationId,
+        resource: &Resource,
+        report: &mut PurgeReport,
+    ) -> Vec<Orphan> {
         let kind = &resource.api.kind;
         if resource.scope == Scope::Cluster {
             let text = format!("orphan kind {kind} is skipped: it is cluster-scoped");
-            return report.say(PurgeLevel::Warn, application, text);
+            report.say(PurgeLevel::Warn, application, text);
+            return Vec::new();
         }
         if !resource.serves("list") || !resource.serves("delete") {
             let text = format!("orphan kind {kind} is skipped: it cannot be listed or deleted");
-            return report.say(PurgeLevel::Warn, application, text);
+            report.say(PurgeLevel::Warn, application, text);
+            return Vec::new();
         }
         let labels = format!("{INSTANCE_LABEL}={}", application.label());
         let objects = match self.list_in(resource, Some(application.namespace()), &labels, true).await {
             Ok(objects) => objects,
             Err(error) => {
                 let text = format!("orphan resources of kind {kind} could not be listed: {}", error.chain());
-                return report.say(PurgeLevel::Error, application, text);
+                report.say(PurgeLevel::Error, application, text);
+                return Vec::new();
             }
         };
+        let mut orphans = Vec::new();
         for object in objects {
             let Ok(target) = ObjectRef::of(&object) else { continue };
             if metadata(&object, "deletionTimestamp").is_some()
@@ -351,19 +393,31 @@ impl Cluster {
                 report.say(PurgeLevel::Info, application, text);
                 continue;
             }
-            let at = Target { resource, object: &target };
-            match self.delete_in(&at, Propagation::Background, metadata(&object, "uid")).await {
-                Ok(true) => {
-                    report.say(PurgeLevel::Info, application, format!("orphan {target} was deleted"));
-                    report.deleted.push(target);
-                }
-                Ok(false) => {}
-                // Another object took its place.
-                Err(error) if error.is_lost_race() => {}
-                Err(error) => {
-                    let text = format!("orphan {target} could not be deleted: {}", error.chain());
-                    report.say(PurgeLevel::Error, application, text);
-                }
+            orphans.push(Orphan { target, uid: metadata(&object, "uid").map(str::to_owned) });
+        }
+        orphans
+    }
+
+    async fn delete_orphan(
+        &self,
+        application: &ApplicationId,
+        resource: &Resource,
+        orphan: Orphan,
+        report: &mut PurgeReport,
+    ) {
+        let Orphan { target, uid } = orphan;
+        let at = Target { resource, object: &target };
+        match self.delete_in(&at, Propagation::Background, uid.as_deref()).await {
+            Ok(true) => {
+                report.say(PurgeLevel::Info, application, format!("orphan {target} was deleted"));
+                report.deleted.push(target);
+            }
+            Ok(false) => {}
+            // Another object took its place.
+            Err(error) if error.is_lost_race() => {}
+            Err(error) => {
+                let text = format!("orphan {target} could not be deleted: {}", error.chain());
+                report.say(PurgeLevel::Error, application, text);
             }
         }
     }

@@ -71,6 +71,8 @@ pub use former_marks::renamed;
 pub use gate::Fence;
 #[doc(hidden)]
 pub use hook_writer::HookWriter;
+#[doc(hidden)]
+pub use inventory::SelectivePurge;
 pub use inventory::{PurgeLevel, PurgeLine, PurgeReport};
 pub use lease::{Claim, Lease, PROCESS_ANNOTATION};
 pub use module::{MODULE, MODULE_CONFIG, SeenModule};
@@ -182,12 +184,12 @@ impl Cluster {
         &self.inner.client
     }
 
-    /// Internal. A new connection with the same credentials, on which every write is a dry run.
+    /// Internal. A new connection with the same credentials and record key, on which every write is a dry run.
     #[doc(hidden)]
     #[must_use]
     pub fn for_dry_runs(&self) -> Self {
         // Around `self.client()`, each retry would be retried.
-        Self::new(harmless(self.inner.plain.clone()))
+        Self { record_key: self.record_key.clone(), ..Self::new(harmless(self.inner.plain.clone())) }
     }
 
     /// What the cluster serves for a kind. Asks the API server only for what is not known yet.

@@ -57,6 +57,11 @@ impl Redacted {
         Self(json!(response))
     }
 
+    /// A plan is redacted when it is made. A second pass would mask the names of Secret keys, and damage its scope.
+    pub fn review(review: &ScopedReview) -> Self {
+        Self(json!(review))
+    }
+
     /// A [`List`] of documents, each of which was redacted with the secrets of its own application.
     pub fn list(items: impl IntoIterator<Item = Self>) -> Self {
         Self(Value::from_iter([("items", Value::from_iter(items.into_iter().map(Self::into_json)))]))

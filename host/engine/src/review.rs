@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use barbless_domain::release::scope::GuardedWrite;
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
 mod document;
@@ -19,12 +20,13 @@ pub use steps::{Stage, StepPart, short};
 
 /// Internal. Everything in it may be shown.
 #[doc(hidden)]
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Review {
     /// The hooks, the steps and the objects.
     #[serde(flatten)]
+    #[schemars(skip)]
     pub document: Document,
     /// The permissions that the package gets, in words. Only a release in a cluster has them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -43,6 +45,7 @@ pub struct Review {
     pub deleted_data: Vec<String>,
     /// Who made it. Only the plan of a draft for the operator has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
     pub source: Option<PlanSource>,
     /// The writes that a confirmation of this plan covers.
     #[serde(skip)]
@@ -79,7 +82,9 @@ impl Review {
                         review.document.notes.push(note);
                     }
                 }
-                GuardedWrite::Recreate { .. } | GuardedWrite::HookDelete { .. } | GuardedWrite::RunWithoutPreview { .. } => {}
+                GuardedWrite::Recreate { .. }
+                | GuardedWrite::HookDelete { .. }
+                | GuardedWrite::RunWithoutPreview { .. } => {}
             }
         }
         review

@@ -81,6 +81,10 @@ async fn items_of(
     standings: &[ModuleView],
 ) -> Result<Vec<Item>, Report> {
     let Query { scope, view, options } = query;
+    if let Some(handle) = handle(replica, id).filter(|_| *view == View::Uninstall) {
+        let review = Box::pin(handle.plan_uninstall(options.skip_hooks == Some(true))).await?;
+        return Ok(vec![(None, Redacted::review(&review))]);
+    }
     let plan = match handle(replica, id).filter(|_| *view == View::Approval) {
         Some(handle) => Some(Box::pin(handle.plan_pending_approval()).await?),
         None => None,

@@ -52,6 +52,8 @@ pub enum View {
     Dump,
     /// The plan of a version that waits for approval.
     Approval,
+    /// The plan of deleting the Application.
+    Uninstall,
     /// The revisions of the release.
     History,
     /// What a replay of one run needs.
@@ -74,10 +76,12 @@ pub struct Options {
     pub revision: Option<u32>,
     /// With `revision`: what a rollback to it would do. Absent unless it is wanted, because older operators reject it.
     pub plan_rollback: Option<bool>,
+    /// For the plan of an uninstall: without delete hooks. Absent unless it is wanted.
+    pub skip_hooks: Option<bool>,
 }
 
 impl View {
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 15] = [
         Self::Applications,
         Self::Status,
         Self::Why,
@@ -90,6 +94,7 @@ impl View {
         Self::Render,
         Self::Dump,
         Self::Approval,
+        Self::Uninstall,
         Self::History,
         Self::Recording,
     ];
@@ -108,6 +113,7 @@ impl View {
             Self::Render => "render",
             Self::Dump => "dump",
             Self::Approval => "approval",
+            Self::Uninstall => "uninstall",
             Self::History => "history",
             Self::Recording => "recording",
         }
@@ -116,7 +122,14 @@ impl View {
     fn needs_name(self) -> bool {
         matches!(
             self,
-            Self::Status | Self::Why | Self::Tree | Self::Snapshots | Self::Render | Self::Approval | Self::History
+            Self::Status
+                | Self::Why
+                | Self::Tree
+                | Self::Snapshots
+                | Self::Render
+                | Self::Approval
+                | Self::Uninstall
+                | Self::History
         )
     }
 
@@ -188,7 +201,7 @@ impl Query {
         let segments: Vec<&str> = uri.path().strip_prefix(ROOT).ok_or_else(no_route)?.split('/').collect();
         let (scope, view) = match segments[..] {
             ["", view] => (Scope::All, view),
-            ["", "modules", .., "applications" | "approval"] => return Err(no_route()),
+            ["", "modules", .., "applications" | "approval" | "uninstall"] => return Err(no_route()),
             ["", "modules", view] => (Scope::Modules, view),
             ["", "modules", name, view] => (Scope::of_module(name)?, view),
             ["", "namespaces", namespace, view] => (Scope::of_namespace(namespace)?, view),
@@ -231,7 +244,7 @@ pub fn paths() -> Vec<String> {
             paths.extend(["", "/namespaces/{namespace}"].map(|scope| format!("{ROOT}{scope}/{}", view.as_str())));
         }
         paths.push(view.path_of_one("{namespace}", "{name}"));
-        if !matches!(view, View::Applications | View::Approval) {
+        if !matches!(view, View::Applications | View::Approval | View::Uninstall) {
             paths.extend((!view.needs_name()).then(|| format!("{ROOT}/modules/{}", view.as_str())));
             paths.push(format!("{ROOT}/modules/{{name}}/{}", view.as_str()));
         }

@@ -74,7 +74,7 @@ async fn handle(
         if query.reveals() {
             tracing::warn!(user = user.username, path = uri.path(), "secrets are revealed");
         }
-        let renders = matches!(query.view, View::Render | View::Approval | View::Recording)
+        let renders = matches!(query.view, View::Render | View::Approval | View::Uninstall | View::Recording)
             || query.options.plan_rollback == Some(true);
         let shared = Arc::clone(&api.shared);
         let permits = if renders { &api.renderings } else { &api.answers };

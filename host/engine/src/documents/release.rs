@@ -1,10 +1,32 @@
-//! The views `history`, `render` and `approval`.
+//! The views `history`, `render`, `approval` and `uninstall`.
 
+use barbless_domain::release::scope::PlanScope;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::TaskError;
+use crate::review::{Review, SerializedReview};
+
+/// A plan as `barbless plan -o json` prints it, with what its confirmation covers. Only some of its fields are listed here.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ScopedReview {
+    #[serde(flatten)]
+    #[schemars(with = "Review")]
+    review: SerializedReview,
+    #[schemars(with = "Value")]
+    pub scope: PlanScope,
+}
+
+impl ScopedReview {
+    pub fn new(review: Review, scope: PlanScope) -> Self {
+        Self { review: review.into(), scope }
+    }
+
+    pub fn to_review(&self) -> Review {
+        self.review.clone().into()
+    }
+}
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]

@@ -43,8 +43,8 @@ pub(super) async fn admit(
             Access { verb: "create", group: access.group, resource: "applicationapprovals", ..Access::default() };
         require(cluster, &user, approve).await?;
     }
-    if query.view == View::History && query.options.revision.is_some() {
-        // A diff shows the contents of release records, which the operator reads with its own permissions.
+    if query.view == View::Uninstall || (query.view == View::History && query.options.revision.is_some()) {
+        // A diff or a plan shows the contents of release records, which the operator reads with its own permissions.
         super::ownership::check(shared, query)?;
         for id in leader::ids(shared, &query.scope)? {
             let records = Access { verb: "list", resource: "secrets", namespace: id.namespace(), ..Access::default() };

@@ -7,7 +7,7 @@ use barbless_domain::release::ReleaseStatus;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::{Exit, Report, printable};
-use barbless_engine::review::Change;
+use barbless_engine::review::Review;
 
 use super::preview::Preview;
 use super::release::Release;
@@ -24,14 +24,12 @@ pub(super) fn section(title: &str, lines: impl IntoIterator<Item = String>) -> R
 
 /// Prints the plan. Only `--dry-run` shows the steps, and the content of new objects.
 pub(super) fn show(request: &Request<'_>, preview: &Preview) -> Result<(), Report> {
-    let mut review = preview.review.clone();
-    if !request.args.dry_run {
-        let plan = &mut review.document;
-        plan.stages.clear();
-        let new = plan.objects.iter_mut().filter(|it| it.change == Change::Create || !it.events.is_empty());
-        new.for_each(|it| (it.difference, it.notes) = Default::default());
-    }
-    output::print(&plan::text::print(&review, coloured()))
+    show_review(&preview.review, request.args.dry_run)
+}
+
+pub(super) fn show_review(review: &Review, is_dry_run: bool) -> Result<(), Report> {
+    let print = if is_dry_run { plan::text::print } else { plan::text::print_brief };
+    output::print(&print(review, coloured()))
 }
 
 pub(super) fn show_permissions(release: &Release, permissions: &[Permission]) -> Result<(), Report> {

@@ -1,31 +1,28 @@
 //! `barbless uninstall`: deletes the Application, or reconciles its deletion in this process.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::{Record, crd};
-use barbless_domain::event::Failure;
-use barbless_domain::gate::{DataAtRisk, PlanFindings, guarded_writes};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::package::PackageSource;
 use barbless_domain::reason::Code;
-use barbless_domain::release::scope::{self, GuardedWrite, InputDigests, PlanScope, ReleaseOwner};
-use barbless_domain::release::{HelmHook, HookEvent, RemovalInput, data_loss, plan_removal};
+use barbless_domain::release::scope::{self, PlanScope};
+use barbless_domain::release::{HelmHook, HookEvent};
 use barbless_domain::request::SKIP_DELETE_HOOKS;
-use barbless_engine::bundle::{Bundles, Folder};
 use barbless_engine::format::{list, text_of};
-use barbless_engine::reconciler::{InstallRole, Instance, Role};
 use barbless_engine::report::{Exit, Report};
-use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
+use self::preview::{LocalUninstall, UninstallPlan};
 use super::release::{self, Reconciler, Release};
-use super::{ask, operator, preview, standalone, terminal};
+use super::{ask, operator, standalone, terminal};
 use crate::cli::Uninstall;
 use crate::commands::debug::Session;
 use crate::source::{self, Resolved};
 use crate::ui::Ui;
 use crate::{local_package, output};
+
+mod preview;
 
 /// Runs the command.
 pub(crate) async fn command(args: &Uninstall) -> Result<Exit, Report> {
@@ -60,84 +57,20 @@ fn delete_hooks(record: &Record) -> impl Iterator<Item = &ObjectRef> {
     record.hooks.iter().map(|it| &it.hook).filter(runs).map(|it| &it.target)
 }
 
-/// What the removal deletes, as the gate finds it.
-async fn plan(
-    session: &Session,
-    args: &Uninstall,
-    release: &Release,
-    reconciler: Reconciler,
-) -> Result<PlanScope, Report> {
-    let mut scope = PlanScope {
-        release: release.to_string(),
-        applied_by: reconciler.into(),
-        base: release.history.last().map(Record::as_base),
-        inputs: InputDigests::default(),
-        permissions: BTreeSet::new(),
-        writes: BTreeSet::new(),
-    };
-    let Some(last) = release.history.last() else { return Ok(scope) };
-    let removal = plan_removal(&RemovalInput {
-        application: &release.id,
-        package: &last.package.0,
-        inventory: &ask(session, session.cluster.inventory_of(&release.history)).await?,
-        defined: &last.defined(),
-        hooks: &last.hooks(),
-        skip_hooks: args.no_hooks,
-    });
-    let deleted = match Box::pin(ask(session, session.cluster.endangered_by(&removal, &[]))).await {
-        // The operator reads with its own permissions.
-        Err(report) if report.code == Code::Forbidden && reconciler == Reconciler::Operator => {
-            output::tell(
-                "warning: you may not read all objects of the release, so PVCs that go with them are not listed",
-            );
-            removal
-                .prune
-                .iter()
-                .filter(|it| data_loss::holds_data(&it.gvk))
-                .map(|it| (it.clone(), String::new()))
-                .collect()
-        }
-        found => found?,
-    };
-    scope.writes = guarded_writes(&removal, &PlanFindings::default(), &DataAtRisk { deleted, ..DataAtRisk::default() });
-    Ok(scope)
-}
-
-fn show(session: &Session, args: &Uninstall, release: &Release, plan: &PlanScope) -> Result<(), Report> {
-    let reconciler =
-        if plan.applied_by == ReleaseOwner::Operator { "through the operator" } else { "without an operator" };
-    output::print(&format!("uninstall {release}\ncluster: {}\n", terminal::cluster_name(session, reconciler)))?;
-    let mut objects = Vec::new();
-    let mut data = Vec::new();
-    for write in &plan.writes {
-        match write {
-            GuardedWrite::Delete { object } => objects.push(object.to_string()),
-            GuardedWrite::DeleteData { object } => data.push(object.to_string()),
-            _ => {}
-        }
-    }
-    let hooks = release.history.last().filter(|_| !args.no_hooks).into_iter().flat_map(delete_hooks);
-    let kept = Record::inventory_of(&release.history).into_iter().filter(|it| it.keep || it.shared);
-    terminal::section("Helm hooks", hooks.map(ToString::to_string))?;
-    terminal::section("deleted", objects.into_iter().filter(|it| !data.contains(it)))?;
-    terminal::section("kept", kept.map(|it| it.target.to_string()))?;
-    terminal::section("DATA IS DELETED", data)
-}
-
 /// Asks, unless `--yes` answers. A prompt can stay open for any time, so the plan is made again after it.
 async fn confirm(
     session: &Session,
     args: &Uninstall,
     release: &Release,
-    reconciler: Reconciler,
     shown: &PlanScope,
+    plan_again: impl AsyncFnOnce(&Release) -> Result<UninstallPlan, Report>,
 ) -> Result<(), Report> {
     terminal::confirm("Uninstall?", args.yes)?;
     if args.yes {
         return Ok(());
     }
     let current = Box::pin(Release::find(session, release.id.namespace(), &args.name, args.no_operator)).await?;
-    shown.covers(&Box::pin(plan(session, args, &current, reconciler)).await?)?;
+    shown.covers(&Box::pin(plan_again(&current)).await?.scope)?;
     let spec = |it: &Release| it.application.as_ref().map(|application| application["spec"].clone());
     if spec(&current) == spec(release) { Ok(()) } else { Err(scope::overtaken().into()) }
 }
@@ -159,27 +92,33 @@ async fn dependents(session: &Session, release: &Release) -> Vec<String> {
 }
 
 async fn through_operator(session: &Session, args: &Uninstall, release: &Release, live: &Value) -> Result<(), Report> {
-    let plan = Box::pin(plan(session, args, release, Reconciler::Operator)).await?;
+    let plan = Box::pin(preview::of_application(session, args, release)).await?;
     let is_unadopted = release.is_standalone() || release.is_of_helm;
     if live["spec"]["deletionPolicy"] == "Orphan" {
         output::print(&format!("delete the Application of {release}; its deletionPolicy keeps the release\n"))?;
     } else if is_unadopted {
         output::print(&format!("delete the Application of {release}; it has not adopted the release, which stays\n"))?;
-    } else {
-        show(session, args, release, &plan)?;
     }
+    plan.show(args)?;
+    let name = format!("Application {}/{}", release.id.namespace(), release.id.name());
+    let mut writes = Vec::new();
+    let mut spec = live["spec"].clone();
+    if is_unadopted && spec["deletionPolicy"] == "Delete" {
+        // An adoption may finish meanwhile, and an operator of 0.1.2 or earlier removes a release that it has not adopted.
+        spec["deletionPolicy"] = json!(crd::DeletionPolicy::Orphan);
+        writes.push(format!("set deletionPolicy: Orphan in {name}"));
+    }
+    let annotations = BTreeMap::from_iter(args.no_hooks.then(|| (SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())));
+    writes.extend(annotations.keys().map(|key| format!("annotate {name} with {key}")));
+    writes.push(format!("delete {name}"));
+    terminal::section("for the operator", writes)?;
     terminal::section("Applications that depend on it", dependents(session, release).await)?;
     if args.dry_run {
         return Ok(());
     }
     operator::require_running(session, release).await?;
-    Box::pin(confirm(session, args, release, Reconciler::Operator, &plan)).await?;
-    let mut spec = live["spec"].clone();
-    if is_unadopted && spec["deletionPolicy"] == "Delete" {
-        // An adoption may finish meanwhile, and an operator of 0.1.2 or earlier removes a release that it has not adopted.
-        spec["deletionPolicy"] = json!(crd::DeletionPolicy::Orphan);
-    }
-    let annotations = BTreeMap::from_iter(args.no_hooks.then(|| (SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())));
+    let plan_again = async |current: &Release| preview::of_application(session, args, current).await;
+    Box::pin(confirm(session, args, release, &plan.scope, plan_again)).await?;
     if spec != live["spec"] || !annotations.is_empty() {
         ask(session, session.cluster.replace_spec(live, &spec, &annotations)).await?;
     }
@@ -208,41 +147,23 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
         )
         .hint("pass it with --package CHART, or skip them with --no-hooks"));
     }
-    let grants = standalone::grants(args.grants.as_deref(), args.pod_security)?;
-    let permissions = identity.and_then(|it| it.requested_permissions).unwrap_or_default();
-    let plan = Box::pin(plan(session, args, release, Reconciler::ThisProcess)).await?;
-    show(session, args, release, &plan)?;
     let runs_hooks = !args.no_hooks && (package.is_some() || delete_hooks(last).next().is_some());
-    if runs_hooks {
-        terminal::show_permissions(release, &permissions)?;
-    }
+    let local = LocalUninstall {
+        reconciler: Reconciler::ThisProcess,
+        package: package.as_ref(),
+        grants: standalone::grants(args.grants.as_deref(), args.pod_security)?,
+        runs_hooks,
+    };
+    let plan = Box::pin(local.plan(session, args, release)).await?;
+    plan.show(args)?;
     if args.dry_run {
         return Ok(());
     }
-    Box::pin(confirm(session, args, release, Reconciler::ThisProcess, &plan)).await?;
-    let bundles: Arc<dyn Bundles> = match &package {
-        Some(package) => Arc::new(Folder::new(&package.path)),
-        None => Arc::new(NoPackage),
-    };
-    let mut application = release::skeleton(release.id.namespace(), &release.name);
-    application["metadata"]["generation"] = 1.into();
-    let mut input = release::parse(&application)?.input();
-    input.spec.package_version.clone_from(version);
-    // Those of the record.
-    input.spec.settings = Some(Value::Null);
-    input.requests.skip_delete_hooks = args.no_hooks;
-    input.observed.is_deleting = true;
-    // A package that was given has to load.
-    input.observed.recorded.installed = package.is_some();
-    input.observed.recorded.version = package.as_ref().map(|_| version.clone());
-    let role = Role::Standalone(InstallRole {
-        approvals: preview::approvals(&release.id, name, &permissions),
-        deletion: preview::confirmed_deletion(),
-        repositories: crate::cli::AttachFlags::default().repositories(&session.cluster),
-        skips_helm_hooks: false,
-        auto_grant: None,
-    });
-    let instance = Instance::launch(role, release.id.clone(), bundles, grants).within(plan);
+    let plan_again = async |current: &Release| local.plan(session, args, current).await;
+    Box::pin(confirm(session, args, release, &plan.scope, plan_again)).await?;
+    let application = preview::application(release);
+    let input = local.input(args, release)?;
+    let instance = local.instance(&session.cluster, release).within(plan.scope);
     let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default());
     Box::pin(removal).await.map_err(|report| match runs_hooks && report.code != Code::Interrupted {
         true => {
@@ -270,13 +191,4 @@ async fn package(args: &Uninstall, last: &Record) -> Result<Option<Resolved>, Re
         local_package::build_hooks(&package.path, &Ui::new(true))?;
     }
     Ok(Some(package))
-}
-
-/// The reconciler then removes what the release record lists.
-struct NoPackage;
-
-impl Bundles for NoPackage {
-    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
-        Box::pin(async { Err(Code::PackageNotFound.failure("--package is not given")) })
-    }
 }

@@ -45,6 +45,18 @@ pub(crate) fn print(review: &Review, colour: bool) -> String {
     page.text
 }
 
+/// The plan for a prompt: without the steps, and without the content of new objects.
+#[must_use]
+pub(crate) fn print_brief(review: &Review, colour: bool) -> String {
+    let mut review = review.clone();
+    review.document.stages.clear();
+    for object in review.document.objects.iter_mut().filter(|it| it.change == Change::Create || !it.events.is_empty()) {
+        object.difference = Difference::default();
+        object.notes.clear();
+    }
+    print(&review, colour)
+}
+
 struct Page {
     text: String,
     colour: bool,
@@ -84,6 +96,7 @@ impl Page {
         let revision = match (revision.from, revision.to) {
             (Some(from), Some(to)) => format!("revision {from} → {to}"),
             (None, Some(to)) => format!("revision {to}"),
+            (Some(from), None) if action == "uninstall" => format!("revision {from}"),
             (Some(from), None) => format!("revision {from} is unchanged"),
             (None, None) => "no revision".to_owned(),
         };
@@ -110,7 +123,10 @@ impl Page {
             self.hook(hook);
         }
         for later in &document.hooks_later {
-            self.line("", &format!("  {} ({}): runs when the plan is applied, and is not previewed", later.hook, later.trigger));
+            self.line(
+                "",
+                &format!("  {} ({}): runs when the plan is applied, and is not previewed", later.hook, later.trigger),
+            );
         }
     }
 

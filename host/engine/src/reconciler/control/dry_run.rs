@@ -25,6 +25,7 @@ use barbless_domain::values::Computed;
 use serde_json::Value;
 
 use self::late_hooks::PredictedApply;
+use self::uninstall::UninstallRun;
 use super::effects::{act, done, words};
 use super::{Parts, Performer, run_loop};
 use crate::reconciler::bindings::listing;
@@ -41,6 +42,9 @@ use crate::reconciler::webhooks;
 use crate::state::{Changes, State};
 
 mod late_hooks;
+mod uninstall;
+
+pub(super) use uninstall::dry_run_uninstall;
 
 /// What came of it.
 #[derive(Debug, Default)]
@@ -81,6 +85,8 @@ pub(super) enum Goal {
     /// Predict a reconciliation. A first installation ends where it would apply, because later hooks would find nothing.
     /// After an upgrade, they see the objects as the apply would leave them.
     Plan,
+    /// Predict the deletion of an application. A hook that fails does not end it.
+    Uninstall,
     /// Reach every hook and template, despite failing hooks and unmet requirements. A module's CRDs are installed.
     Survey,
     /// Activate the package. A module's CRDs are installed.
@@ -93,6 +99,7 @@ pub(super) struct DryRunPerformer {
     /// The first answer of the data check to a hook. The dry run continues as if that deletion were approved.
     hook_refusal: Option<Answer>,
     predicted_apply: PredictedApply,
+    uninstall: UninstallRun,
     goal: Goal,
     moment: Time,
     events: VecDeque<Event>,
@@ -117,6 +124,7 @@ impl DryRunLoop {
             result: DryRun::default(),
             hook_refusal: None,
             predicted_apply: PredictedApply::default(),
+            uninstall: UninstallRun::default(),
             goal,
             events: [Event::Input(Box::new(input))].into_iter().chain(enabled).collect(),
             effects: VecDeque::new(),
@@ -204,7 +212,11 @@ impl Performer for DryRunPerformer {
         }
         let effect = self.effects.pop_front()?;
         let ticket = effect.ticket()?;
-        let answer = Box::pin(self.answer(effect, state)).await.unwrap_or_else(Some)?;
+        let answer = match self.goal {
+            Goal::Uninstall => Box::pin(self.answer_in_uninstall(effect, state)).await,
+            Goal::Plan | Goal::Survey | Goal::Load => Box::pin(self.answer(effect, state)).await,
+        };
+        let answer = answer.unwrap_or_else(Some)?;
         self.result.failure = self.result.failure.take().or_else(|| answer.failure().cloned());
         Some(Event::Answered(ticket, answer))
     }
@@ -269,7 +281,7 @@ impl DryRunPerformer {
             Effect::RunHook { trigger: Trigger::Schedule(_), .. } if goal == Goal::Survey => Answer::Done,
             Effect::RunHook { hook, trigger, attempt, .. } => {
                 let rule = match goal {
-                    Goal::Plan => data_loss::rule(env, &intent, &trigger),
+                    Goal::Plan | Goal::Uninstall => data_loss::rule(env, &intent, &trigger),
                     Goal::Survey | Goal::Load => DeletionRule::Allowed,
                 };
                 let mut check = PreviewCheck::new(rule);

@@ -22,6 +22,8 @@ use crate::report::Report;
 use crate::review::Review;
 use crate::run_store::shown;
 
+mod recorded;
+pub(crate) mod uninstall;
 mod writer;
 
 /// What a plan is about, and how it is shown.

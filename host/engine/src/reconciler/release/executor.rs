@@ -1,7 +1,7 @@
 //! The only place where the engine writes or deletes the objects of a release. Each function takes what the gate has admitted.
 
 use barbless_cluster::{
-    AfterRemoval, Cluster, DeployError, Error, NewRevision, PurgeReport, Record, ReleaseError, ReleaseOptions,
+    AfterRemoval, Cluster, DeployError, Error, NewRevision, Record, ReleaseError, ReleaseOptions, SelectivePurge,
 };
 use barbless_domain::drift::ObjectEdit;
 use barbless_domain::event::Failure;
@@ -9,6 +9,7 @@ use barbless_domain::gate::{AdmittedPlan, AdmittedPurge};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::conflict::Rule;
+use barbless_domain::release::scope::PlanScope;
 use barbless_domain::values::Patches;
 
 /// Takes the release over from a deleted Application, if the plan has that step.
@@ -85,7 +86,13 @@ pub(super) async fn remove_objects(
     cluster.uninstall(admitted.plan(), &options).await.map(drop)
 }
 
-/// Deletes the application's objects of the admitted kinds.
-pub(super) async fn purge(cluster: &Cluster, application: &ApplicationId, admitted: &AdmittedPurge) -> PurgeReport {
-    cluster.purge_orphans(application, admitted.kinds()).await
+/// Deletes the application's objects of the admitted kinds. With a confirmed plan, it deletes only those that were shown.
+pub(super) async fn purge(
+    cluster: &Cluster,
+    application: &ApplicationId,
+    admitted: &AdmittedPurge,
+    confirmed: Option<&PlanScope>,
+) -> SelectivePurge {
+    let is_shown = |orphan: &ObjectRef| confirmed.is_none_or(|it| it.shows_deletion(orphan));
+    cluster.purge_selected_orphans(application, admitted.kinds(), &is_shown).await
 }

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::Record;
+use barbless_cluster::{Record, SelectivePurge};
 use barbless_domain::application::{Intent, ReconcileMode, Retention};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::event::{Answer, Failure};
-use barbless_domain::gate::{DataAtRisk, DeletionRule, PlanFindings};
+use barbless_domain::gate::{AdmittedPurge, DataAtRisk, DeletionRule, PlanFindings};
 use barbless_domain::grant::Grant;
+use barbless_domain::release::scope;
 use barbless_domain::release::transition::Transition;
 use barbless_domain::release::{Plan, ReleaseAction, RemovalInput, plan_removal, plan_removal_without_waiting};
 use barbless_domain::{gate as rules, limits};
@@ -20,6 +21,8 @@ use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::{self, PlanOrigin, Proposal, policy};
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::records;
+
+pub(crate) mod preview;
 
 fn unknown_loss(failure: &Failure) -> Failure {
     let message = format!("cannot tell what the removal would delete: {}: {}", failure.reason, failure.message);
@@ -211,26 +214,39 @@ pub(crate) async fn remove_finalizer(env: &Environment, intent: &Intent) -> Resu
     cluster.remove_finalizer(id).await.map(drop).map_err(cluster_failure)
 }
 
-/// Deletes the orphans that the values of the package list.
-pub(crate) async fn purge(release: &Release, intent: &Intent) -> Result<(), Failure> {
+/// The purge that the values of the package ask for, if there is one.
+async fn admitted_purge(release: &Release, intent: &Intent) -> Result<Option<AdmittedPurge>, Failure> {
     let are_settings_valid = release.packages.data().valid_values().is_some();
-    let admitted =
-        match barbless_domain::gate::admit_purge(intent, &release.packages.documents().values, are_settings_valid) {
-            Ok(Some(admitted)) if !terminating::applies(&release.env, intent).await => admitted,
-            Ok(_) => return Ok(()),
-            Err(failure) => {
-                release.env.progress(failure.message.clone());
-                release.env.warn(failure).await;
-                return Ok(());
-            }
-        };
+    let admitted = match rules::admit_purge(intent, &release.packages.documents().values, are_settings_valid) {
+        Ok(Some(admitted)) if !terminating::applies(&release.env, intent).await => admitted,
+        Ok(_) => return Ok(None),
+        Err(failure) => {
+            release.env.progress(failure.message.clone());
+            release.env.warn(failure).await;
+            return Ok(None);
+        }
+    };
     // The objects of a release without an operator have the same label as the application's.
     if !admitted.kinds().is_empty() && Box::pin(has_other_owner(&release.env, intent)).await? {
+        return Ok(None);
+    }
+    Ok(Some(admitted))
+}
+
+/// Deletes the orphans that the values of the package list.
+pub(crate) async fn purge(release: &Release, intent: &Intent) -> Result<(), Failure> {
+    let Some(admitted) = Box::pin(admitted_purge(release, intent)).await? else { return Ok(()) };
+    let env = &release.env;
+    let confirmed = gate::confirmed_plan(env, intent, ReleaseAction::Uninstall).map(|it| &**it);
+    let SelectivePurge { report, unselected } = executor::purge(&env.cluster, &env.id, &admitted, confirmed).await;
+    for line in report.lines() {
+        env.progress(line);
+    }
+    report.failure().map_or(Ok(()), Err)?;
+    if unselected.is_empty() {
         return Ok(());
     }
-    let report = executor::purge(&release.env.cluster, &release.env.id, &admitted).await;
-    for line in report.lines() {
-        release.env.progress(line);
-    }
-    report.failure().map_or(Ok(()), Err)
+    let differences = Vec::from_iter(unselected.iter().map(|it| format!("it would also delete the orphan {it}")));
+    Err(scope::outdated(&differences)
+        .hint("the release is uninstalled, and these objects stay; delete them with kubectl"))
 }

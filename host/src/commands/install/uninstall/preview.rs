@@ -1,0 +1,192 @@
+//! Makes the plan of an uninstall, or asks the operator for it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use barbless_cluster::{Cluster, Record};
+use barbless_domain::application::ApplicationInput;
+use barbless_domain::event::Failure;
+use barbless_domain::grant::Permission;
+use barbless_domain::grant::difference::describe;
+use barbless_domain::limits::LimitOverrides;
+use barbless_domain::package::PackageSource;
+use barbless_domain::reason::Code;
+use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
+use barbless_domain::release::uninstall_work::UninstallWork;
+use barbless_engine::bundle::{Bundles, Folder};
+use barbless_engine::documents::ScopedReview;
+use barbless_engine::reconciler::{Grants, InstallRole, Instance, Role, Services, plan_uninstall};
+use barbless_engine::report::{Report, printable};
+use barbless_engine::review::Review;
+use barbless_inspect::query::{Options, Query, View};
+use futures::future::BoxFuture;
+use serde_json::Value;
+use tokio::sync::watch;
+
+use crate::cli::{AttachFlags, Uninstall};
+use crate::commands::debug::Session;
+use crate::commands::install::preview::{approvals, confirmed_deletion};
+use crate::commands::install::release::{self, Reconciler, Release};
+use crate::commands::install::{standalone, terminal};
+use crate::commands::plan;
+use crate::output;
+use crate::source::Resolved;
+
+/// What an uninstall shows, and what its confirmation covers.
+pub(super) struct UninstallPlan {
+    /// `None` if the release stays, or cannot be read.
+    review: Option<Review>,
+    pub(super) scope: PlanScope,
+}
+
+impl UninstallPlan {
+    fn new(session: &Session, scoped: ScopedReview) -> Self {
+        let is_of_operator = scoped.scope.applied_by == ReleaseOwner::Operator;
+        let reconciler = if is_of_operator { "through the operator" } else { "without an operator" };
+        let mut review = scoped.to_review();
+        review.document.cluster = terminal::cluster_name(session, reconciler);
+        Self { review: Some(review), scope: scoped.scope }
+    }
+
+    /// The plan that deletes only the Application, as far as is known.
+    fn without_review(release: &Release) -> Self {
+        let scope = PlanScope {
+            release: format!("{}/{}", release.id.namespace(), release.id.release_name()),
+            applied_by: ReleaseOwner::Operator,
+            base: release.history.last().map(Record::as_base),
+            inputs: InputDigests::default(),
+            permissions: BTreeSet::new(),
+            writes: BTreeSet::new(),
+        };
+        Self { review: None, scope }
+    }
+
+    pub(super) fn show(&self, args: &Uninstall) -> Result<(), Report> {
+        self.review.as_ref().map_or(Ok(()), |it| terminal::show_review(it, args.dry_run))
+    }
+}
+
+/// The plan of deleting an Application. If the operator does not answer, it has only what the release records say.
+pub(super) async fn of_application(
+    session: &Session,
+    args: &Uninstall,
+    release: &Release,
+) -> Result<UninstallPlan, Report> {
+    let is_orphaned = release.application.as_ref().is_some_and(|it| it["spec"]["deletionPolicy"] == "Orphan");
+    if is_orphaned || release.is_standalone() || release.is_of_helm {
+        return Ok(UninstallPlan::without_review(release));
+    }
+    let why = match Box::pin(ask_operator(session, args, release)).await {
+        Ok(scoped) => return Ok(UninstallPlan::new(session, scoped)),
+        Err(report) => report.message,
+    };
+    if let Some(unreadable) = &release.unreadable {
+        output::tell(&format!("no plan can be shown: {}", printable(&unreadable.message, true)));
+        return Ok(UninstallPlan::without_review(release));
+    }
+    let local =
+        LocalUninstall { reconciler: Reconciler::Operator, package: None, grants: Grants::AsAsked, runs_hooks: false };
+    let mut plan = Box::pin(local.plan(session, args, release)).await?;
+    let work = release.history.last().and_then(Record::identity).and_then(|it| it.uninstall_work);
+    if let Some(review) = plan.review.as_mut().filter(|_| work != Some(UninstallWork::Nothing)) {
+        review.document.notes.push(format!(
+            "the package's delete hooks and the purge of orphanResources are not previewed, because the operator made no plan: {why}"
+        ));
+    }
+    Ok(plan)
+}
+
+async fn ask_operator(session: &Session, args: &Uninstall, release: &Release) -> Result<ScopedReview, Report> {
+    let scope = session.one(release.id.name(), Some(release.id.namespace()))?;
+    let options = Options { skip_hooks: args.no_hooks.then_some(true), ..Options::default() };
+    let mut plans: Vec<ScopedReview> = session.items(&Query { scope, view: View::Uninstall, options }).await?;
+    plans.pop().ok_or_else(|| Report::new(Code::BadAnswer.as_str(), "the operator's response has no plan"))
+}
+
+/// The Application of a release that has none.
+pub(super) fn application(release: &Release) -> Value {
+    let mut application = release::skeleton(release.id.namespace(), &release.name);
+    application["metadata"]["generation"] = 1.into();
+    application
+}
+
+/// An uninstall, or the preview of one, with the user's credentials.
+pub(super) struct LocalUninstall<'a> {
+    /// Who carries it out.
+    pub(super) reconciler: Reconciler,
+    pub(super) package: Option<&'a Resolved>,
+    pub(super) grants: Grants,
+    /// Whether a hook runs, and so the permissions of the package matter.
+    pub(super) runs_hooks: bool,
+}
+
+impl LocalUninstall<'_> {
+    pub(super) async fn plan(
+        &self,
+        session: &Session,
+        args: &Uninstall,
+        release: &Release,
+    ) -> Result<UninstallPlan, Report> {
+        let cluster = session.cluster.for_dry_runs().with_local_application(&release::parse(&application(release))?);
+        let instance = self.instance(&cluster, release);
+        let sandbox = plan::sandbox(&self.grants, LimitOverrides::default())?;
+        let (_platform, facts) = watch::channel(standalone::platform(session).await?.platform);
+        let services = Services::temporary(cluster, sandbox, "plan", facts);
+        let input = self.input(args, release)?;
+        let scoped = Box::pin(plan_uninstall(&services, instance, input, self.reconciler.into())).await;
+        let mut plan = UninstallPlan::new(session, scoped.map_err(|it| standalone::with_flag(it.into()))?);
+        if let Some(review) = plan.review.as_mut().filter(|_| self.runs_hooks) {
+            review.permissions = permissions(release).iter().map(|it| describe(&release.id, it)).collect();
+            plan.scope.permissions = review.permissions.iter().cloned().collect();
+        }
+        Ok(plan)
+    }
+
+    pub(super) fn input(&self, args: &Uninstall, release: &Release) -> Result<ApplicationInput, Report> {
+        let version = release.history.last().map(|it| it.package.1.clone()).unwrap_or_default();
+        let mut input = release::parse(&application(release))?.input();
+        input.spec.package_version.clone_from(&version);
+        // Those of the record.
+        input.spec.settings = Some(Value::Null);
+        input.requests.skip_delete_hooks = args.no_hooks;
+        input.observed.is_deleting = true;
+        // A package that was given has to load.
+        input.observed.recorded.installed = self.package.is_some();
+        input.observed.recorded.version = self.package.map(|_| version);
+        Ok(input)
+    }
+
+    pub(super) fn instance(&self, cluster: &Cluster, release: &Release) -> Instance {
+        let bundles: Arc<dyn Bundles> = match self.package {
+            Some(package) => Arc::new(Folder::new(&package.path)),
+            None => Arc::new(NoPackage),
+        };
+        let package = release.history.last().map_or("", |it| it.package.0.as_str());
+        let role = InstallRole {
+            approvals: approvals(&release.id, package, &permissions(release)),
+            deletion: confirmed_deletion(),
+            repositories: AttachFlags::default().repositories(cluster),
+            skips_helm_hooks: false,
+            auto_grant: None,
+        };
+        let role = match self.reconciler {
+            Reconciler::Operator => Role::OperatorPreview(role),
+            Reconciler::ThisProcess => Role::Standalone(role),
+        };
+        Instance::launch(role, release.id.clone(), bundles, self.grants.clone())
+    }
+}
+
+/// Those that the last revision has requested.
+fn permissions(release: &Release) -> Vec<Permission> {
+    release.history.last().and_then(Record::identity).and_then(|it| it.requested_permissions).unwrap_or_default()
+}
+
+/// The reconciler then removes what the release record lists.
+struct NoPackage;
+
+impl Bundles for NoPackage {
+    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
+        Box::pin(async { Err(Code::PackageNotFound.failure("--package is not given")) })
+    }
+}
