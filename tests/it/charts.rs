@@ -11,6 +11,7 @@ mod parity;
 mod release;
 mod sources;
 pub(crate) mod standalone;
+mod whole_plans;
 
 use std::path::{Path, PathBuf};
 

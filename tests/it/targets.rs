@@ -63,6 +63,10 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "charts::approvals::a_field_that_an_older_crd_lacks_stops_the_command_if_it_matters",
         "changes the CRD, which all tests share",
     ),
+    (
+        "charts::whole_plans::an_approval_shows_what_it_loses_and_holds_only_for_that_plan",
+        "its user has only a Role, and the plan of an approval needs a cluster-wide permission",
+    ),
     ("operator::observability::", "are about what the process tells, not about the API"),
     ("operator::shards::commands_find_the_replica_of_a_namespace", "its operators watch all namespaces"),
     ("operator::shards::every_shard_learns_what_the_modules_provide", "its operators watch all namespaces"),

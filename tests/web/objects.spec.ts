@@ -81,7 +81,7 @@ test("a rollback shows its plan, and is refused if the release has changed since
   await review(/Hello, Ada!/);
   await greet("Grace", 3);
   await dialog.getByRole("button", { name: "Roll back", exact: true }).click();
-  await expect(dialog.getByRole("alert")).toContainText("the release has changed");
+  await expect(dialog.getByRole("alert")).toContainText("the release has revision 3");
   await dialog.getByRole("button", { name: "Cancel" }).click();
 
   await review(/Hello, Grace!/);

@@ -45,7 +45,7 @@ impl Redacted {
 
     /// The attachments keep their text. Their author chooses the secrets too, and could hide code from the review.
     pub fn approval(plan: &ApprovalPlan, secrets: &Secrets) -> Self {
-        let mut redacted = Self::new(plan, secrets);
+        let mut redacted = Self::new(plan, secrets).with_review(plan.review.as_ref());
         if !plan.attachments.is_empty() {
             redacted.0["attachments"] = json!(plan.attachments);
         }
@@ -60,6 +60,15 @@ impl Redacted {
     /// A plan is redacted when it is made. A second pass would mask the names of Secret keys, and damage its scope.
     pub fn review(review: &ScopedReview) -> Self {
         Self(json!(review))
+    }
+
+    /// Sets the field `review` of a document. See [`Self::review`].
+    #[must_use]
+    pub fn with_review(mut self, review: Option<&ScopedReview>) -> Self {
+        if let Some(review) = review {
+            self.0["review"] = Self::review(review).0;
+        }
+        self
     }
 
     /// A [`List`] of documents, each of which was redacted with the secrets of its own application.

@@ -95,7 +95,7 @@ impl Review {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct SerializedReview {
     #[serde(flatten)]
-    review: Review,
+    pub(crate) review: Review,
     #[serde(default)]
     stages: Vec<Stage>,
     #[serde(default)]

@@ -9,7 +9,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseObject;
 use barbless_engine::documents::{ObjectChange, Redacted, Revision, RevisionChanges, RollbackPlan, convert};
 use barbless_engine::format::text_of;
-use barbless_engine::reconciler::Inspection;
+use barbless_engine::reconciler::{Inspection, RollbackPrediction, RollbackRequest};
 use barbless_engine::redaction::revisions::RevisionMask;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
@@ -39,7 +39,10 @@ pub(super) async fn revision(
     })?;
     let mask = if options.show_secrets { RevisionMask::shown() } else { inspection.revision_mask(&history, known) };
     if options.plan_rollback == Some(true) {
-        return Ok(Redacted::new(&Box::pin(rollback_plan(inspection, &history, record, &mask)).await, mask.secrets()));
+        let request =
+            RollbackRequest { history: &history, target: record, mask: &mask, show_secrets: options.show_secrets };
+        let plan = Box::pin(rollback_plan(inspection, &request)).await;
+        return Ok(Redacted::new(&plan, mask.secrets()).with_review(plan.review.as_ref()));
     }
     let previous = history.iter().rfind(|it| it.revision < record.revision);
     let document = RevisionChanges {
@@ -55,23 +58,22 @@ pub(super) async fn revision(
     Ok(Redacted::new(&document, mask.secrets()))
 }
 
-async fn rollback_plan(
-    inspection: &Inspection,
-    history: &[Record],
-    target: &Record,
-    mask: &RevisionMask,
-) -> RollbackPlan {
+async fn rollback_plan(inspection: &Inspection, request: &RollbackRequest<'_>) -> RollbackPlan {
+    let RollbackRequest { history, target, mask, .. } = *request;
     let from = history.last().map_or(0, |it| it.revision);
     let mut document = RollbackPlan { revision: target.revision, from, ..RollbackPlan::default() };
-    match inspection.foresee_rollback(history, target.revision).await {
-        Ok((plan, pending)) => {
+    match inspection.plan_rollback(request).await {
+        Ok(RollbackPrediction { review: scoped, plan, pending_deletion }) => {
             // The newest record of an object counts.
             let recorded = history.iter().flat_map(|it| &it.objects);
             let before =
                 by_name(recorded.filter(|it| plan.previous.contains(&it.target) && !plan.kept.contains(&it.target)));
             document.changes = changes(&before, &by_name(&plan.objects), target, mask);
-            document.needs_approval = pending.map(|it| it.objects).unwrap_or_default();
-            document.pruned_revisions = inspection.pruned_by_rollback(history, target.revision);
+            document.needs_approval = pending_deletion.map(|it| it.objects).unwrap_or_default();
+            let review = scoped.to_review();
+            document.problem = convert(&review.document.problems.first());
+            document.pruned_revisions = review.pruned_revisions;
+            document.review = Some(scoped);
         }
         Err(failure) => document.problem = convert(&failure),
     }

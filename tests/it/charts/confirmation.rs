@@ -27,10 +27,10 @@ const CLAIM: (&str, &str) = (
 const ON_TERMINAL: &str = "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))";
 
 /// A command that waits at its question.
-struct Prompt(tokio::process::Child);
+pub(super) struct Prompt(tokio::process::Child);
 
 impl Prompt {
-    async fn open(env: &OperatorEnv, line: &str) -> Self {
+    pub(super) async fn open(env: &OperatorEnv, line: &str) -> Self {
         let program = env.program();
         let mut command = tokio::process::Command::new("python3");
         command.args(["-c", ON_TERMINAL]).arg(program.as_std().get_program()).args(line.split_whitespace());
@@ -51,7 +51,7 @@ impl Prompt {
     }
 
     /// Says yes, checks the exit code, and returns the rest of the output.
-    async fn confirm(mut self, code: i32) -> String {
+    pub(super) async fn confirm(mut self, code: i32) -> String {
         let mut input = self.0.stdin.take().unwrap();
         input.write_all(b"y\n").await.unwrap();
         let output = self.0.wait_with_output().await.unwrap();

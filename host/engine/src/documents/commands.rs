@@ -105,4 +105,8 @@ pub struct ReviewedPlan {
     pub hint: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<super::ReviewedAttachment>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub review: Option<super::ScopedReview>,
 }

@@ -1,12 +1,14 @@
 //! The views `history`, `render`, `approval` and `uninstall`.
 
+use std::collections::BTreeSet;
+
 use barbless_domain::release::scope::PlanScope;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::TaskError;
-use crate::review::{Review, SerializedReview};
+use crate::review::{Change, HookPart, ObjectPart, Review, SerializedReview};
 
 /// A plan as `barbless plan -o json` prints it, with what its confirmation covers. Only some of its fields are listed here.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -21,6 +23,11 @@ pub struct ScopedReview {
 impl ScopedReview {
     pub fn new(review: Review, scope: PlanScope) -> Self {
         Self { review: review.into(), scope }
+    }
+
+    /// Only the command knows the name of the cluster.
+    pub fn set_cluster(&mut self, cluster: String) {
+        self.review.review.document.cluster = cluster;
     }
 
     pub fn to_review(&self) -> Review {
@@ -67,6 +74,9 @@ pub struct RollbackPlan {
     pub pruned_revisions: Vec<u32>,
     /// Why it would be refused, or fail.
     pub problem: Option<TaskError>,
+    /// The whole plan, of which the other fields are a part. Absent if the rollback would be refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub review: Option<ScopedReview>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
@@ -103,6 +113,12 @@ pub struct ApprovalPlan {
     /// Set if the request is for attachments.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<ReviewedAttachment>,
+    /// The last revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<u32>,
+    /// The whole plan, of which `objects` and `operations` are a part. Absent if no hook or template could be run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub review: Option<ScopedReview>,
 }
 
 /// A patch, inline hook or extension that waits for approval.
@@ -122,9 +138,32 @@ pub struct PlannedObject {
     pub object: String,
 }
 
+impl PlannedObject {
+    /// `None` for an object that stays as it is.
+    pub(crate) fn of(object: &ObjectPart) -> Option<Self> {
+        let change = match object.change {
+            Change::Conflict | Change::Refused => "fail to apply",
+            _ if !object.events.is_empty() => "run Helm hook",
+            Change::Create | Change::Change | Change::Recreate | Change::Delete => object.change.as_str(),
+            Change::Unchanged | Change::Left | Change::Keep | Change::Unknown => return None,
+        };
+        Some(Self { change: change.to_owned(), object: object.target.to_string() })
+    }
+}
+
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct PlannedOperation {
     pub hook: String,
     pub operation: String,
+}
+
+impl PlannedOperation {
+    /// Each operation of the hooks once. A hook that runs for several bindings may repeat them.
+    pub(crate) fn all_of(hooks: &[HookPart]) -> Vec<Self> {
+        let mut seen = BTreeSet::new();
+        let all = hooks.iter().flat_map(|run| run.operations.iter().map(|it| (&run.hook, &it.operation)));
+        let distinct = all.filter(|it| seen.insert(*it));
+        distinct.map(|(hook, operation)| Self { hook: hook.clone(), operation: operation.clone() }).collect()
+    }
 }

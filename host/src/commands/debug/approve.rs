@@ -4,7 +4,8 @@ use barbless_cluster::crd::PendingApproval;
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
-use barbless_engine::documents::{DeletionReview, PermissionReview};
+use barbless_domain::release::scope::{PlanScope, outdated, overtaken};
+use barbless_engine::documents::{DeletionReview, PermissionReview, ReviewedPlan};
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::errors::refusal;
@@ -88,6 +89,30 @@ impl Pending {
         })))
     }
 
+    /// Fails unless the request is still pending, and a new plan of it is covered by the one that was shown.
+    pub(crate) async fn read_reviewed(
+        session: &Session,
+        scope: &Scope,
+        id: &str,
+        shown: Option<&PlanScope>,
+    ) -> Result<Self, Report> {
+        let pending = Self::read(session, scope, Some(id)).await?;
+        let Some(shown) = shown else { return Ok(pending) };
+        let Review::Permissions(current) = Box::pin(pending.review(session)).await? else { return Ok(pending) };
+        let ReviewedPlan { review, problem, unavailable, .. } = current.plan;
+        let Some(review) = review else {
+            let why = problem.or(unavailable).unwrap_or_default();
+            return Err(outdated(&[format!("it cannot be made again: {why}")]).into());
+        };
+        shown.covers(&review.scope)?;
+        Ok(pending)
+    }
+
+    /// Whether the spec of the Application is the same in both. A plan does not tell secret values apart.
+    fn has_spec_of(&self, other: &Self) -> bool {
+        ["uid", "generation"].into_iter().all(|field| self.object["metadata"][field] == other.object["metadata"][field])
+    }
+
     /// For permissions, returns the name of the ApplicationApproval.
     pub(crate) async fn approve(&self, session: &Session) -> Result<Option<String>, Report> {
         if let Some(pending) = &self.permissions {
@@ -111,14 +136,25 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
     let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
     let pending = Pending::read(&session, &scope, args.id.as_deref()).await?;
     let mut document = pending.review(&session).await?;
-    if let Review::Permissions(review) = &document {
+    if let Review::Permissions(review) = &mut document {
+        if let Some(plan) = &mut review.plan.review {
+            plan.set_cluster(session.operator_cluster());
+        }
         let is_text = matches!(args.output, Listing::Table | Listing::Wide);
         if is_text {
-            output::print(&permissions::text(review))?;
+            output::print(&permissions::text(review, args.dry_run))?;
         }
-        if !(args.dry_run || args.yes || args.id.is_some() || (is_text && output::confirm("Approve?"))) {
-            return Err(Report::new(Code::ConfirmationRequired.as_str(), "nothing was approved")
-                .hint(format!("to approve this request, run the command with --id {}", pending.id)));
+        if !(args.dry_run || args.yes || args.id.is_some()) {
+            if !(is_text && output::confirm("Approve?")) {
+                return Err(Report::new(Code::ConfirmationRequired.as_str(), "nothing was approved")
+                    .hint(format!("to approve this request, run the command with --id {}", pending.id)));
+            }
+            // A prompt can stay open for any time.
+            let shown = review.plan.review.as_ref().map(|it| &it.scope);
+            let current = Box::pin(Pending::read_reviewed(&session, &scope, &pending.id, shown)).await?;
+            if !current.has_spec_of(&pending) {
+                return Err(overtaken().into());
+            }
         }
     }
     if !args.dry_run {

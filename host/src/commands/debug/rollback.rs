@@ -1,47 +1,62 @@
 //! `barbless rollback`: asks the operator for an earlier revision, by the annotation `rollback-to`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
 use barbless_domain::release::history::NoSuchRevision;
-use barbless_domain::request::{ROLLBACK_TO, Requests};
+use barbless_domain::release::scope::{PlanScope, overtaken};
+use barbless_domain::request::{CONFIRMED_PLAN, ROLLBACK_TO, Requests};
 use barbless_engine::documents::{Revision, RollbackPlan, RollbackResult, Status, convert};
-use barbless_engine::format::spelled;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::format::{spelled, text_of};
+use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::leader::NO_SUCH_HOOK;
 use barbless_inspect::query::{Options, Query, Scope, View};
 use barbless_inspect::status;
+use serde::Deserialize;
+use serde_json::Value;
 
 use super::session::Session;
 use super::{print, text};
-use crate::cli::Rollback;
+use crate::cli::{Listing, Rollback};
+use crate::commands::install::confirmation;
+use crate::output;
 
+/// Polls in a row that must show `PlanOutdated`. The status may still be that of an earlier request.
+const OUTDATED_POLLS: u32 = 10;
 const POLL: Duration = Duration::from_millis(500);
 
 pub(super) async fn command(args: &Rollback) -> Result<Exit, Report> {
     let session = Session::open(&args.named.connection).await?;
     let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
-    let id = identity(&session, &scope).await?;
+    let live = session.application(&scope).await?;
+    let id = status::identity(&live)?;
     let name = spelled(scope.namespace(), id.name());
     let revision = match (history(&session, &scope).await, args.revision) {
         // A user who may not read the records can still name a revision. The operator checks it.
         (Err(report), Some(revision)) if report.exit == Exit::Denied => revision,
         (history, wanted) => choose(&history?, wanted).map_err(|report| report.at(&name))?,
     };
+    let plan = Box::pin(plan(&session, &scope, revision)).await;
     if args.dry_run {
-        let options = Options { revision: Some(revision), plan_rollback: Some(true), ..Options::default() };
-        let plans: Vec<RollbackPlan> = session.items(&Query { scope, view: View::History, options }).await?;
-        let plan = plans.into_iter().find(|it| it.revision == revision).ok_or_else(|| {
-            Report::new(Code::InternalError.as_str(), "the operator's response has no plan")
-                .hint("use a barbless of the operator's version")
-        })?;
-        print(&plan, args.output, true, text::rollback_plan)?;
-        let refusal = plan.problem.map(|it| Report { hint: it.hint, ..Report::new(&it.reason, it.message).at(&name) });
-        return refusal.map_or(Ok(Exit::Ok), Err);
+        let plan = plan?;
+        print(&plan, args.output, true, |it: &RollbackPlan, _| text::rollback_plan(it, true))?;
+        return problem_of(plan).map_or(Ok(Exit::Ok), |report| Err(report.at(&name)));
     }
-    let document = RollbackResult { done: args.wait, ..request(&session, &scope, &id, revision).await? };
+    // A rollback is for emergencies, so it needs neither the inspect API nor access to the records.
+    match &plan {
+        Ok(plan) if matches!(args.output, Listing::Table | Listing::Wide) => {
+            output::print(&(text::rollback_plan(plan, false) + "\n"))?;
+        }
+        Ok(_) => {}
+        Err(report) => output::tell(&format!("no plan can be shown: {}", printable(&report.message, true))),
+    }
+    let shown = plan.ok().and_then(|it| it.review).map(|it| it.scope);
+    let requested = Box::pin(request(&session, &scope, &live, revision, shown.as_ref())).await;
+    let document = RollbackResult { done: args.wait, ..requested.map_err(|report| report.at(&name))? };
     let value = revision.to_string();
     if args.wait {
         let waited = tokio::time::timeout(args.timeout, Box::pin(wait(&session, &scope, &id, &value))).await;
@@ -54,38 +69,92 @@ pub(super) async fn command(args: &Rollback) -> Result<Exit, Report> {
     })
 }
 
-/// Requests a rollback whose plan started from the revision `from`, unless there is a newer one by now.
+/// The rollback that a user has seen the plan of.
+#[derive(Deserialize)]
+pub(crate) struct ReviewedRollback {
+    revision: u32,
+    /// The last revision of the plan.
+    from: u32,
+    /// Absent if the operator is of 0.1.2 or earlier.
+    scope: Option<PlanScope>,
+}
+
+/// Requests a rollback, unless a new plan of it is not covered by the one that was shown.
 pub(crate) async fn request_reviewed(
     session: &Session,
     scope: &Scope,
-    revision: u32,
-    from: u32,
+    reviewed: &ReviewedRollback,
 ) -> Result<RollbackResult, Report> {
+    let live = session.application(scope).await?;
     let history = history(session, scope).await?;
-    if history.last().is_none_or(|last| last.revision != from) {
+    let revision = choose(&history, Some(reviewed.revision))?;
+    if let Some(shown) = &reviewed.scope {
+        let mut current = Box::pin(plan(session, scope, revision)).await?;
+        let Some(review) = current.review.take() else {
+            return Err(problem_of(current).unwrap_or_else(|| overtaken().into()));
+        };
+        shown.covers(&review.scope)?;
+    }
+    if history.last().is_none_or(|last| last.revision != reviewed.from) {
         return Err(Report::new(Code::RequestChanged.as_str(), "the release has changed since the plan was made")
             .hint("review the plan again"));
     }
-    request(session, scope, &identity(session, scope).await?, choose(&history, Some(revision))?).await
-}
-
-async fn identity(session: &Session, scope: &Scope) -> Result<ApplicationId, Report> {
-    status::identity(&session.application(scope).await?)
+    Box::pin(request(session, scope, &live, revision, reviewed.scope.as_ref())).await
 }
 
 async fn history(session: &Session, scope: &Scope) -> Result<Vec<Revision>, Report> {
     session.items(&Query { scope: scope.clone(), view: View::History, options: Options::default() }).await
 }
 
+async fn plan(session: &Session, scope: &Scope, revision: u32) -> Result<RollbackPlan, Report> {
+    let options = Options { revision: Some(revision), plan_rollback: Some(true), ..Options::default() };
+    let plans: Vec<RollbackPlan> = session.items(&Query { scope: scope.clone(), view: View::History, options }).await?;
+    let mut plan = plans.into_iter().find(|it| it.revision == revision).ok_or_else(|| {
+        Report::new(Code::InternalError.as_str(), "the operator's response has no plan")
+            .hint("use a barbless of the operator's version")
+    })?;
+    if let Some(review) = &mut plan.review {
+        review.set_cluster(session.operator_cluster());
+    }
+    Ok(plan)
+}
+
+fn problem_of(plan: RollbackPlan) -> Option<Report> {
+    plan.problem.map(|it| Report { hint: it.hint, ..Report::new(&it.reason, it.message) })
+}
+
+/// Writes the request, unless the spec of the Application is no longer that of `live`. The operator stays within `shown`.
 async fn request(
     session: &Session,
     scope: &Scope,
-    id: &ApplicationId,
+    live: &Value,
     revision: u32,
+    shown: Option<&PlanScope>,
 ) -> Result<RollbackResult, Report> {
+    let id = status::identity(live)?;
     let value = revision.to_string();
-    let annotate = session.cluster.annotate_application(id, ROLLBACK_TO, Some(&value));
-    session.within(async { annotate.await.map_err(refusal) }).await?;
+    if id.is_module() {
+        let annotate = session.cluster.annotate_application(&id, ROLLBACK_TO, Some(&value));
+        session.within(async { annotate.await.map_err(refusal) }).await?;
+    } else {
+        let mut annotations = BTreeMap::from([(ROLLBACK_TO.to_owned(), value)]);
+        if let Some(shown) = shown {
+            let mut requested = live.clone();
+            requested["metadata"]["annotations"][ROLLBACK_TO] = revision.to_string().into();
+            annotations
+                .extend(confirmation::for_operator(&requested, shown)?.map(|it| (CONFIRMED_PLAN.to_owned(), it)));
+        }
+        let write = session.cluster.replace_spec(live, &live["spec"], &annotations);
+        if let Err(report) = session.within(async { write.await.map_err(refusal) }).await {
+            let is_changed =
+                |now: Value| ["uid", "generation"].iter().any(|it| now["metadata"][it] != live["metadata"][it]);
+            return Err(if session.application(scope).await.is_ok_and(is_changed) {
+                overtaken().into()
+            } else {
+                report
+            });
+        }
+    }
     let namespace = scope.namespace().map(str::to_owned);
     Ok(RollbackResult { namespace, name: id.name().to_owned(), revision, done: false })
 }
@@ -108,6 +177,7 @@ fn choose(history: &[Revision], wanted: Option<u32>) -> Result<u32, Report> {
 
 /// The operator removes the annotation when it is done, and leaves one that it refuses.
 async fn wait(session: &Session, scope: &Scope, id: &ApplicationId, revision: &str) -> Result<(), Report> {
+    let mut outdated_polls = 0;
     loop {
         tokio::time::sleep(POLL).await;
         let object = status::application(&session.cluster, scope).await?;
@@ -117,6 +187,12 @@ async fn wait(session: &Session, scope: &Scope, id: &ApplicationId, revision: &s
                 return Err(Report::new(Code::RequestChanged.as_str(), "somebody has asked for another revision"));
             }
             Some(_) => {}
+        }
+        let is_outdated = Progress::of(&object) == Progress::Stalled(Code::PlanOutdated.as_str());
+        outdated_polls = if is_outdated { outdated_polls + 1 } else { 0 };
+        if outdated_polls == OUTDATED_POLLS {
+            let message = text_of(&object["status"]["summary"]["message"]);
+            return Err(Report::new(Code::PlanOutdated.as_str(), message).hint("run the command again"));
         }
         let is_only_request = match id.is_module() {
             true => Requests::of(&convert(&object["metadata"]["annotations"])).refused.is_empty(),

@@ -164,6 +164,11 @@ impl Session {
         documents::parse(&self.within(client::plan(self, id, draft)).await?)
     }
 
+    /// The cluster, for the head of a plan that the operator has made.
+    pub(super) fn operator_cluster(&self) -> String {
+        format!("{}, through the operator", self.description)
+    }
+
     /// Whether there is a leader.
     pub(crate) async fn operator(&self) -> OperatorStatus {
         documents::convert(&self.reader("").operator(None).await)

@@ -143,20 +143,22 @@ pub(super) fn revision(list: &List<RevisionChanges>, style: Style) -> String {
     text + &changes(list.items.iter().flat_map(|it| &it.changes))
 }
 
-pub(super) fn rollback_plan(plan: &RollbackPlan, _: Style) -> String {
+pub(super) fn rollback_plan(plan: &RollbackPlan, is_dry_run: bool) -> String {
+    let approval = match plan.needs_approval.as_slice() {
+        [] => String::new(),
+        objects => format!("It would wait for approval to delete {}.\n", cell(&objects.join(", "))),
+    };
+    if let Some(review) = &plan.review {
+        return crate::commands::plan::text::print_for(&review.to_review(), is_dry_run) + &approval;
+    }
+    // It would be refused, or the operator is of 0.1.2 or earlier.
     let mut text = format!("A rollback from revision {} to revision {} ", plan.from, plan.revision);
     text += match plan.problem {
         Some(_) => "would not be applied.\n",
         None if plan.changes.is_empty() => "would change no object.\n",
         None => "would change these objects.\n",
     };
-    if !plan.needs_approval.is_empty() {
-        text += &format!("It would wait for approval to delete {}.\n", cell(&plan.needs_approval.join(", ")));
-    }
-    for revision in &plan.pruned_revisions {
-        text += &format!("It would delete revision {revision} from the history.\n");
-    }
-    text + &changes(plan.changes.iter())
+    text + &approval + &changes(plan.changes.iter())
 }
 
 fn changes<'a>(changes: impl Iterator<Item = &'a ObjectChange>) -> String {

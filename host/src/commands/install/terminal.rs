@@ -7,14 +7,13 @@ use barbless_domain::release::ReleaseStatus;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::{Exit, Report, printable};
-use barbless_engine::review::Review;
 
 use super::preview::Preview;
 use super::release::Release;
 use super::{Request, ask};
 use crate::commands::debug::Session;
 use crate::commands::plan;
-use crate::output::{self, coloured};
+use crate::output;
 
 /// Prints a heading and its lines, if there are any.
 pub(super) fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Result<(), Report> {
@@ -22,14 +21,9 @@ pub(super) fn section(title: &str, lines: impl IntoIterator<Item = String>) -> R
     if lines.is_empty() { Ok(()) } else { output::print(&format!("\n{title}\n{lines}")) }
 }
 
-/// Prints the plan. Only `--dry-run` shows the steps, and the content of new objects.
+/// Prints the plan.
 pub(super) fn show(request: &Request<'_>, preview: &Preview) -> Result<(), Report> {
-    show_review(&preview.review, request.args.dry_run)
-}
-
-pub(super) fn show_review(review: &Review, is_dry_run: bool) -> Result<(), Report> {
-    let print = if is_dry_run { plan::text::print } else { plan::text::print_brief };
-    output::print(&print(review, coloured()))
+    output::print(&plan::text::print_for(&preview.review, request.args.dry_run))
 }
 
 pub(super) fn show_permissions(release: &Release, permissions: &[Permission]) -> Result<(), Report> {

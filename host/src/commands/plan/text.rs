@@ -12,7 +12,7 @@ use barbless_engine::review::{
     short,
 };
 
-use crate::output::{BOLD, CYAN, GREEN, RED, RESET, YELLOW};
+use crate::output::{BOLD, CYAN, GREEN, RED, RESET, YELLOW, coloured};
 
 const LOCAL_FALLBACK: &str = "WARNING: this plan was made locally, without the operator's required extensions, grant, \
      platform values and pinned archive";
@@ -45,16 +45,19 @@ pub(crate) fn print(review: &Review, colour: bool) -> String {
     page.text
 }
 
-/// The plan for a prompt: without the steps, and without the content of new objects.
+/// The plan of a command that writes. Only `--dry-run` shows the steps, and the content of new objects.
 #[must_use]
-pub(crate) fn print_brief(review: &Review, colour: bool) -> String {
+pub(crate) fn print_for(review: &Review, is_dry_run: bool) -> String {
+    if is_dry_run {
+        return print(review, coloured());
+    }
     let mut review = review.clone();
     review.document.stages.clear();
     for object in review.document.objects.iter_mut().filter(|it| it.change == Change::Create || !it.events.is_empty()) {
         object.difference = Difference::default();
         object.notes.clear();
     }
-    print(&review, colour)
+    print(&review, coloured())
 }
 
 struct Page {

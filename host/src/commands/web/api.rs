@@ -10,6 +10,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use barbless_domain::reason::Code;
+use barbless_domain::release::scope::PlanScope;
 use barbless_engine::documents::{ApplicationRow, List};
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::query::{Options, Query, Scope, View, encode_error};
@@ -43,15 +44,12 @@ struct Request {
 enum Action {
     Retry,
     Skip(requests::Skip),
-    /// `id` is that of the request that the user has reviewed.
+    /// `id` is that of the request that the user has reviewed, and `scope` that of its plan.
     Approve {
         id: String,
+        scope: Option<PlanScope>,
     },
-    /// `from` is the last revision of the plan that the user has reviewed.
-    Rollback {
-        revision: u32,
-        from: u32,
-    },
+    Rollback(rollback::ReviewedRollback),
     Replay {
         run: u64,
     },
@@ -131,14 +129,15 @@ impl Api {
         match action {
             Action::Retry => Ok(json!(requests::retry(session, &scope).await?)),
             Action::Skip(skip) => Ok(json!(requests::skip(session, &scope, &skip).await?)),
-            Action::Approve { id } => {
-                Ok(match Pending::read(session, &scope, Some(&id)).await?.approve(session).await? {
+            Action::Approve { id, scope: shown } => {
+                let pending = Box::pin(Pending::read_reviewed(session, &scope, &id, shown.as_ref())).await?;
+                Ok(match pending.approve(session).await? {
                     Some(approval) => json!({"id": id, "approval": approval}),
                     None => json!({"id": id, "approved": true}),
                 })
             }
-            Action::Rollback { revision, from } => {
-                Ok(json!(Box::pin(rollback::request_reviewed(session, &scope, revision, from)).await?))
+            Action::Rollback(reviewed) => {
+                Ok(json!(Box::pin(rollback::request_reviewed(session, &scope, &reviewed)).await?))
             }
             Action::Replay { run } => self.repeat(scope, run).await?.comparison(),
             Action::TestCase { run } => {

@@ -48,11 +48,15 @@ export interface ApplicationRow {
 export interface ApprovalPlan {
   /** Set if the request is for attachments. */
   attachments?: ReviewedAttachment[];
+  /** The last revision. */
+  from?: number;
   id: string;
   objects: PlannedObject[];
   operations: PlannedOperation[];
   /** Why the plan is incomplete. */
   problem: string | null;
+  /** The whole plan, of which `objects` and `operations` are a part. Absent if no hook or template could be run. */
+  review?: ScopedReview;
 }
 
 export interface ApprovalSpec {
@@ -365,11 +369,13 @@ export interface ReviewedAttachment {
 /** The operator's plan, or with `unavailable` and `hint` why there is none. */
 export interface ReviewedPlan {
   attachments?: ReviewedAttachment[];
+  from?: number;
   hint: string | null;
   id?: string;
   objects?: PlannedObject[];
   operations?: PlannedOperation[];
   problem: string | null;
+  review?: ScopedReview;
   unavailable?: string;
 }
 
@@ -409,6 +415,8 @@ export interface RollbackPlan {
   problem: TaskError | null;
   /** The revisions whose records the history limit would delete. */
   prunedRevisions?: number[];
+  /** The whole plan, of which the other fields are a part. Absent if the rollback would be refused. */
+  review?: ScopedReview;
   /** The revision to go back to. */
   revision: number;
 }
@@ -515,6 +523,21 @@ export interface Scheduling {
   version: string | null;
   waitsFor?: string[];
   weight?: number;
+}
+
+/** A plan as `barbless plan -o json` prints it, with what its confirmation covers. Only some of its fields are listed here. */
+export interface ScopedReview {
+  /** Each attachment with its permissions. Only a release in a cluster has them. */
+  attachments?: string[];
+  /** The keys of Secrets that get another value or are removed, each as `Secret/NAME: KEY`. */
+  changedSecretKeys?: string[];
+  /** The PVCs, Namespaces and CRDs that are deleted, and the CRDs that lose fields. */
+  deletedData?: string[];
+  /** The permissions that the package gets, in words. Only a release in a cluster has them. */
+  permissions?: string[];
+  /** The revisions whose records are deleted. */
+  prunedRevisions?: number[];
+  scope: unknown;
 }
 
 /** The cluster that the web UI is connected to. */

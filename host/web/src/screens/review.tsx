@@ -11,6 +11,7 @@ import { Confirm } from "../components/confirm";
 import { Disclosure } from "../components/disclosure";
 import { Card, Empty, Facts, None, Notice, PageHeader } from "../components/layout";
 import { Loaded } from "../components/loaded";
+import { Losses } from "../components/losses";
 import { Truncated } from "../components/paging";
 import { State } from "../components/state";
 import { count } from "../format";
@@ -18,12 +19,14 @@ import { count } from "../format";
 interface DecisionProps {
   subject: Subject;
   id: string;
+  /** What the confirmation of the plan covers. */
+  scope?: unknown;
   consequence: string;
   danger?: boolean;
   children: ComponentChildren;
 }
 
-function Decision({ subject, id, consequence, danger, children }: DecisionProps) {
+function Decision({ subject, id, scope, consequence, danger, children }: DecisionProps) {
   const [open, setOpen] = useState(false);
   const name = spelled(subject);
   const words = ["approve", name, "--id", id];
@@ -40,7 +43,7 @@ function Decision({ subject, id, consequence, danger, children }: DecisionProps)
         <Confirm
           title={`Approve the request of ${name}`}
           subject={subject}
-          action={{ action: "approve", id }}
+          action={{ action: "approve", id, scope }}
           words={words}
           button={danger ? "Approve and delete" : "Approve"}
           danger={danger}
@@ -61,13 +64,14 @@ function Plan({ plan }: { plan: PermissionReview["plan"] }) {
   ];
   const problem = plan.unavailable ?? plan.problem;
   return (
-    <Card title="Plan" count={steps.length}>
+    <Card title="Plan" count={steps.length} aside={plan.from && <span class="muted">From revision {plan.from}</span>}>
       {problem && (
         <Notice tone="warn" title={plan.unavailable ? "The plan is not available" : "The plan is incomplete"}>
           <p class="message">{problem}</p>
           {plan.hint && <p class="message">{plan.hint}</p>}
         </Notice>
       )}
+      {plan.review && <Losses review={plan.review} />}
       {!problem && !steps.length && <None>No object would change.</None>}
       <Truncated items={steps}>
         {(shown) => (
@@ -114,6 +118,7 @@ function Permissions({ subject, status, review }: { subject: Subject; status: St
       <Decision
         subject={subject}
         id={review.id}
+        scope={review.plan.review?.scope}
         consequence={`${spec.packageName} ${review.version} will be installed with ${count(changes.added.length, "new permission")}. The approval also covers later versions that request no more.`}
       >
         <Facts

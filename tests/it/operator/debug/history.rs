@@ -27,7 +27,7 @@ async fn rollback_restores_a_revision_of_the_history() {
     let (exit, text) = cli.run("rollback web 9").await;
     assert!(exit != 0 && text.contains("NoSuchRevision"), "{text}");
     let planned =
-        ["from revision 2 to revision 1", "ConfigMap/web-config", "-  version: \"2.0.0", "+  version: \"1.0.0"];
+        ["revision 2 → 3: restores revision 1", "ConfigMap/web-config", "-  version: \"2.0.0", "+  version: \"1.0.0"];
     cli.shows("rollback web --dry-run", &planned).await;
     assert_eq!(cli.json("history web", &[]).await["items"].as_array().unwrap().len(), 2);
     let (exit, text) = cli.run("rollback web --wait").await;
@@ -111,6 +111,8 @@ async fn a_diff_shows_no_secret_that_was_rotated_before_a_restart() {
         assert!(!diff.contains("made-up") && !diff.contains("bWFkZS11cC"), "{diff}");
         assert!(!diff.contains("heritage\": \"(redacted") && !diff.contains("application\": \"(redacted"), "{diff}");
     }
+    let plan = cli.shows("rollback web 1 --dry-run -o json", &["Hello, moon!", "restores revision 1"]).await;
+    assert!(!plan.contains("made-up") && !plan.contains("bWFkZS11cC"), "{plan}");
     cli.shows("history web --revision 2 --show-secrets", &["made-up-old", "made-up-new"]).await;
     // A package that can read no Secret has nothing to hide.
     cli.shows("history notes --revision 2", &["the first edition", "the second edition"]).await;

@@ -6,14 +6,12 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::approval::PendingDeletion;
 use barbless_domain::event::Failure;
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::pipeline::App;
 use barbless_domain::pipeline::inspect::QueueView;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Plan;
-use barbless_domain::release::history;
 use barbless_domain::run::{RunRecord, SnapshotState};
 use barbless_domain::schedule::Zone;
 use barbless_domain::values::Computed;
@@ -21,16 +19,16 @@ use serde_json::{Value, json};
 
 use super::Parts;
 use super::handle::Handle;
+use super::prediction::rollback::{self, RollbackPrediction, RollbackRequest};
 use crate::documents::{
     Dump, HookState, PackageState, Queue, RenderedObject, Schedule, Scheduling, Snapshot, SnapshotObject, ValueOrigin,
     convert,
 };
 use crate::format::{moment, spelled, text_of};
 use crate::reconciler::environment::clock::now;
-use crate::reconciler::environment::{into_failure, locked};
+use crate::reconciler::environment::locked;
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::release::planning::planned;
-use crate::reconciler::release::rollback;
 use crate::redaction::revisions::{RevisionMask, reads_objects};
 use crate::redaction::secrets::Secrets;
 use crate::redaction::sources::SecretSources;
@@ -98,22 +96,10 @@ impl Inspection {
         Ok(())
     }
 
-    /// The plan of a rollback and the deletion that it would wait for, by the code that a rollback uses. Nothing is written.
-    pub async fn foresee_rollback(
-        &self,
-        history: &[Record],
-        revision: u32,
-    ) -> Result<(Arc<Plan>, Option<PendingDeletion>), Failure> {
+    /// The plan of a rollback, by the code that a rollback uses. Nothing is written. The failure is not redacted.
+    pub async fn plan_rollback(&self, request: &RollbackRequest<'_>) -> Result<RollbackPrediction, Failure> {
         self.app.no_rollback().map_or(Ok(()), Err)?;
-        let foreseen = Box::pin(rollback::foresee(&self.parts.release, &self.app.intent(), history, revision)).await;
-        foreseen.map_err(|answer| into_failure(&answer))
-    }
-
-    /// The revisions that a rollback to this one would delete from the history.
-    #[must_use]
-    pub fn pruned_by_rollback(&self, records: &[Record], revision: u32) -> Vec<u32> {
-        let recorded = Vec::from_iter(records.iter().map(Record::revision_objects));
-        history::pruned(&recorded, self.app.intent().input.release().kept_revisions, Some(revision))
+        Box::pin(rollback::predict(&self.parts.release, self.app.intent(), request)).await
     }
 
     /// What is secret in its objects, snapshots, values and runs.

@@ -2,23 +2,25 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Foreseen, PlannedChange, Role, harmless};
+use barbless_cluster::{Cluster, Record, harmless};
 use barbless_domain::application::{ApplicationInput, Intent};
 use barbless_domain::attachment::policy::{AttachmentRequest, references};
 use barbless_domain::event::Failure;
+use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
+use barbless_domain::grant::difference::describe;
 use barbless_domain::reason::Code;
-use serde_json::Value;
+use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner, options_digest};
 
 use super::Parts;
-use super::dry_run::dry_run;
 use super::handle::Handle;
-use crate::documents::{ApprovalPlan, PlannedObject, PlannedOperation, ReviewedAttachment};
+use super::prediction::{PlanSubject, Prediction};
+use crate::documents::{ApprovalPlan, PlannedObject, PlannedOperation, ReviewedAttachment, ScopedReview};
+use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::auto_grant::Purpose;
 use crate::reconciler::environment::instance::{ApprovalSource, Grants, Instance};
 use crate::reconciler::environment::services::Services;
-use crate::reconciler::environment::{Environment, cluster_failure};
-use crate::reconciler::{gate, records};
+use crate::reconciler::gate;
 
 /// The inputs of a dry run in which a request counts as approved. It writes nothing and sends no HTTP request.
 pub(super) struct Trial {
@@ -41,6 +43,41 @@ impl Trial {
         let services = Arc::new(Services { library: services.library.clone(), ..Services::clone(&temporary) });
         let input = ApplicationInput::clone(&intent.input).for_preview();
         Some(Self { services, instance, input })
+    }
+
+    /// Runs it, and describes it with the permissions that it assumes.
+    async fn plan(self, permissions: &[Permission]) -> ApprovalPlan {
+        let Self { services, instance, input } = self;
+        let id = instance.id.clone();
+        let subject = PlanSubject::new(&id, &input, String::new());
+        let options = options_digest(&input);
+        let Prediction { mut review, inputs, run, secrets } =
+            match Box::pin(Prediction::make(services, instance, input, subject)).await {
+                Ok(prediction) => prediction,
+                Err(report) => {
+                    let problem = Some(format!("{}: {}", report.code, report.message));
+                    return ApprovalPlan { problem, ..ApprovalPlan::default() };
+                }
+            };
+        review.permissions = permissions.iter().map(|it| describe(&id, it)).collect();
+        review.attachments = run.attachments.iter().map(|it| it.summary(&id)).collect();
+        let scope = PlanScope {
+            release: format!("{}/{}", id.namespace(), id.release_name()),
+            applied_by: ReleaseOwner::Operator,
+            base: run.planned.as_ref().and_then(|it| it.last.as_ref().map(Record::as_base)),
+            inputs: InputDigests { options, ..inputs },
+            permissions: review.permissions.iter().chain(&review.attachments).cloned().collect(),
+            writes: review.writes.clone(),
+        };
+        let failure = run.failure.as_ref().map(|it| format!("{}: {}", it.reason, it.message));
+        ApprovalPlan {
+            objects: review.document.objects.iter().filter_map(PlannedObject::of).collect(),
+            operations: PlannedOperation::all_of(&review.document.hooks),
+            problem: failure.or_else(|| run.waiting().next()).map(|it| secrets.mask_text(&it)),
+            from: review.document.revision.from,
+            review: Some(ScopedReview::new(review, scope)),
+            ..ApprovalPlan::default()
+        }
     }
 }
 
@@ -122,61 +159,12 @@ impl Handle {
         }
         let mut assumed = request.approval();
         assumed.attachments.clone_from(&pending.attachments);
-        let Trial { services, instance, input } =
-            Trial::new(&parts, &app.intent(), &assumed, None).ok_or_else(nothing)?;
-        let cluster = services.cluster.with_record_source(records::source(&parts.env, &app.intent()));
-        let take_over = input.requests.take_over;
-        let mut run = Box::pin(dry_run(services, instance, input)).await;
-        let foreseen = match &run.planned {
-            Some(planned) => {
-                let cluster = cluster.with_predicted_writes(&run.writes);
-                cluster.foresee_release(&planned.plan, &run.rules, take_over).await.map_err(cluster_failure)?
-            }
-            None => Vec::new(),
-        };
-        let objects = foreseen
-            .iter()
-            .filter_map(|it| Some(PlannedObject { change: change_of(it)?.to_owned(), object: it.target.to_string() }));
-        let operations = run.runs.iter().flat_map(|run| {
-            run.operations
-                .iter()
-                .map(|(operation, _)| PlannedOperation { hook: run.hook.clone(), operation: operation.to_string() })
-        });
-        // A hook that runs for several bindings may repeat its operations.
-        let mut seen = std::collections::BTreeSet::new();
-        let operations = operations.filter(|it| seen.insert((it.hook.clone(), it.operation.clone())));
-        run.failure.iter_mut().for_each(|it| parts.env.instance.redactor.redact_failure(it));
-        let mut waiting = run.waiting().next();
-        waiting.iter_mut().for_each(|it| parts.env.instance.redactor.redact(it));
-        Ok(ApprovalPlan {
-            id: pending.id,
-            // Not redacted: a tenant chooses what counts as secret, and could hide code from the review that way.
-            attachments: (unapproved.iter().filter(|it| !it.attachment.is_required()))
-                .map(|it| ReviewedAttachment { summary: it.summary(id), text: it.text() })
-                .collect(),
-            objects: objects.collect(),
-            operations: operations.collect(),
-            problem: run.failure.map(|it| format!("{}: {}", it.reason, it.message)).or(waiting),
-        })
-    }
-}
-
-/// `None` for an object that stays as it is.
-fn change_of(foreseen: &Foreseen) -> Option<&'static str> {
-    let content = |object: &Option<Value>| {
-        let mut object = object.clone().unwrap_or_default();
-        if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-            metadata.retain(|key, _| !matches!(key.as_str(), "managedFields" | "resourceVersion" | "generation"));
-        }
-        object
-    };
-    match foreseen.outlook {
-        PlannedChange::Conflict | PlannedChange::Refused { .. } => Some("fail to apply"),
-        _ if matches!(foreseen.role, Role::Hook(_)) => Some("run Helm hook"),
-        PlannedChange::Created | PlannedChange::Untried(_) => Some("create"),
-        PlannedChange::Applied => (content(&foreseen.before) != content(&foreseen.after)).then_some("change"),
-        PlannedChange::Recreated(_) => Some("recreate"),
-        PlannedChange::Deleted => Some("delete"),
-        PlannedChange::Left(_) => None,
+        let trial = Trial::new(&parts, &app.intent(), &assumed, None).ok_or_else(nothing)?;
+        // Not redacted: a tenant chooses what counts as secret, and could hide code from the review that way.
+        let attachments = unapproved.iter().filter(|it| !it.attachment.is_required());
+        let attachments = attachments.map(|it| ReviewedAttachment { summary: it.summary(id), text: it.text() });
+        let attachments = attachments.collect();
+        let plan = Box::pin(trial.plan(&pending.permissions)).await;
+        Ok(ApprovalPlan { id: pending.id, attachments, ..plan })
     }
 }

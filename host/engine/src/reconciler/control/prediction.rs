@@ -23,6 +23,7 @@ use crate::review::Review;
 use crate::run_store::shown;
 
 mod recorded;
+pub(crate) mod rollback;
 pub(crate) mod uninstall;
 mod writer;
 

@@ -230,6 +230,8 @@ impl Instance {
             approval_source: Some(approvals),
             repositories: self.repositories.clone(),
             attachment_limits: self.attachment_limits.clone(),
+            // A plan that somebody reads lists the data that it deletes.
+            approval: if purpose.is_none() { DeletionApproval::Warn } else { DeletionApproval::Unattended },
             auto_grant: purpose.map(AutoGrant::new),
             ..self.sibling(Grants::Configured(trust.clone().without_http()))
         })

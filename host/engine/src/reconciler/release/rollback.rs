@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use barbless_cluster::Record;
 use barbless_domain::application::Intent;
-use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::DataAtRisk;
@@ -13,7 +12,7 @@ use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_domain::release::{
-    Plan, PlanInput, ReleaseAction, ReleaseStatus, Rendered, conflict, data_loss, history, rendering,
+    PlanInput, ReleaseAction, ReleaseStatus, Rendered, conflict, data_loss, history, rendering, scope,
 };
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
@@ -21,10 +20,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::apply::{RevisionContent, check_rbac, deploy};
 use super::planning::Planned;
-use super::{Release, generated};
+use super::{Release, generated, stored};
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::{self, PlanOrigin, Proposal, approvals, policy, propose};
 use crate::reconciler::records;
+
+pub(crate) mod preview;
 
 /// Finds out which revision "the one before the last" is and writes its number into the request. A process that goes on
 /// after this one would otherwise count from the revision that the rollback makes.
@@ -67,28 +68,6 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
         RollbackVerdict::AlreadyDone => Ok(false),
         RollbackVerdict::NotAuthentic => Err(records::not_authentic(&release.env, &format!("v{revision}"))),
     }
-}
-
-/// The plan of a rollback, and the deletion that it would wait for. It writes nothing.
-pub(crate) async fn foresee(
-    release: &Release,
-    intent: &Intent,
-    history: &[Record],
-    revision: u32,
-) -> Result<(Arc<Plan>, Option<PendingDeletion>), Answer> {
-    is_needed(release, intent, history, revision)?;
-    let PreparedRollback { proposal, .. } = Box::pin(prepare_rollback(release, intent, history, revision)).await?;
-    let data = Box::pin(gate::data_at_risk(&release.env, intent, &proposal.plan, &[], DataAtRisk::default())).await?;
-    let pending = match Box::pin(proposal.foresee(&release.gate, intent, data)).await {
-        Ok(()) => None,
-        Err(Answer::NeedsApproval(pending)) => match pending.subject {
-            PendingSubject::Deletion(deletion) => Some(deletion),
-            _ => return Err(pending.failure.into()),
-        },
-        Err(answer) => return Err(answer),
-    };
-    check_rbac(release, &proposal.plan, &CancellationToken::new()).await?;
-    Ok((proposal.plan, pending))
 }
 
 /// The objects that a rollback applies, and the `SECRET/KEY` entries in them that have a value from before a rotation. An
@@ -176,7 +155,7 @@ async fn prepare_rollback<'a>(
     };
     let (package, version) = target.package.clone();
     let attachments = target.identity().map(|it| it.attachments.all).unwrap_or_default().into();
-    let proposal = Box::pin(propose(
+    let mut proposal = Box::pin(propose(
         &release.gate,
         PlanOrigin { package, version, requested, grant, is_loaded: false, attachments },
         input,
@@ -184,6 +163,10 @@ async fn prepare_rollback<'a>(
         Vec::new(),
     ))
     .await?;
+    let in_use = stored::deployed(history).unwrap_or(last);
+    let objects = in_use.objects.iter().map(|it| (&it.target, &it.object));
+    let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
+    proposal.findings.secret_changes = scope::secret_changes(&proposal.plan, objects.chain(hooks));
     let restoring_rules =
         revisions::restoring_rules(&Vec::from_iter(history.iter().map(Record::stored)), &proposal.plan, maintenance);
     Ok(PreparedRollback { proposal, target, last, patches, restoring_rules })

@@ -14,6 +14,7 @@ use barbless_inspect::query::{Options, Query, Scope, View};
 use serde_json::Value;
 
 use crate::commands::debug::session::Session;
+use crate::commands::plan::text;
 
 /// A tenant may be able to write the status. So the ID and the text are computed here, from what will be approved.
 pub(super) fn request<'a>(
@@ -77,7 +78,7 @@ pub(super) async fn review(
     })
 }
 
-pub(super) fn text(review: &PermissionReview) -> String {
+pub(super) fn text(review: &PermissionReview, is_dry_run: bool) -> String {
     let PermissionReview { namespace, name, version, spec, changes, plan, .. } = review;
     let (package, repository) = (&spec.package_name, &spec.package_repository_name);
     let mut lines =
@@ -104,12 +105,21 @@ pub(super) fn text(review: &PermissionReview) -> String {
         });
         section("Attachments, which can change every object of the release:", attachments.collect());
     }
+    let whole = plan.review.as_ref().map(|it| text::print_for(&it.to_review(), is_dry_run));
+    if whole.is_none() {
+        section("Plan:", outline(plan));
+    }
+    let request: String = lines.iter().map(|line| printable(line, false) + "\n").collect();
+    request + &whole.map(|it| format!("\n{it}")).unwrap_or_default()
+}
+
+/// Why there is no plan, or the list that an operator of 0.1.2 or earlier sends in place of one.
+fn outline(plan: &ReviewedPlan) -> Vec<String> {
     let operations = plan.operations.iter().flatten().map(|it| format!("hook '{}': {}", it.hook, it.operation));
     let objects = plan.objects.iter().flatten().map(|it| format!("{} {}", it.change, it.object));
     let notes = [(&plan.problem, "incomplete"), (&plan.unavailable, "not available"), (&plan.hint, "help")];
     let notes = notes.into_iter().filter_map(|(note, label)| Some(format!("{label}: {}", note.as_ref()?)));
     // A problem can quote the package, so its further lines are indented more than any item.
     let notes = notes.flat_map(|it| Vec::from_iter(it.replace('\n', "\n    ").lines().map(str::to_owned)));
-    section("Plan:", operations.chain(objects).chain(notes).collect());
-    lines.iter().map(|line| printable(line, false) + "\n").collect()
+    operations.chain(objects).chain(notes).collect()
 }

@@ -62,7 +62,7 @@ impl UninstallPlan {
     }
 
     pub(super) fn show(&self, args: &Uninstall) -> Result<(), Report> {
-        self.review.as_ref().map_or(Ok(()), |it| terminal::show_review(it, args.dry_run))
+        self.review.as_ref().map_or(Ok(()), |it| output::print(&plan::text::print_for(it, args.dry_run)))
     }
 }
 

@@ -6,6 +6,7 @@ import { type Subject, apiPath, spelled } from "../../api/subject";
 import { Confirm } from "../../components/confirm";
 import { Notice } from "../../components/layout";
 import { Loaded } from "../../components/loaded";
+import { Losses } from "../../components/losses";
 import { ObjectChanges } from "./changes";
 
 interface Props {
@@ -14,27 +15,32 @@ interface Props {
   onClose: () => void;
 }
 
-function Plan({ plan: { problem, needsApproval, prunedRevisions, changes } }: { plan: RollbackPlan }) {
-  if (problem) {
-    return (
-      <Notice tone="bad" title="This rollback would not be applied">
-        <p class="message">
-          <span class="tag">{problem.reason}</span> {problem.message}
-        </p>
-      </Notice>
-    );
-  }
+/** An object that the API server refuses now may be accepted once the objects before it are restored. */
+const isPossible = (plan: RollbackPlan) => !plan.problem || plan.review !== undefined;
+
+function Plan({ plan }: { plan: RollbackPlan }) {
+  const { problem, needsApproval, review, from, changes } = plan;
   return (
     <>
+      {problem && (
+        <Notice tone="bad" title={review ? "This rollback may fail" : "This rollback would not be applied"}>
+          <p class="message">
+            <span class="tag">{problem.reason}</span> {problem.message}
+          </p>
+        </Notice>
+      )}
       {needsApproval.length > 0 && (
         <Notice tone="warn" title="It would delete data, and waits for your approval first">
           <p class="message">{needsApproval.join(", ")}</p>
         </Notice>
       )}
-      {prunedRevisions && <p>Revisions that the history limit deletes: {prunedRevisions.join(", ")}</p>}
-      <section class="plan" aria-label="Plan">
-        <ObjectChanges changes={changes} />
-      </section>
+      {review && <Losses review={review} />}
+      {isPossible(plan) && (
+        <section class="plan" aria-label="Plan">
+          <p>It starts from revision {from}.</p>
+          <ObjectChanges changes={changes} />
+        </section>
+      )}
     </>
   );
 }
@@ -44,11 +50,12 @@ export function RollbackDialog({ subject, revision, onClose }: Props) {
   const path = apiPath(subject, `history?revision=${revision}&planRollback=true`);
   const resource = useResource<List<RollbackPlan>>(path, { once: true });
   const plan = resource.data?.items[0];
+  const scope = plan?.review?.scope;
   return (
     <Confirm
       title={`Roll ${name} back to revision ${revision}`}
       subject={subject}
-      action={plan && !plan.problem ? { action: "rollback", revision, from: plan.from } : undefined}
+      action={plan && isPossible(plan) ? { action: "rollback", revision, from: plan.from, scope } : undefined}
       words={["rollback", name, `${revision}`]}
       button="Roll back"
       danger

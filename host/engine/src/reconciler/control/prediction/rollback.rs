@@ -1,0 +1,83 @@
+//! The plan of a rollback.
+
+use std::sync::Arc;
+
+use barbless_cluster::Record;
+use barbless_domain::application::{ApplicationInput, Intent};
+use barbless_domain::approval::PendingDeletion;
+use barbless_domain::event::Failure;
+use barbless_domain::release::Plan;
+use barbless_domain::release::scope::ReleaseOwner;
+
+use super::PlanSubject;
+use super::recorded::RecordedPlan;
+use crate::difference::{self, Budget};
+use crate::documents::ScopedReview;
+use crate::reconciler::control::dry_run::DryRun;
+use crate::reconciler::environment::into_failure;
+use crate::reconciler::release::Release;
+use crate::reconciler::release::rollback::preview;
+use crate::redaction::revisions::RevisionMask;
+use crate::review::Review;
+
+/// The rollback that a plan is wanted of.
+pub struct RollbackRequest<'a> {
+    pub history: &'a [Record],
+    /// The revision to go back to.
+    pub target: &'a Record,
+    pub mask: &'a RevisionMask,
+    pub show_secrets: bool,
+}
+
+/// What a rollback would do now.
+pub struct RollbackPrediction {
+    pub review: ScopedReview,
+    /// It is not redacted.
+    pub plan: Arc<Plan>,
+    /// The deletion that it would wait for.
+    pub pending_deletion: Option<PendingDeletion>,
+}
+
+pub(crate) async fn predict(
+    release: &Release,
+    mut intent: Intent,
+    request: &RollbackRequest<'_>,
+) -> Result<RollbackPrediction, Failure> {
+    let RollbackRequest { history, target, mask, show_secrets } = *request;
+    // A request that is in the Application now is replaced by this one.
+    intent.input = Arc::new(ApplicationInput::clone(&intent.input).for_preview());
+    let preview = Box::pin(preview::foresee(release, &intent, history, target.revision)).await;
+    let preview = preview.map_err(|answer| into_failure(&answer))?;
+    let id = &target.application;
+    let subject = PlanSubject {
+        package: target.package.0.clone(),
+        version: target.package.1.clone(),
+        show_secrets,
+        ..PlanSubject::new(id, &intent.input, String::new())
+    };
+    let recorded = RecordedPlan {
+        plan: Some(&preview.plan),
+        foreseen: &preview.foreseen,
+        last: history.last(),
+        secrets: mask.secrets(),
+    };
+    let mut document = recorded.document(&subject, DryRun::default());
+    document.revision.to = document.revision.from.filter(|_| preview.is_needed).map(|it| it.saturating_add(1));
+    document.reason = Some(format!("restores revision {}", target.revision));
+    // An old revision can have a secret that nothing knows any more, which only this mask finds.
+    let mut budget = Budget::default();
+    for object in document.objects.iter_mut().filter(|it| !it.difference.is_empty()) {
+        let foreseen = preview.foreseen.iter().find(|it| it.target == object.target);
+        let before = foreseen.and_then(|it| it.before.as_ref()).map(difference::without_traces);
+        let after = foreseen.and_then(|it| it.after.as_ref()).map(difference::without_traces);
+        let (before, after) = mask.mask_objects(before.as_ref(), after.as_ref());
+        object.difference = difference::of(before.as_ref(), after.as_ref(), &mut budget);
+    }
+    let review = Review::new(document, &preview.writes);
+    let scope = recorded.scope(id, ReleaseOwner::Operator, &review);
+    Ok(RollbackPrediction {
+        review: ScopedReview::new(review, scope),
+        plan: preview.plan,
+        pending_deletion: preview.pending_deletion,
+    })
+}

@@ -1,0 +1,67 @@
+//! Finds out what a rollback would do, by the code that carries it out. Nothing is written.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use barbless_cluster::{Foreseen, Record};
+use barbless_domain::application::Intent;
+use barbless_domain::approval::{PendingDeletion, PendingSubject};
+use barbless_domain::event::Answer;
+use barbless_domain::gate::{DataAtRisk, DeletionRule, guarded_writes};
+use barbless_domain::release::scope::{GuardedWrite, live_secret_changes};
+use barbless_domain::release::{Plan, ReleaseStatus, history};
+use tokio_util::sync::CancellationToken;
+
+use super::{PreparedRollback, is_needed, prepare_rollback};
+use crate::reconciler::environment::cluster_failure;
+use crate::reconciler::gate;
+use crate::reconciler::release::Release;
+use crate::reconciler::release::apply::check_rbac;
+
+/// A rollback that the gate would admit, or hold for an approval. It is not redacted.
+pub(crate) struct RollbackPreview {
+    pub(crate) plan: Arc<Plan>,
+    /// False if the last revision is this rollback already.
+    pub(crate) is_needed: bool,
+    pub(crate) foreseen: Vec<Foreseen>,
+    pub(crate) writes: BTreeSet<GuardedWrite>,
+    pub(crate) pending_deletion: Option<PendingDeletion>,
+}
+
+pub(crate) async fn foresee(
+    release: &Release,
+    intent: &Intent,
+    history: &[Record],
+    revision: u32,
+) -> Result<RollbackPreview, Answer> {
+    let env = &release.env;
+    let is_needed = is_needed(release, intent, history, revision)?;
+    let PreparedRollback { proposal, last, restoring_rules, .. } =
+        Box::pin(prepare_rollback(release, intent, history, revision)).await?;
+    let plan = Arc::clone(&proposal.plan);
+    let (rule, mut at_risk) = Box::pin(gate::data_at_risk(env, intent, &plan, &[], DataAtRisk::default())).await?;
+    // A deletion that needs no approval is shown too.
+    if rule == DeletionRule::Allowed {
+        at_risk.deleted = Box::pin(env.cluster.endangered_by(&plan, &[])).await.map_err(cluster_failure)?;
+    }
+    let mut writes = guarded_writes(&plan, &proposal.findings, &at_risk);
+    let pending_deletion = match Box::pin(proposal.foresee(&release.gate, intent, (rule, at_risk))).await {
+        Ok(()) => None,
+        Err(Answer::NeedsApproval(pending)) => match pending.subject {
+            PendingSubject::Deletion(deletion) => Some(deletion),
+            _ => return Err(pending.failure.into()),
+        },
+        Err(answer) => return Err(answer),
+    };
+    check_rbac(release, &plan, &CancellationToken::new()).await?;
+
+    let is_deployed = last.status == ReleaseStatus::Deployed && last.digest == plan.digest;
+    let rules = intent.conflict_rules(&plan, &restoring_rules, is_deployed)?;
+    let dry_runs = env.cluster.for_dry_runs();
+    let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false)).await.map_err(cluster_failure)?;
+    writes.extend(live_secret_changes(&foreseen));
+    let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
+    let pruned = history::pruned(&recorded, intent.input.release().kept_revisions, Some(revision));
+    writes.extend(pruned.into_iter().map(|revision| GuardedWrite::PruneRevision { revision }));
+    Ok(RollbackPreview { plan, is_needed, foreseen, writes, pending_deletion })
+}
