@@ -89,7 +89,7 @@ pub use record::{
     SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,
 };
 #[doc(hidden)]
-pub use record::{ListedRelease, UnrecordedValues};
+pub use record::{ListedRelease, RecordSnapshot, UnrecordedValues};
 pub use release::{
     AfterRemoval, Applied, Change, DeployError, Foreign, PodTrouble, Progress, ReadyFn, ReleaseError, ReleaseOptions,
     Remaining, Removed, SeeFn,
@@ -113,6 +113,10 @@ pub struct Cluster {
     verified_hooks: Option<Arc<Vec<serde_json::Value>>>,
     /// See [`Self::with_record_source`].
     record_source: Option<Arc<str>>,
+    /// See [`Self::with_record_snapshot`].
+    record_snapshot: Option<Arc<RecordSnapshot>>,
+    /// See [`Self::expecting_first_revision`].
+    expects_first_revision: bool,
     /// See [`Self::with_revision_fence`].
     revision_fence: Option<Arc<RevisionFence>>,
     /// See [`Self::load_record_key`].
@@ -153,6 +157,8 @@ impl Cluster {
             local_annotations: None,
             verified_hooks: None,
             record_source: None,
+            record_snapshot: None,
+            expects_first_revision: false,
             revision_fence: None,
             record_key: record::CurrentKey::default(),
             write_check: None,

@@ -39,6 +39,7 @@ mod managers;
 mod manifest;
 mod rename;
 mod signature;
+mod snapshot;
 mod sources;
 mod store;
 mod suspended;
@@ -52,6 +53,7 @@ pub(crate) use managers::helm_managers;
 pub use signature::SIGN_RECORDS;
 use signature::Signature;
 pub(crate) use signature::{CurrentKey, RecordKey};
+pub use snapshot::RecordSnapshot;
 pub use suspended::SuspendedRelease;
 pub use takeover::{HelmMarks, HelmRelease, helm_marks};
 pub(crate) use takeover::{HookIdentity, hook_identity};
@@ -511,7 +513,7 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn release_history(&self, application: &ApplicationId) -> Result<Vec<Record>, Error> {
-        let stored = self.stored_releases(application, &store::ours(application)).await?;
+        let stored = self.own_records(application).await?;
         let mut records: Vec<Record> = stored.into_iter().filter_map(|it| it.record).collect();
         for record in &mut records {
             self.place(record).await?;
@@ -556,7 +558,13 @@ impl Cluster {
         new: NewRevision<'_>,
         identity: Option<&ReleaseIdentity>,
     ) -> Result<Record, RecordError> {
-        let mut stored = self.stored_anywhere(application).await?;
+        // This list finds records that were restored since the plan read them: their numbers need not collide with ours.
+        let mut stored = match self.expects_first_revision {
+            // The plan found no ConfigMaps of Helm's. The objects of a release that Helm has installed since are protected by the
+            // check of ownership and by the precondition of each apply.
+            true => self.decoded(application, self.record_secrets(application).await?).await?,
+            false => self.stored_anywhere(application).await?,
+        };
         if let Some(theirs) = stored.iter().rev().find(|it| !it.ours)
             && !new.take_over
         {
@@ -570,6 +578,10 @@ impl Cluster {
             fence.check(newest, new.owner).map_err(refused)?;
         }
         history::may_begin(&known, new.action, new.owner, new.now).map_err(refused)?;
+        if let Some(newest) = known.last().filter(|_| self.expects_first_revision) {
+            let by = newest.owner.as_ref().map(|it| it.name.clone());
+            return Err(refused(Refusal::InProgress { revision: newest.number, status: newest.status, by }));
+        }
         let number = history::next_number(known.iter().map(|it| it.number));
         let first_deployed = stored.iter().rev().find_map(|it| it.record.as_ref()?.first_deployed);
         let out_of_reach = self.out_of_reach(&new.plan.prune).await?;

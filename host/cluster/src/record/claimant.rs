@@ -5,7 +5,7 @@ use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::ReleaseStatus;
 
-use super::{Record, rename, store, suspended};
+use super::{Record, rename, suspended};
 use crate::Cluster;
 use crate::error::Error;
 use crate::request::label;
@@ -54,16 +54,14 @@ impl Cluster {
         if application.is_module() {
             return Ok(None);
         }
-        let resource = self.resolve(&store::core_kind("Secret")).await?;
-        let records =
-            self.list_in(&resource, Some(application.namespace()), &store::anybodys(application), true).await?;
+        let records = self.record_secrets(application).await?;
         let mut owners = records.iter().filter_map(|it| label(it, INSTANCE_LABEL));
         if let Some(other) =
             owners.find(|it| *it != application.name() && !it.starts_with(ApplicationId::MODULE_PREFIX))
         {
             return Ok(Some(other.to_owned()));
         }
-        let saved = self.get(&suspended::secret_ref(application)).await?;
+        let saved = self.saved_state_secret(application).await?;
         let Some(name) = saved.as_ref().and_then(|it| suspended::saved_by_other(application, it)) else {
             return Ok(None);
         };

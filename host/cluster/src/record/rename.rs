@@ -77,7 +77,7 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn records_of_others(&self, application: &ApplicationId) -> Result<Vec<Record>, Error> {
-        let secrets = self.record_secrets(application).await?;
+        let secrets = self.sorted_record_secrets(application).await?;
         let names = BTreeSet::from_iter(secrets.iter().filter_map(|it| label(it, INSTANCE_LABEL)));
         let mut records = Vec::new();
         for other in names.into_iter().filter_map(|it| namesake(application, it)).filter(|it| it != application) {
@@ -103,7 +103,7 @@ impl Cluster {
                 return Err(Obstacle::Exists.failure(release, former.name()));
             }
         }
-        let secrets = self.record_secrets(application).await.map_err(request_failure)?;
+        let secrets = self.sorted_record_secrets(application).await.map_err(request_failure)?;
         let mut moves = Vec::new();
         for secret in &secrets {
             let Some(owner) = label(secret, INSTANCE_LABEL).filter(|it| *it != application.label()) else { continue };
@@ -144,9 +144,8 @@ impl Cluster {
     }
 
     /// Oldest first.
-    async fn record_secrets(&self, application: &ApplicationId) -> Result<Vec<Value>, Error> {
-        let selector = store::anybodys(application);
-        let mut secrets = self.list(&store::core_kind("Secret"), Some(application.namespace()), &selector).await?;
+    async fn sorted_record_secrets(&self, application: &ApplicationId) -> Result<Vec<Value>, Error> {
+        let mut secrets = self.record_secrets(application).await?;
         secrets.sort_by_key(store::revision_of);
         Ok(secrets)
     }

@@ -4,9 +4,10 @@
 
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
+use serde_json::Value;
 
 use super::Record;
-use super::store::{self, Stored, core_kind};
+use super::store::Stored;
 use crate::Cluster;
 use crate::error::{ApiError, Error};
 
@@ -21,19 +22,19 @@ impl Cluster {
 
     /// All records of the release, ours and Helm's, oldest first.
     pub(super) async fn stored_anywhere(&self, application: &ApplicationId) -> Result<Vec<Stored>, Error> {
-        let mut stored = self.stored_releases(application, &store::anybodys(application)).await?;
+        let mut stored = self.decoded(application, self.record_secrets(application).await?).await?;
         // Once we have written a revision, everything has been moved.
         if stored.iter().any(|it| it.ours && !it.record.as_ref().is_some_and(Record::is_rendered_by_helm)) {
             return Ok(stored);
         }
         if stored.iter().all(|it| it.ours) {
-            merge(&mut stored, self.stored_in(application, "ConfigMap", application.namespace()).await?);
+            merge(&mut stored, self.stored_in(application, self.record_config_maps(application).await?).await?);
         }
         let Some(source) = self.record_source.as_deref().filter(|it| *it != application.namespace()) else {
             return Ok(stored);
         };
         for kind in ["Secret", "ConfigMap"] {
-            let mut found = self.stored_in(application, kind, source).await?;
+            let mut found = self.stored_in(application, self.list_records(application, kind, source).await?).await?;
             // Only a record that names this release and its namespace can be read. Others are not this tenant's.
             found.retain(|it| !it.ours && it.record.is_some());
             if found.is_empty() {
@@ -48,12 +49,8 @@ impl Cluster {
         Ok(stored)
     }
 
-    async fn stored_in(&self, application: &ApplicationId, kind: &str, namespace: &str) -> Result<Vec<Stored>, Error> {
-        let mut holders = self.list(&core_kind(kind), Some(namespace), &store::anybodys(application)).await?;
+    async fn stored_in(&self, application: &ApplicationId, mut holders: Vec<Value>) -> Result<Vec<Stored>, Error> {
         holders.retain(|it| it.pointer("/data/release").is_some());
-        if holders.is_empty() {
-            return Ok(Vec::new());
-        }
         self.decoded(application, holders).await
     }
 }

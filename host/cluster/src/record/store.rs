@@ -198,6 +198,9 @@ impl Cluster {
         application: &ApplicationId,
         mut holders: Vec<Value>,
     ) -> Result<Vec<Stored>, Error> {
+        if holders.is_empty() {
+            return Ok(Vec::new());
+        }
         let (id, key) = (application.clone(), self.record_key.get());
         let decode = move || {
             holders.sort_by_key(|holder| std::cmp::Reverse(revision_of(holder)));

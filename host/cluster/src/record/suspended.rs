@@ -152,7 +152,7 @@ impl Cluster {
     }
 
     async fn own_state(&self, application: &ApplicationId) -> Result<Option<Value>, Error> {
-        Ok(self.get(&secret_ref(application)).await?.filter(|it| saved_by_other(application, it).is_none()))
+        Ok(self.saved_state_secret(application).await?.filter(|it| saved_by_other(application, it).is_none()))
     }
 
     async fn remove_state_owners(&self, application: &ApplicationId) -> Result<(), Error> {

@@ -75,6 +75,8 @@ pub(crate) struct PackageData {
     pub(crate) unapproved: Option<Arc<[Resolved]>>,
     /// Whether the values are those of the release that the application takes over from a renamed one.
     pub(crate) continues_renamed: bool,
+    /// When the load of a package without hooks found no release record. The next plan takes it.
+    pub(crate) found_no_records_at: Option<tokio::time::Instant>,
     /// The last change of the release's version or settings.
     pub(crate) transition: Transition,
     /// The objects that lifecycle hooks have written since the last apply.

@@ -1,6 +1,8 @@
 //! Reads the history of a release, and the identity that follows from it.
 
-use barbless_cluster::{Record, RecordError, SIGN_RECORDS, SuspendedRelease};
+use std::sync::Arc;
+
+use barbless_cluster::{Cluster, Record, RecordError, SIGN_RECORDS, SuspendedRelease};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
@@ -37,7 +39,12 @@ pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
 
 /// The revisions of the application, oldest first. They are not its own while a rename is unfinished.
 pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
-    let history = labelled_history(env, intent).await?;
+    history_on(&env.cluster, env, intent).await
+}
+
+/// As [`history`], on a connection that may have a snapshot of the records.
+async fn history_on(cluster: &Cluster, env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
+    let history = labelled_history(cluster, env, intent).await?;
     match Record::former_applications(&env.id, &history).first() {
         Some(other) if !intent.is_uninstalling() => {
             Err(Obstacle::NotRequested.failure(env.id.release_name(), other.name()))
@@ -48,8 +55,8 @@ pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Re
 
 /// The revisions with the application's label. A forged one stops all but a deletion: going on without it would lose the
 /// generated values.
-async fn labelled_history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
-    let mut history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
+async fn labelled_history(cluster: &Cluster, env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
+    let mut history = cluster.release_history(&env.id).await.map_err(cluster_failure)?;
     if intent.input.requests.take_over && intent.mode == ReconcileMode::Continuous {
         // A preview has no key, and must read these records as the operator does.
         history.iter_mut().for_each(Record::disown_if_standalone);
@@ -83,10 +90,20 @@ pub(crate) fn source<'a>(env: &Environment, intent: &'a Intent) -> Option<&'a st
 
 /// All revisions, oldest first. With `take_over`, those of Helm's release of the same name are among them.
 pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) -> Result<Vec<Record>, Failure> {
+    read_on(&env.cluster.with_record_snapshot(&Arc::default()), env, intent, take_over).await
+}
+
+/// As [`read`], on a connection that has a snapshot of the records.
+pub(crate) async fn read_on(
+    cluster: &Cluster,
+    env: &Environment,
+    intent: &Intent,
+    take_over: bool,
+) -> Result<Vec<Record>, Failure> {
     intent.input.release().check_name(&env.id)?;
     let source = source(env, intent);
-    let cluster = env.cluster.with_record_source(source);
-    let mut history = continued_history(env, intent).await?;
+    let cluster = cluster.with_record_source(source);
+    let mut history = continued_history(&cluster, env, intent).await?;
     // The grant is needed only until the records are moved.
     if let Some(denied) = requested_source(env, intent).filter(|_| source.is_none())
         && history.iter().all(|it| it.written_by_helm)
@@ -121,10 +138,20 @@ pub(crate) async fn suspended(
     intent: &Intent,
     history: &[Record],
 ) -> Result<Option<SuspendedRelease>, Failure> {
+    suspended_on(&env.cluster, env, intent, history).await
+}
+
+/// As [`suspended`], on a connection that may have a snapshot of the records.
+pub(crate) async fn suspended_on(
+    cluster: &Cluster,
+    env: &Environment,
+    intent: &Intent,
+    history: &[Record],
+) -> Result<Option<SuspendedRelease>, Failure> {
     if history.iter().any(|record| record.status == ReleaseStatus::Deployed) {
         return Ok(None);
     }
-    match env.cluster.suspended_release(&env.id).await.map_err(cluster_failure)? {
+    match cluster.suspended_release(&env.id).await.map_err(cluster_failure)? {
         Some(saved) if saved.is_forged && intent.is_deletion_begun => Ok(None),
         Some(saved) if saved.is_forged => Err(not_authentic(env, "suspended")),
         saved => Ok(saved),

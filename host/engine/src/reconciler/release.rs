@@ -59,6 +59,8 @@ pub(crate) struct ReleaseCache {
     lasting: Option<Arc<[InventoryItem]>>,
     /// The last render found Secrets of the release, but no records.
     awaits_records: bool,
+    /// The last render found no records under the release name, and no apply has followed it yet.
+    expects_first_revision: bool,
     /// When a generated certificate is due for renewal.
     next_renewal: Option<Time>,
     /// The objects that an uninstall has deleted without waiting. A new process does not wait for them.

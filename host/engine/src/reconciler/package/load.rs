@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use barbless_cluster::RecordSnapshot;
 use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Failure, Loaded};
 use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseStatus, rendering};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use super::link::link;
 use super::requirements::unmet_by;
@@ -52,7 +54,10 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let grant = packages.env.instance.grant_for(&requested);
     let mut loaded = Box::pin(link(packages, (compiled, loan), (requested, grant), None)).await?;
     // The package is good; that the API server does not answer passes.
-    let history = records::continued_history(&packages.env, intent).await.map_err(transient)?;
+    let snapshot = Arc::<RecordSnapshot>::default();
+    let read_at = Instant::now();
+    let cluster = packages.env.cluster.with_record_snapshot(&snapshot);
+    let history = records::continued_history(&cluster, &packages.env, intent).await.map_err(transient)?;
     let mut suspended = records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?;
     let name = &loaded.package.manifest.name;
     let foreign = suspended.take_if(|it| it.is_left_behind && it.package.as_ref().is_some_and(|it| it != name));
@@ -76,7 +81,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let is_first = history.is_empty() && !packages.env.id.is_module() && !intent.is_uninstalling();
     if has_hooks && is_first && !intent.input.requests.take_over {
         // The render would refuse a release of somebody else too, but hooks run before it.
-        Box::pin(records::read(&packages.env, intent, false)).await.map_err(transient)?;
+        Box::pin(records::read_on(&cluster, &packages.env, intent, false)).await.map_err(transient)?;
     }
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     for record in &history {
@@ -132,6 +137,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     data.helm_values = helm_values;
     data.recorded = hook_values;
     data.transition = transition;
+    data.found_no_records_at = (snapshot.has_no_secrets() && facts.hooks.is_empty()).then_some(read_at);
     data.candidate = Some(loaded);
     Ok(facts)
 }

@@ -2,7 +2,7 @@
 //!
 //! With `take-over`, that can be the history of a deleted Application of another name. Nothing is written here.
 
-use barbless_cluster::Record;
+use barbless_cluster::{Cluster, Record};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
@@ -13,16 +13,20 @@ use barbless_domain::values::Patches;
 use crate::reconciler::environment::{Environment, cluster_failure};
 
 /// The revisions that the next one follows, oldest first.
-pub(crate) async fn continued_history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
+pub(crate) async fn continued_history(
+    cluster: &Cluster,
+    env: &Environment,
+    intent: &Intent,
+) -> Result<Vec<Record>, Failure> {
     // A removal has its own check, and its last hooks run without records.
     if env.id.is_module() || intent.is_uninstalling() {
-        return super::history(env, intent).await;
+        return super::history_on(cluster, env, intent).await;
     }
     let take_over = intent.input.requests.take_over;
     let result = if take_over && intent.mode == ReconcileMode::Continuous {
-        Box::pin(with_kept_records(env, intent)).await
+        Box::pin(with_kept_records(cluster, env, intent)).await
     } else {
-        super::history(env, intent).await
+        super::history_on(cluster, env, intent).await
     };
     match &result {
         Ok(history) => {
@@ -41,25 +45,25 @@ pub(crate) async fn continued_history(env: &Environment, intent: &Intent) -> Res
 }
 
 /// The application's own records, and those that it takes over from a deleted Application.
-async fn with_kept_records(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
-    let mut history = super::labelled_history(env, intent).await?;
+async fn with_kept_records(cluster: &Cluster, env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
+    let mut history = super::labelled_history(cluster, env, intent).await?;
     let mut claimant = None;
     if Record::former_applications(&env.id, &history).is_empty() {
         if history.iter().all(|it| it.written_by_helm) {
-            claimant = Box::pin(env.cluster.release_claimant(&env.id)).await.map_err(cluster_failure)?;
+            claimant = Box::pin(cluster.release_claimant(&env.id)).await.map_err(cluster_failure)?;
         }
         if claimant.is_none() {
             return Ok(history);
         }
     }
-    history.extend(env.cluster.records_of_others(&env.id).await.map_err(cluster_failure)?);
+    history.extend(cluster.records_of_others(&env.id).await.map_err(cluster_failure)?);
     history.sort_by_key(|it| it.revision);
     history.iter_mut().for_each(Record::disown_if_standalone);
 
     let release = env.id.release_name();
     let former = Record::former_applications(&env.id, &history);
     for other in &former {
-        if env.cluster.application_exists(other).await.map_err(cluster_failure)? {
+        if cluster.application_exists(other).await.map_err(cluster_failure)? {
             return Err(Obstacle::Exists.failure(release, other.name()));
         }
     }

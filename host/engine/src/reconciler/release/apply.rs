@@ -137,7 +137,11 @@ pub(super) async fn deploy(
     let deadline = timeout.unwrap_or(limits::APPLY_DEADLINE);
     let (mut options, reported) = reporting_options(release, deadline, token);
     options.rules = content.rules;
-    let cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
+    let mut cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
+    let found_no_records = std::mem::take(&mut release.cache().expects_first_revision);
+    if found_no_records && revision.action == history::Action::Install && !revision.take_over {
+        cluster = cluster.expecting_first_revision();
+    }
     let cluster = cluster.with_revision_fence(release.gate.fence.clone());
     unrecorded::begin_release(&release.packages).await;
     Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;

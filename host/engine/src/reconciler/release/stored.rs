@@ -1,8 +1,9 @@
 //! Reads what the next revision of a release starts from.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use barbless_cluster::Record;
+use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::release::revision::Lineage;
@@ -15,6 +16,9 @@ use crate::reconciler::package::values::{configure, follow_helm_values};
 use crate::reconciler::package::{LoadedPackage, renamed};
 use crate::reconciler::records;
 use crate::reconciler::templates::default_release_name;
+
+/// How long after a load the first plan does without a list of its own.
+const LOAD_REUSED_FOR: Duration = Duration::from_secs(10);
 
 /// The records of a release, and what they pass on.
 pub(super) struct StoredRelease {
@@ -37,11 +41,14 @@ pub(super) async fn read(
     take_over: bool,
 ) -> Result<StoredRelease, Failure> {
     let env = &release.env;
-    let history = records::read(env, intent, take_over).await?;
+    let snapshot = Arc::new(initial_snapshot(release, take_over));
+    let cluster = env.cluster.with_record_snapshot(&snapshot);
+    let history = records::read_on(&cluster, env, intent, take_over).await?;
     if Box::pin(renamed::restore_state(&release.packages, &history)).await? {
         Box::pin(configure(&release.packages, intent, intent.input.settings().clone())).await?;
     }
-    let suspended = records::suspended(env, intent, &history).await?;
+    let suspended = records::suspended_on(&cluster, env, intent, &history).await?;
+    release.cache().expects_first_revision = snapshot.has_no_records() && !take_over;
     let resumes = suspended.is_some();
     let stored = Record::identity_of(&history).or_else(|| Some(suspended.as_ref()?.identity.clone()));
     let lineage = match (&stored, adoption::pending(intent, &history)) {
@@ -63,6 +70,17 @@ pub(super) async fn read(
         identity.after_render_seed = Some(env.instance.seed()?.to_string());
     }
     Ok(StoredRelease { history, identity, state, lineage, resumes })
+}
+
+/// Only the absence of records is taken over from the load. The plan is then an installation, which begins only if there are
+/// still none: see [`barbless_cluster::Cluster::expecting_first_revision`].
+fn initial_snapshot(release: &Release, take_over: bool) -> RecordSnapshot {
+    let found_at = release.packages.data().found_no_records_at.take();
+    if !take_over && found_at.is_some_and(|at| at.elapsed() < LOAD_REUSED_FOR) {
+        RecordSnapshot::without_secrets()
+    } else {
+        RecordSnapshot::default()
+    }
 }
 
 /// The newest revision that is deployed.
