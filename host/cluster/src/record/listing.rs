@@ -1,6 +1,6 @@
 //! Finds the releases of applications by the metadata of their records, without decoding any.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ApplicationId;
@@ -10,7 +10,8 @@ use serde_json::Value;
 use super::{Record, codec, store};
 use crate::Cluster;
 use crate::error::Error;
-use crate::request::{label, metadata};
+use crate::limits::PAGE;
+use crate::request::{Selection, label, metadata};
 
 /// Internal. A release, as the names and labels of its records describe it.
 #[doc(hidden)]
@@ -52,6 +53,28 @@ impl Cluster {
             }
         }
         Ok(releases.into_values().collect())
+    }
+
+    /// Internal. The namespaces that have a record, a saved state or hook values of any release. `None` if the Secrets fill more
+    /// than this many pages.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn namespaces_with_records(
+        &self,
+        namespace: Option<&str>,
+        pages: usize,
+    ) -> Result<Option<BTreeSet<String>>, Error> {
+        let resource = self.resolve(&store::core_kind("Secret")).await?;
+        // Saved states and hook values have no labels.
+        let selection =
+            Selection { labels: "", metadata_only: true, managed_fields: false, only: None, page: PAGE, pages };
+        let listed = self.list_some(&resource, namespace, &selection).await?;
+        let records = listed.objects.iter().filter(|it| {
+            label(it, "owner") == Some("helm")
+                || metadata(it, "name").is_some_and(|it| it.starts_with("sh.helm.release.v1."))
+        });
+        Ok(listed.whole.then(|| records.filter_map(|it| metadata(it, "namespace")).map(str::to_owned).collect()))
     }
 
     /// Internal. The record of one revision. `None` if there is none or it cannot be decoded.

@@ -21,6 +21,10 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 const ATTEMPTS: u32 = 3;
 /// After this long the request is narrowed to what is left, so that one application cannot keep `*` in force.
 const NARROW_AFTER: Duration = Duration::from_secs(20);
+/// With fewer releases to sign, each is simply asked for its records.
+const SURVEY_FROM: usize = 4;
+/// Releases for which one more page of Secrets is worth reading.
+const RELEASES_PER_PAGE: usize = 50;
 
 /// Applications and modules, each with the connection that reads its records.
 type Releases = Vec<(ApplicationId, Cluster)>;
@@ -110,11 +114,25 @@ async fn try_load(shared: &Shared) -> Result<Option<Releases>, Error> {
             tracing::warn!(entry, "{SIGN_RECORDS} names no application; write NAMESPACE/NAME or module/NAME");
         }
     }
+    Box::pin(skip_without_records(shared, &mut releases)).await;
     if !releases.is_empty() {
         tracing::info!(applications = releases.len(), "signing release records");
     }
     shared.being_signed.send_replace(releases.iter().map(|(id, _)| id.clone()).collect());
     Ok(Some(releases))
+}
+
+/// Leaves out the releases of namespaces that have nothing to sign, as on a new cluster. If one list cannot tell, all stay.
+async fn skip_without_records(shared: &Shared, releases: &mut Releases) {
+    if releases.len() < SURVEY_FROM {
+        return;
+    }
+    let namespaces = BTreeSet::from_iter(releases.iter().map(|(id, _)| id.namespace().to_owned()));
+    let only = namespaces.first().filter(|_| namespaces.len() == 1).map(String::as_str);
+    let pages = releases.len().div_ceil(RELEASES_PER_PAGE);
+    if let Ok(Some(found)) = shared.services.cluster.namespaces_with_records(only, pages).await {
+        releases.retain(|(id, _)| found.contains(id.namespace()));
+    }
 }
 
 /// Waits while `selects` holds for the applications that are being signed.
