@@ -12,6 +12,7 @@ use barbless_domain::update::UpdateStatus;
 use futures::{Stream, StreamExt};
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::crd::{ApplicationSpec, ApplicationStatus, FINALIZER, GROUP, PendingDeletion, VERSION};
 use crate::error::Error;
@@ -207,7 +208,7 @@ impl Cluster {
     pub async fn application(&self, id: &ApplicationId) -> Result<Option<SeenApplication>, Error> {
         match self.get(&reference(id)).await? {
             Some(object) => {
-                self.inner.recent.put(&reference(id), &object);
+                self.host().inner.recent.put(&reference(id), &object);
                 seen(id, &object).map(Some)
             }
             None => Ok(None),
@@ -362,6 +363,45 @@ impl Cluster {
         .await
     }
 
+    /// Internal. Adds the [`FINALIZER`] to an Application that lacks it, with the `resourceVersion` of `copy` as the
+    /// precondition. Returns the result, or `None` if the copy is outdated.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn add_finalizer_if_current(&self, copy: &SeenApplication) -> Result<Option<SeenApplication>, Error> {
+        let Some(version) = &copy.application.metadata.resource_version else { return Ok(None) };
+        let mut finalizers = copy.application.metadata.finalizers.clone().unwrap_or_default();
+        finalizers.push(FINALIZER.to_owned());
+        let patch = json!({"metadata": {"resourceVersion": version, "finalizers": finalizers}});
+        let target = reference(&copy.id);
+        let resource = self.resolve(&target.gvk).await?;
+        let begun = Instant::now();
+        match self.merge_in(&Target { resource: &resource, object: &target }, MANAGER, &patch).await {
+            Ok(object) => {
+                self.note_written(&target, &object, begun);
+                seen(&copy.id, &object).map(Some)
+            }
+            Err(error) if error.is_lost_race() || error.is_not_found() => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Internal. Lets the next write to an Application start from this copy instead of a read. Its `resourceVersion` is the
+    /// precondition of that write.
+    #[doc(hidden)]
+    pub fn remember_application(&self, copy: &SeenApplication) {
+        if let Ok(object) = serde_json::to_value(&*copy.application) {
+            self.host().inner.recent.put(&reference(&copy.id), &object);
+        }
+    }
+
+    fn note_written(&self, target: &ObjectRef, object: &Value, begun: Instant) {
+        let shared = &self.host().inner;
+        shared.recent.put(target, object);
+        shared.write_latency.record(begun.elapsed());
+    }
+
     /// Removes the [`FINALIZER`]. Says whether it was there; an Application that is gone has none.
     ///
     /// # Errors
@@ -437,11 +477,12 @@ impl Cluster {
         let mut in_doubt = false;
         let is_other =
             |live: &Value| self.application_uid.as_deref().is_some_and(|uid| metadata(live, "uid") != Some(uid));
-        let mut recent = self.inner.recent.take(target).filter(|it| !is_other(it));
+        let mut recent = self.host().inner.recent.take(target).filter(|it| !is_other(it));
         for _ in 0..CONFLICT_RETRIES + u32::from(recent.is_some()) {
             let is_read = recent.is_none();
             let live = if is_read { self.get_in(&at).await? } else { recent.take() };
             let Some(live) = live.filter(|it| !is_other(it)) else { return Ok(None) };
+            let begun = Instant::now();
             let written = match make(&live)? {
                 // Only a write shows whether a copy is current.
                 None if !is_read => continue,
@@ -456,7 +497,7 @@ impl Cluster {
             };
             match written {
                 Ok(object) => {
-                    self.inner.recent.put(target, &object);
+                    self.note_written(target, &object, begun);
                     return Ok(Some(true));
                 }
                 Err(error) if error.is_lost_race() => {

@@ -109,7 +109,7 @@ impl Cluster {
 }
 
 impl Cluster {
-    fn host(&self) -> &Self {
+    pub(crate) fn host(&self) -> &Self {
         self.host.as_deref().unwrap_or(self)
     }
 

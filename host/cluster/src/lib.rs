@@ -25,6 +25,7 @@ mod gate;
 mod hook_writer;
 mod input;
 mod inventory;
+mod latency;
 mod lease;
 mod limits;
 mod module;
@@ -141,6 +142,7 @@ struct Inner {
     hubs: watch::Hubs,
     changed: watch::ChangedObjects,
     recent: recent::Recent,
+    write_latency: latency::WriteLatency,
 }
 
 impl Cluster {
@@ -173,6 +175,7 @@ impl Cluster {
                 hubs: watch::Hubs::default(),
                 changed: watch::ChangedObjects::default(),
                 recent: recent::Recent::default(),
+                write_latency: latency::WriteLatency::default(),
             }),
         }
     }

@@ -1,4 +1,4 @@
-//! The metadata and status of the Applications and Modules that were just read or written.
+//! The metadata and status of the Applications and Modules that were just read, written or seen by the watch.
 //!
 //! The next write starts from them instead of reading the object again. It names their `resourceVersion`, so a stale copy
 //! only costs a conflict.
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 const OBJECTS_MAX: usize = 64;
 const BYTES_MAX: usize = 32 * 1024;
 /// After this, somebody else has probably caused the next write by changing the object.
-const AGE_MAX: Duration = Duration::from_secs(5);
+const AGE_MAX: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 pub(crate) struct Recent(Mutex<VecDeque<(ObjectRef, Instant, String)>>);

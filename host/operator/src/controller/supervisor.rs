@@ -9,7 +9,6 @@ use barbless_domain::application::ApplicationInput;
 use barbless_domain::configuration::Trust;
 use barbless_domain::depends_on::DependencyStatus;
 use barbless_domain::event::{Event, Failure};
-use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::App;
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::{AbsentModules, Platform};
@@ -89,7 +88,7 @@ impl Supervisor {
             ObservedApplication::Valid(seen) => {
                 super::record_key::wait(&self.assignment.being_signed, |ids| ids.contains(&seen.id)).await;
                 let turn = Turn::of(Arc::clone(&self.starting).acquire_owned().await.ok()?);
-                match self.claim(&seen.id).await {
+                match Box::pin(self.claim(&seen)).await {
                     Ok(Some(seen)) => return Some((seen, turn)),
                     Ok(None) => true,
                     Err(error) => {
@@ -106,9 +105,18 @@ impl Supervisor {
         None
     }
 
-    /// Reads the object anew, for the watch may be behind the last step that an earlier leader wrote down.
-    async fn claim(&self, id: &ApplicationId) -> Result<Option<SeenApplication>, Error> {
+    /// Returns the current object, with its finalizer and marker. The watch may be behind the last step that an earlier leader
+    /// wrote down, so its copy counts only if the API server accepts it as the precondition of adding the finalizer.
+    async fn claim(&self, watched: &SeenApplication) -> Result<Option<SeenApplication>, Error> {
         let cluster = &self.assignment.services.cluster;
+        let id = &watched.id;
+        if !watched.has_finalizer()
+            && !watched.is_deleting()
+            && let Some(claimed) = cluster.add_finalizer_if_current(watched).await?
+        {
+            self.mark(watched).await?;
+            return Ok(Some(claimed));
+        }
         // Without our finalizer, a deleted one only waits for the finalizers of others.
         let Some(seen) = cluster.application(id).await?.filter(|it| it.has_finalizer() || !it.is_deleting()) else {
             return Ok(None);
@@ -117,14 +125,19 @@ impl Supervisor {
             cluster.with_application_uid(&seen.uid).ensure_finalizer(id).await?;
         }
         if !seen.is_deleting() {
-            match Box::pin(cluster.ensure_marker(&seen)).await {
-                Err(error) if matches!(error.code(), Some(400 | 403 | 422)) => {
-                    tracing::warn!(application = %id, error = error.chain(), "--cascade=orphan cannot be recognized; set spec.deletionPolicy");
-                }
-                marked => marked?,
-            }
+            self.mark(&seen).await?;
         }
         Ok(Some(seen))
+    }
+
+    async fn mark(&self, seen: &SeenApplication) -> Result<(), Error> {
+        match Box::pin(self.assignment.services.cluster.ensure_marker(seen)).await {
+            Err(error) if matches!(error.code(), Some(400 | 403 | 422)) => {
+                tracing::warn!(application = %seen.id, error = error.chain(), "--cascade=orphan cannot be recognized; set spec.deletionPolicy");
+                Ok(())
+            }
+            marked => marked,
+        }
     }
 
     async fn refuse(&self, (namespace, name): (&str, &str), generation: i64, why: &Failure) -> bool {
@@ -250,11 +263,16 @@ impl Supervisor {
                 continue;
             }
             // `kubectl replace` takes it off.
-            if !seen.has_finalizer() && !seen.is_deleting() && Box::pin(self.claim(&seen.id)).await.is_err() {
+            if !seen.has_finalizer() && !seen.is_deleting() && Box::pin(self.claim(&seen)).await.is_err() {
                 return;
             }
-            if seen.generation() != known.generation() {
+            let has_new_spec = seen.generation() != known.generation();
+            if has_new_spec {
                 updater.set_spec(&seen);
+            }
+            // Somebody else has written the object, and a new status follows.
+            if has_new_spec || seen.application.metadata.annotations != known.application.metadata.annotations {
+                self.assignment.services.cluster.remember_application(&seen);
             }
             known = Arc::unwrap_or_clone(seen);
             tell(&mut observer, &known, &mut told, updater.input(&known), dependencies(&known)).await;

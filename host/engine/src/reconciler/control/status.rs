@@ -9,7 +9,7 @@ use barbless_domain::catalogue::signature::VERIFIED;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
 use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::status::{Milestone, Status, StatusCondition};
+use barbless_domain::status::{Activity, Milestone, Status, StatusCondition};
 use jiff::Timestamp;
 use tokio::sync::watch;
 
@@ -24,10 +24,16 @@ const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_
 pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses: watch::Receiver<Option<Status>>) {
     let mut pause = PAUSE.0;
     let mut announced = None;
+    // The last status, and until when mere progress from it is not written.
     let mut written: Option<(Status, tokio::time::Instant)> = None;
     while statuses.changed().await.is_ok() {
+        if written.is_none() {
+            let first = statuses.borrow().clone();
+            let first = first.filter(|it| is_start_of_new_application(&parts.env, &state, it));
+            written = first.map(|status| (status, tokio::time::Instant::now() + parts.env.cluster.batching_delay()));
+        }
         loop {
-            let last = written.as_ref().map(|(status, at)| (status, *at + TRACKING_INTERVAL));
+            let last = written.as_ref().map(|(status, until)| (status, *until));
             let Some(status) = newest(&mut statuses, last).await else { break };
             // A step that was written down is never taken back by an older status.
             let step = parts.deletion_step.lock().await;
@@ -37,7 +43,8 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
                     drop(step);
                     Box::pin(announce(&parts.env, &status, &mut announced)).await;
                     pause = PAUSE.0;
-                    written = Some((status, tokio::time::Instant::now()));
+                    let interval = TRACKING_INTERVAL.max(parts.env.cluster.batching_delay());
+                    written = Some((status, tokio::time::Instant::now() + interval));
                     break;
                 }
                 // The loop has ended, and the API may be gone with it: whoever goes on with the application writes its own.
@@ -54,6 +61,15 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
             }
         }
     }
+}
+
+/// Whether a status only says that work on an Application without a status has begun. The default status of the CRD already
+/// tells clients that it is not ready.
+fn is_start_of_new_application(env: &Environment, state: &State, status: &Status) -> bool {
+    matches!(status.activity, Activity::Reconciling(_))
+        && status.milestone().is_none()
+        && !env.id.is_module()
+        && state.read(|app| app.input().is_some_and(|it| it.observed.recorded.generation == 0))
 }
 
 /// The newest status. One in which nothing but progress is new since the last that was written waits until the given
@@ -146,7 +162,7 @@ mod tests {
         let mut status = App::new(id).status();
         summary.clone_into(&mut status.summary.message);
         if summary == "failed" {
-            status.activity = barbless_domain::status::Activity::Stalled("ManifestsApplyFailed".to_owned());
+            status.activity = Activity::Stalled("ManifestsApplyFailed".to_owned());
         }
         status.tracking = Some(Arc::new(Tracking { completed, remaining: 9, operations: Vec::new() }));
         status
