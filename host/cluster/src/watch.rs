@@ -29,6 +29,7 @@ use crate::limits::{PAGE, UNSERVED_PAUSE, UNSERVED_PAUSE_MAX, WATCH_PAUSE, WATCH
 mod changed;
 mod namespaces;
 mod object;
+mod resume;
 mod shared;
 mod timeouts;
 

@@ -46,6 +46,11 @@ pub(super) fn runs_pods(kind: &str) -> bool {
     matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet" | "ReplicationController" | "Job")
 }
 
+/// Whether a workload has Pods or asks for some.
+pub(super) fn may_have_pods(workload: &Value) -> bool {
+    workload["spec"]["replicas"] != 0 || workload["status"]["replicas"].as_u64().is_some_and(|it| it > 0)
+}
+
 /// The selector of a live workload; nothing if it has none, or one that selects everything.
 pub(super) fn selector_of(workload: &Value) -> Option<Selector> {
     let selector = workload.pointer("/spec/selector")?;

@@ -19,7 +19,7 @@ use serde_json::Value;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::pods::{Failures, PodTrouble, runs_pods, selector_of, selects, troubles};
+use super::pods::{Failures, PodTrouble, may_have_pods, runs_pods, selector_of, selects, troubles};
 use super::{Progress, Run};
 use crate::request::{label, metadata};
 use crate::watch::{WatchEvent, WatchSpec};
@@ -110,6 +110,8 @@ pub(super) struct Watched {
 enum Selection {
     /// Those with the label of the application.
     Own,
+    /// One with the label of the application, which is the only object of its kind in the plan.
+    OnlyOwn(String),
     /// All of the kind.
     All,
     /// One.
@@ -180,8 +182,10 @@ impl<'a> Waiter<'a> {
     pub(super) fn add(&mut self, who: Waiting, wanted: Wanted) -> Option<Verdict> {
         let watched = self.watch_of(&wanted);
         if hangs_on_pods(&wanted) {
-            self.watch_pods(&wanted.target.namespace);
             let seen = wanted.seen.as_ref().unwrap_or(&Value::Null);
+            if may_have_pods(seen) {
+                self.watch_pods(&wanted.target.namespace);
+            }
             self.failures.entry(wanted.target.clone()).or_insert_with(|| Failures::new(seen, wanted.is_created));
             if let Some(selector) = wanted.seen.as_ref().and_then(selector_of) {
                 self.selectors.insert(wanted.target.clone(), selector);
@@ -220,6 +224,7 @@ impl<'a> Waiter<'a> {
             Goal::Present => Selection::Named(name.clone()),
             // Whoever takes the label off does not make it be gone.
             Goal::Gone { .. } | Goal::Established => Selection::All,
+            Goal::Ready if own() && self.can_resume(wanted) => Selection::OnlyOwn(name.clone()),
             Goal::Ready | Goal::Ended { .. } if own() => Selection::Own,
             Goal::Ready | Goal::Ended { .. } => Selection::All,
         };
@@ -232,20 +237,34 @@ impl<'a> Waiter<'a> {
         if self.watches.contains_key(&watched) {
             return watched;
         }
-        let labels = (watched.selection == Selection::Own).then(|| LabelSelector {
+        let labels = matches!(watched.selection, Selection::Own | Selection::OnlyOwn(_)).then(|| LabelSelector {
             match_labels: vec![(INSTANCE_LABEL.to_owned(), self.run.application().label())],
             match_expressions: Vec::new(),
         });
         let names = match &watched.selection {
-            Selection::Named(name) => vec![name.clone()],
+            Selection::Named(name) | Selection::OnlyOwn(name) => vec![name.clone()],
             _ => Vec::new(),
         };
         let namespace = (!namespace.is_empty()).then(|| namespace.clone());
         let spec = WatchSpec { gvk: gvk.clone(), namespace, names, labels, fields: Vec::new() };
         let source = Source::Objects(Arc::new(watched.clone()));
-        self.events.push(self.run.cluster.watch(spec).map(move |event| (source.clone(), event)).boxed());
+        let events = match (&watched.selection, &wanted.seen) {
+            (Selection::OnlyOwn(_), Some(applied)) => self.run.cluster.watch_from(spec, applied.clone()),
+            _ => self.run.cluster.watch(spec).boxed(),
+        };
+        self.events.push(events.map(move |event| (source.clone(), event)).boxed());
         self.watches.insert(watched.clone(), Known::default());
         watched
+    }
+
+    /// Whether the watch of an object can start from the response to its apply. A failure in that response may be left from an
+    /// earlier apply, and is believed only after a new read.
+    fn can_resume(&self, wanted: &Wanted) -> bool {
+        let target = &wanted.target;
+        let mut objects = self.run.plan.objects.iter().map(|it| &it.target);
+        let has_sibling = objects.any(|it| it.gvk == target.gvk && it.namespace == target.namespace && it != target);
+        !has_sibling
+            && matches!(wanted.seen.as_ref().map(|it| (self.run.options.ready)(it)), Some(Readiness::Waiting(_)))
     }
 
     fn watch_pods(&mut self, namespace: &str) {
@@ -345,7 +364,7 @@ impl<'a> Waiter<'a> {
             wanted.gvk == watched.gvk
                 && wanted.namespace == watched.namespace
                 && match &watched.selection {
-                    Selection::Named(name) => *name == wanted.name,
+                    Selection::Named(name) | Selection::OnlyOwn(name) => *name == wanted.name,
                     Selection::Own | Selection::All => true,
                 }
         })
@@ -406,6 +425,9 @@ impl<'a> Waiter<'a> {
             && let Some(object) = object.filter(|_| !deleted)
             && let Some(selector) = selector_of(object)
         {
+            if may_have_pods(object) {
+                self.watch_pods(&reference.namespace);
+            }
             self.selectors.insert(reference.clone(), selector);
             if let Some(failures) = self.failures.get_mut(&reference) {
                 failures.of(object);

@@ -21,12 +21,15 @@ use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _};
 use serde_json::Value;
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{Observation, WatchSpec};
 use crate::Cluster;
 use crate::limits::{SHARED_WATCH_BACKLOG, SHARED_WATCH_GATHER, SHARED_WATCH_GROUP, SHARED_WATCH_PATIENCE};
 use crate::request::label;
+
+/// The part of [`Cluster::batching_delay`] that lies between two lists for new members of a group. Their readiness waits for it.
+const NEWCOMER_DELAY_DIVISOR: u32 = 3;
 
 /// A selection, and the number of a group of applications.
 type Key = (WatchSpec, Option<usize>);
@@ -183,8 +186,9 @@ async fn run(cluster: Cluster, key: Key, mut joins: mpsc::UnboundedReceiver<Memb
         let spec = if key.1.is_some() { of_instances(&key.0, &instances) } else { key.0.clone() };
         let mut events = cluster.observe_alone(spec).boxed();
         let mut listing = key.1.is_none() || !instances.is_empty();
+        let newcomers_at = Instant::now() + cluster.batching_delay() / NEWCOMER_DELAY_DIVISOR;
         // Who is late waits for the list that is under way, and then for the next one.
-        while listing || late.is_empty() {
+        loop {
             while let Ok(member) = joins.try_recv() {
                 late.push(member);
             }
@@ -194,7 +198,12 @@ async fn run(cluster: Cluster, key: Key, mut joins: mpsc::UnboundedReceiver<Memb
                 return;
             }
             // A member that joined just now needs a new list, and no event may come to wake the hub.
-            if !listing && !late.is_empty() {
+            let needs_list = !listing && !late.is_empty();
+            // Applications that are installed together share it. One that comes back after an upgrade does not wait: it reports
+            // the health of its previous revision until then.
+            let is_newcomer = |member: &Member| member.instance.as_ref().is_some_and(|it| !instances.contains(it));
+            let can_wait = !members.is_empty() && late.iter().all(is_newcomer) && Instant::now() < newcomers_at;
+            if needs_list && !can_wait {
                 break;
             }
             let seen = tokio::select! {
@@ -207,6 +216,7 @@ async fn run(cluster: Cluster, key: Key, mut joins: mpsc::UnboundedReceiver<Memb
                     None => return,
                 },
                 () = leaves.notified() => continue,
+                () = sleep_until(newcomers_at), if needs_list => continue,
             };
             // It has no end.
             let Some(seen) = seen else { break };
