@@ -14,6 +14,8 @@ use crate::{Error, Kind, Limit, Rendered};
 
 /// With more calls to probe than this, their fields stay unknown.
 const PROBES_MAX: usize = 128;
+/// A shorter value could explain a change by chance.
+const ATTRIBUTED_BYTES_MIN: usize = 4;
 const LABEL_CHARS_MAX: usize = 64;
 
 /// A render with placeholders, and the fields of its calls.
@@ -24,6 +26,13 @@ pub(super) struct Locations {
     pub(super) fields: Fields,
     /// The objects in order, each with its name without placeholders.
     objects: Vec<(ObjectId, ObjectId)>,
+}
+
+/// The result of a render in which some calls returned other values.
+struct Probe {
+    changed: Vec<Landing>,
+    /// For each changed field, the call whose new value alone accounts for the change. `None` unless all have one.
+    causes: Option<Vec<usize>>,
 }
 
 impl Locations {
@@ -105,12 +114,14 @@ impl Locations {
         let is_secret = |landing: &Landing| landing.field.is_secret();
         let outside_secrets = (0..self.calls.len()).filter(|i| !self.calls[*i].field_names().any(Field::is_secret));
         let mut open: Vec<usize> = outside_secrets.collect();
+        let mut attributed: Option<Vec<(usize, Landing)>> = None;
         if open.len() > 1 {
             match self.probe(renderer, &open)? {
-                Some(changed) if changed.is_empty() => {
+                Some(Probe { changed, .. }) if changed.is_empty() => {
                     open.drain(..).for_each(|index| self.calls[index].fields = Some(Vec::new()));
                 }
-                Some(changed) if !changed.iter().any(is_secret) => {
+                Some(Probe { changed, causes }) if !changed.iter().any(is_secret) => {
+                    attributed = causes.map(|causes| causes.into_iter().zip(changed).collect());
                     open.retain(|index| self.calls[*index].fields.is_none());
                 }
                 _ => {}
@@ -120,7 +131,11 @@ impl Locations {
             return Ok(());
         }
         for index in open {
-            let Some(mut changed) = self.probe(renderer, &[index])? else { continue };
+            let changed = match &attributed {
+                Some(all) => Some(all.iter().filter(|(call, _)| *call == index).map(|(_, it)| it.clone()).collect()),
+                None => self.probe(renderer, &[index])?.map(|it| it.changed),
+            };
+            let Some(mut changed): Option<Vec<Landing>> = changed else { continue };
             // Checksum annotations depend on many values, and must not make one pass for another.
             let is_annotation = |landing: &Landing| landing.field.path.contains("/metadata/annotations/");
             if self.calls[index].fields.is_some() || changed.iter().any(is_secret) {
@@ -134,11 +149,12 @@ impl Locations {
     }
 
     /// The fields that change when these calls return other values; nothing if the templates then fail.
-    fn probe(&self, renderer: &Renderer<'_>, calls: &[usize]) -> Result<Option<Vec<Landing>>, Error> {
+    fn probe(&self, renderer: &Renderer<'_>, calls: &[usize]) -> Result<Option<Probe>, Error> {
         let assigned = self.calls.iter().map(|call| (call.path.clone(), call.clone())).collect();
         let mut tracker = Tracker::new(Mode::Placeholder, self.salt, assigned);
         tracker.altered = calls.iter().map(|index| self.calls[*index].path.clone()).collect();
-        Ok(tolerate(renderer.run(tracker).0)?.map(|other| {
+        let (result, tracker) = renderer.run(tracker);
+        Ok(tolerate(result)?.map(|other| {
             let fields = renderer.fields(&other, &self.aliases(renderer, &other));
             let landing = |field: &Field| {
                 let key = self
@@ -148,8 +164,28 @@ impl Locations {
                     .and_then(|(one, other)| key_of_changed_line(one, other));
                 Landing { field: field.clone(), label: self.label(key.unwrap_or_default()), verbatim: false }
             };
-            self.fields.changed(&fields).map(landing).collect()
+            let changed: Vec<Landing> = self.fields.changed(&fields).map(landing).collect();
+            let is_worthwhile = (2..=PROBES_MAX).contains(&calls.len());
+            let causes = if is_worthwhile { self.causes(calls, &tracker.calls, &fields, &changed) } else { None };
+            Probe { changed, causes }
         }))
+    }
+
+    /// See [`Probe::causes`]. It saves a render for each call, as with the random suffixes in the names of test Pods.
+    fn causes(&self, calls: &[usize], altered: &[Entry], fields: &Fields, changed: &[Landing]) -> Option<Vec<usize>> {
+        let altered: BTreeMap<&String, &Output> = altered.iter().map(|call| (&call.path, &call.value)).collect();
+        let cause = |landing: &Landing| {
+            let before = self.fields.get(&landing.field)?;
+            let after = fields.get(&landing.field)?;
+            calls.iter().copied().find(|index| {
+                let call = &self.calls[*index];
+                match (&call.value, altered.get(&call.path)) {
+                    (Output::Text(old), Some(Output::Text(new))) => is_replacement(before, after, old, new),
+                    _ => false,
+                }
+            })
+        };
+        changed.iter().map(cause).collect()
     }
 
     /// The placeholders that can be searched for.
@@ -159,6 +195,12 @@ impl Locations {
             _ => None,
         })
     }
+}
+
+/// Whether `after` is `before` with `new` in place of `old`, either as they are or in lower case.
+fn is_replacement(before: &str, after: &str, old: &str, new: &str) -> bool {
+    let explains = |old: &str, new: &str| before.contains(old) && before.replace(old, new) == after;
+    old.len() >= ATTRIBUTED_BYTES_MIN && (explains(old, new) || explains(&old.to_lowercase(), &new.to_lowercase()))
 }
 
 /// The key of the first line that differs, if it has the form `key=value` or `key: value`.

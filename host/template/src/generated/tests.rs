@@ -249,3 +249,21 @@ fn up_to_64_kib_of_unused_values_are_kept_those_of_secrets_first() {
     assert!((61 * 1024..=64 * 1024).contains(&bytes), "{bytes}");
     assert!(kept.iter().all(|it| it.dormant && it.field_names().any(Field::is_secret)));
 }
+
+#[test]
+fn short_values_keep_their_fields_with_and_without_a_render_for_each() {
+    // A hash cannot be attributed from one render.
+    for filter in ["lower", "sha256sum"] {
+        let line = |key: &str| format!("  {key}: x-{{{{ randAlphaNum 5 | {filter} }}}}\n");
+        let template = |keys: [&str; 3]| {
+            format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: c\ndata:\n{}", keys.map(line).concat())
+        };
+        let mut release = FakeRelease::new(&template(["a", "b", "c"]));
+        let first = release.deploy(&json!({}));
+        let fields = first.values.entries.iter().map(|it| Vec::from_iter(it.field_names().map(|it| it.path.as_str())));
+        assert_eq!(Vec::from_iter(fields), [["/data/a"], ["/data/b"], ["/data/c"]], "{filter}");
+        release.publish("a.yaml", &template(["c", "a", "b"]));
+        let second = release.deploy(&json!({}));
+        assert_eq!(second.rendered.manifests[0].object, first.rendered.manifests[0].object, "{filter}");
+    }
+}
