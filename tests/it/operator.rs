@@ -13,6 +13,7 @@ mod life;
 pub(crate) mod observability;
 mod packages;
 mod rbac;
+mod requests;
 mod shards;
 
 use std::path::PathBuf;

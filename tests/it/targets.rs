@@ -98,6 +98,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ("operator::chart::", "is about rights, and asks the API past the faults"),
     ("operator::killed::", "have a fault of their own at every write"),
     ("operator::rbac::", "a review that fails counts as allowed, so the release would begin"),
+    ("operator::requests::", "count requests, or act at a certain one"),
     ("operator::shards::processes::", "have faults of their own"),
     ("reference::", "generates a page of the docs from the metrics"),
     (
