@@ -204,6 +204,8 @@ pub fn kept_identity(
             let recorded_work = recorded.as_ref().and_then(|it| it.uninstall_work);
             planned.uninstall_work = UninstallWork::of_all([planned.uninstall_work, recorded_work]);
             // They made the objects of the record, and the gate checks them when those are restored.
+            let requested = recorded.as_ref().and_then(|it| it.requested_permissions.clone());
+            planned.requested_permissions = requested.or(planned.requested_permissions);
             planned.attachments = recorded.map(|it| it.attachments).unwrap_or_default();
         }
     }

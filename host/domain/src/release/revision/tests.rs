@@ -62,3 +62,15 @@ fn a_record_keeps_the_values_that_made_its_objects() {
     assert_eq!(kept(Standing::HeldBack, Map::new()), Some(Map::new()));
     assert_eq!(kept(Standing::Changed, values("recorded")), None);
 }
+
+#[test]
+fn a_rollback_that_holds_keeps_the_request_of_its_own_version() {
+    let requesting = |permissions: Value| {
+        let mut identity = ReleaseIdentity::new("web".to_owned());
+        identity.requested_permissions = serde_json::from_value(permissions).unwrap();
+        identity
+    };
+    let recorded = requesting(json!([{"apiGroups": [""], "kinds": ["Secret"], "verbs": ["watch"]}]));
+    let kept = kept_identity(Standing::HeldBack, requesting(json!([])), Map::new(), || Some(recorded.clone()));
+    assert_eq!(kept.unwrap().requested_permissions, recorded.requested_permissions);
+}
