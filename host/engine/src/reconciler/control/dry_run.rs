@@ -15,6 +15,7 @@ use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::grant::{Permission, needs};
 use barbless_domain::hook::{HookDeclaration, Stage, Trigger};
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::pipeline::{App, Order, Turn};
 use barbless_domain::queue::{Ticket, Time};
 use barbless_domain::reason::Code;
@@ -37,7 +38,7 @@ use crate::reconciler::hooks::preview::{self, DryRunHook};
 use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_requirements;
 use crate::reconciler::release::planning::{Planned, planned};
-use crate::reconciler::release::{crds, rollback};
+use crate::reconciler::release::{crds, drift, rollback};
 use crate::reconciler::webhooks;
 use crate::state::{Changes, State};
 
@@ -57,6 +58,8 @@ pub struct DryRun {
     pub after: Vec<String>,
     /// The plan is carried out: there is something to apply.
     pub applies: bool,
+    /// The edited objects that drift correction restores if nothing is applied.
+    pub corrected: Vec<ObjectRef>,
     /// The plan, if it came so far.
     pub planned: Option<Planned>,
     /// The conflict rules of its apply.
@@ -188,6 +191,12 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
             && let PendingSubject::Deletion(deletion) = pending.subject
         {
             result.pending_deletion = Some(deletion);
+        }
+    }
+    if let Some(planned) = result.planned.as_ref().filter(|_| !result.applies && failure.is_none()) {
+        match Box::pin(drift::predicted_corrections(&parts.release, &intent, planned)).await {
+            Ok(corrected) => result.corrected = corrected,
+            Err(error) => failure = Some(error),
         }
     }
     failure = failure.or_else(|| hook_refusal.as_ref().and_then(Answer::failure).cloned());

@@ -146,6 +146,9 @@ impl Prediction {
         if run.applies {
             writes.extend(live_secret_changes(&foreseen));
         }
+        for corrected in foreseen.iter().filter(|it| run.corrected.contains(&it.target)) {
+            writes.extend(live_secret_changes(std::slice::from_ref(corrected)));
+        }
         Ok(Self { review: Review::new(document, &writes), inputs, run, secrets })
     }
 }

@@ -6,9 +6,10 @@ use barbless_domain::application::Intent;
 use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::Plan;
 
-use super::planning::planned;
+use super::planning::{Planned, planned};
 use super::{Release, executor, lasting};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::health;
@@ -42,6 +43,20 @@ pub(super) async fn edits(release: &Release, intent: &Intent, plan: &Plan) -> Re
     }
     edits.iter_mut().flat_map(|it| &mut it.fields).for_each(|field| release.env.instance.redactor.redact(field));
     Ok(edits)
+}
+
+/// The objects whose edits the operator would undo after this render, which needs no new revision.
+pub(crate) async fn predicted_corrections(
+    release: &Release,
+    intent: &Intent,
+    planned: &Planned,
+) -> Result<Vec<ObjectRef>, Failure> {
+    let corrects = intent.input.drift().is_some_and(|it| it.corrects) && !intent.input.is_in_maintenance();
+    if !corrects || !planned.is_deployed() {
+        return Ok(Vec::new());
+    }
+    let edits = edits(release, intent, &planned.plan).await?;
+    Ok(edits.into_iter().filter(|it| it.state == EditState::Correctable).map(|it| it.target).collect())
 }
 
 /// Renders again, and undoes edits without a new revision if the result is the deployed one.

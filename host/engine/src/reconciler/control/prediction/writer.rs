@@ -28,6 +28,7 @@ use crate::review::{
 use crate::run_store::shown::object_of;
 
 const MODIFIED: &str = "it was modified in the cluster; nothing is applied while the manifests stay the same";
+const CORRECTED: &str = "it was modified in the cluster; drift correction undoes that";
 const ROLLED_BACK: &str = "it was rolled back";
 
 /// Lines of the log of one hook.
@@ -119,7 +120,12 @@ impl Writer {
             .iter()
             // Hooks run, and dropped objects go, only with an apply.
             .filter(|one| applies || matches!(one.role, Role::Definition | Role::Object))
-            .map(|one| self.object(one, last, not_applied))
+            .map(|one| {
+                let is_corrected = dry_run.corrected.contains(&one.target);
+                let mut object = self.object(one, last, not_applied.filter(|_| !is_corrected));
+                object.notes.extend(is_corrected.then(|| CORRECTED.to_owned()));
+                object
+            })
             .collect();
         let plan = planned.map(|planned| &*planned.plan).filter(|_| applies);
         let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
