@@ -8,26 +8,16 @@ use barbless_domain::approval::APPROVE_DELETION;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::cluster::{RECORD_PREFIX, Snapshot, Write};
+use super::cluster::{RECORD_PREFIX, Snapshot};
 use super::package::{DELETE_HOOK, HelmNumber, WIDE_VERSION};
+use super::process::Write;
+use super::runner::Violation;
 use super::steps::Pruning;
 
 /// The time that the operator may take to reload its configuration.
 const RELOAD_MAX: Duration = Duration::from_secs(2);
 /// The start of each text that a user writes into a live object.
 pub(super) const EDITED: &str = "Edited";
-
-#[derive(Debug)]
-pub(super) struct Violation {
-    pub(super) check: &'static str,
-    pub(super) detail: String,
-}
-
-impl Violation {
-    pub(super) fn new(check: &'static str, detail: impl Into<String>) -> Self {
-        Self { check, detail: detail.into() }
-    }
-}
 
 /// The grant in the operator's configuration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

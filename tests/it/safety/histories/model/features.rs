@@ -9,7 +9,6 @@ use clap::CommandFactory as _;
 use serde_json::{Value, json};
 
 pub(super) const OPERATOR_HISTORIES: &[&str] = &[
-    "barbless operator",
     "spec.autoRollback.enabled",
     "spec.autoRollback.observationPeriod",
     "spec.deletionPolicy",
@@ -30,6 +29,7 @@ pub(super) const USER_HISTORIES: &[&str] = &[
     "barbless approve",
     "barbless eject",
     "barbless install",
+    "barbless operator",
     "barbless retry",
     "barbless rollback",
     "barbless skip",
@@ -44,24 +44,24 @@ pub(super) const USER_HISTORIES: &[&str] = &[
     "spec.driftDetection.ignore",
     "spec.extensions",
     "spec.hooks",
+    "spec.packageRepositoryName",
+    "spec.release.crds",
+    "spec.release.name",
     "spec.release.skipSchemaValidation",
     "spec.release.timeout",
     "spec.release.wait",
     "spec.resourceRequests",
     "spec.settingsFrom",
+    "spec.update.blockOnAlerts",
+    "spec.update.channel",
+    "spec.update.windows",
 ];
 
 /// What has no step yet, and why.
 const NOT_PLAYED: &[(&str, &str)] = &[
     ("barbless ui", "its actions call the code of approve, retry, rollback and skip; the model has no browser"),
-    ("spec.packageRepositoryName", "the model has no registry"),
-    ("spec.release.crds", "no package of the model has CRDs"),
-    ("spec.release.name", "the model finds the release records by the name of the Application"),
     ("spec.releaseChannel", "the field has no effect"),
     ("spec.settingsVersion", "the field has no effect"),
-    ("spec.update.blockOnAlerts", "the model has no source of alerts"),
-    ("spec.update.channel", "only a registry has channels"),
-    ("spec.update.windows", "windows follow the wall clock, which the model cannot advance"),
 ];
 
 /// The commands that write to no cluster, or only to one in their own process.

@@ -1,10 +1,9 @@
 //! Plays one history: performs each step, waits for the operator, and runs the checks.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use barbless_cluster::{Cluster, Record};
+use barbless_cluster::Cluster;
 use barbless_devcluster::{Effect, Fault, Scope};
 use barbless_domain::approval::{APPROVE_DELETION, requested_id};
 use barbless_domain::identity::ApplicationId;
@@ -15,10 +14,13 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::checks::{EDITED, GrantRule, Model, Outcome, Violation};
-use super::cluster::{APPLICATIONS, APPROVALS, ModelCluster, RESTORATION_MAX, Snapshot, Write, path_of};
+use super::checks::{EDITED, GrantRule, Model, Outcome};
+use super::cluster::{APPLICATIONS, APPROVALS, ModelCluster, Snapshot, path_of};
 use super::package::{self, HelmNumber, VOLUMES};
 use super::plan::Prediction;
+use super::process::{ModelOperator, RESTORATION_MAX, Write};
+use super::revisions::{HISTORY_LIMIT, NewRevisions, PATCHED};
+use super::runner::{Log, Violation};
 use super::standalone;
 use super::steps::{self, Action, Disruption, Patches, Pruning};
 
@@ -27,23 +29,13 @@ const STEPS: usize = 12;
 const STEPS_WITH_DEPENDENCY: usize = 5;
 /// Every other history goes on for this many steps after `eject`.
 const STEPS_AFTER_EJECT: usize = 4;
-/// Every history ends with two changes of its patches, and this many steps after each.
+/// Half of the histories end with two changes of their patches, and this many steps after each.
 const STEPS_WITH_PATCHES: usize = 3;
+/// The others end with a number as a float, the same as an integer, and this many steps.
 const STEPS_WITH_INTEGER: usize = 4;
-const HISTORY_LIMIT: usize = 5;
-const PATCHED: &str = "example.com/patched";
 const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/applications.deckhouse.io";
 /// How long the cluster's controllers work on while the operator is stopped or hangs.
 const OUTAGE: Duration = Duration::from_secs(3);
-
-#[derive(Default)]
-pub(super) struct Log {
-    pub(super) lines: Vec<String>,
-    /// The cases that the checks have seen.
-    pub(super) coverage: Vec<&'static str>,
-    /// The fields, extensions and commands that the steps have used.
-    pub(super) features: BTreeSet<String>,
-}
 
 pub(super) fn configuration(rule: GrantRule, is_suspended: bool) -> Value {
     let mut grant = match rule {
@@ -55,8 +47,40 @@ pub(super) fn configuration(rule: GrantRule, is_suspended: bool) -> Value {
     json!({"kind": "OperatorConfiguration", "enforcement": "enforce", "platform": {"modules": modules}, "grants": [grant]})
 }
 
+/// Who has installed the release before the first step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    Empty,
+    CommandLine,
+    /// Without a number, Helm's record is lost.
+    Helm(Option<HelmNumber>),
+}
+
+/// The state before the first step.
+#[derive(Clone, Copy)]
+pub(super) struct Start {
+    pub(super) origin: Origin,
+    pub(super) has_narrow_approval: bool,
+}
+
+impl Start {
+    fn draw(rng: &mut Rng, seed: u64) -> Self {
+        let has_narrow_approval = rng.bool();
+        let number = if (seed / 6).is_multiple_of(2) { HelmNumber::FromSetFlag } else { HelmNumber::FromFile };
+        let origin = match seed % 6 {
+            1 => Origin::Helm(Some(number)),
+            5 => Origin::CommandLine,
+            _ if rng.u8(..5) == 0 => Origin::Helm((rng.u8(..3) > 0).then_some(number)),
+            _ => Origin::Empty,
+        };
+        Self { origin, has_narrow_approval }
+    }
+}
+
 pub(super) struct History<'a> {
     cluster: ModelCluster,
+    operator: ModelOperator,
+    sandbox: Sandbox,
     model: Model,
     /// The state after the last step.
     now: Snapshot,
@@ -68,53 +92,79 @@ pub(super) struct History<'a> {
 
 impl<'a> History<'a> {
     pub(super) async fn play(seed: u64, packages: &Path, sandbox: Sandbox, log: &'a mut Log) -> Result<(), Violation> {
-        let (mut rng, cluster) = (Rng::with_seed(seed), ModelCluster::new(packages, sandbox).await);
-        let (model, now) = (Model::default(), Snapshot::default());
-        let mut history = Self { cluster, model, now, step_number: 0, lacks_helm_record: false, log };
-        Box::pin(history.prepare(&mut rng, seed)).await;
-        let create = steps::create(&mut rng, &history.model);
-        Box::pin(history.take(create, Disruption::None)).await?;
-        for _ in 0..STEPS {
-            let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
-            Box::pin(history.take(action, disruption)).await?;
-        }
-        if seed.is_multiple_of(3) && Action::DependsOn(true).is_possible(&history.now, &history.model) {
-            Box::pin(history.take(Action::DependsOn(true), Disruption::None)).await?;
-            for _ in 0..STEPS_WITH_DEPENDENCY {
-                let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
-                Box::pin(history.take(action, disruption)).await?;
-            }
+        let rng = &mut Rng::with_seed(seed);
+        let mut history = Box::pin(Self::new(Start::draw(rng, seed), packages, sandbox, log)).await;
+        Box::pin(history.take_with_sequel(steps::create(rng, &history.model), STEPS, rng)).await?;
+        if seed.is_multiple_of(3) && history.is_possible(Action::DependsOn(true)) {
+            Box::pin(history.take_with_sequel(Action::DependsOn(true), STEPS_WITH_DEPENDENCY, rng)).await?;
             Box::pin(history.take(Action::DependsOn(false), Disruption::None)).await?;
         }
         if seed % 2 == 1 && Box::pin(history.eject()).await? {
-            Box::pin(history.take(steps::create(&mut rng, &history.model), Disruption::None)).await?;
-            for _ in 0..STEPS_AFTER_EJECT {
-                let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
-                Box::pin(history.take(action, disruption)).await?;
+            Box::pin(history.take_with_sequel(steps::create(rng, &history.model), STEPS_AFTER_EJECT, rng)).await?;
+        }
+        let ending = if rng.bool() {
+            let second = if rng.bool() { Patches::RemoveClaims } else { Patches::MatchNothing };
+            [Patches::Annotate, second].map(|it| (Action::Attach(it), STEPS_WITH_PATCHES))
+        } else {
+            [(Action::Number { is_integer: false }, 0), (Action::Number { is_integer: true }, STEPS_WITH_INTEGER)]
+        };
+        for (action, count) in ending {
+            if history.is_possible(action) {
+                Box::pin(history.take_with_sequel(action, count, rng)).await?;
             }
         }
-        for patches in [Patches::Annotate, if rng.bool() { Patches::RemoveClaims } else { Patches::MatchNothing }] {
-            if !Action::Attach(patches).is_possible(&history.now, &history.model) {
-                break;
-            }
-            Box::pin(history.take(Action::Attach(patches), Disruption::None)).await?;
-            for _ in 0..STEPS_WITH_PATCHES {
-                let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
-                Box::pin(history.take(action, disruption)).await?;
-            }
-        }
-        for is_integer in [false, true] {
-            let number = Action::Number { is_integer };
-            if number.is_possible(&history.now, &history.model) {
-                Box::pin(history.take(number, Disruption::None)).await?;
-            }
-        }
-        for _ in 0..STEPS_WITH_INTEGER {
-            let (action, disruption) = steps::draw(&mut rng, &history.now, &history.model);
+        history.finish().await;
+        Ok(())
+    }
+
+    /// Plays given steps instead of random ones.
+    pub(super) async fn replay(
+        start: Start,
+        steps: &[(Action, Disruption)],
+        packages: &Path,
+        sandbox: Sandbox,
+        log: &'a mut Log,
+    ) -> Result<(), Violation> {
+        let mut history = Box::pin(Self::new(start, packages, sandbox, log)).await;
+        for &(action, disruption) in steps {
+            assert!(history.is_possible(action), "{action:?} is not possible");
             Box::pin(history.take(action, disruption)).await?;
         }
-        history.cluster.stop_operator().await;
-        history.log.features = history.cluster.features();
+        history.finish().await;
+        Ok(())
+    }
+
+    async fn new(start: Start, packages: &Path, sandbox: Sandbox, log: &'a mut Log) -> Self {
+        let mut history = Self {
+            cluster: ModelCluster::new().await,
+            operator: ModelOperator::new(packages, sandbox.clone()),
+            sandbox,
+            model: Model::default(),
+            now: Snapshot::default(),
+            step_number: 0,
+            lacks_helm_record: false,
+            log,
+        };
+        Box::pin(history.prepare(start)).await;
+        history
+    }
+
+    async fn finish(mut self) {
+        self.operator.stop().await;
+        self.log.features = self.cluster.features();
+    }
+
+    fn is_possible(&self, action: Action) -> bool {
+        action.is_possible(&self.now, &self.model)
+    }
+
+    /// Takes this step, and then `count` random ones.
+    async fn take_with_sequel(&mut self, action: Action, count: usize, rng: &mut Rng) -> Result<(), Violation> {
+        Box::pin(self.take(action, Disruption::None)).await?;
+        for _ in 0..count {
+            let (action, disruption) = steps::draw(rng, &self.now, &self.model);
+            Box::pin(self.take(action, disruption)).await?;
+        }
         Ok(())
     }
 
@@ -122,7 +172,7 @@ impl<'a> History<'a> {
     async fn eject(&mut self) -> Result<bool, Violation> {
         let orphan = Action::Prune(Pruning::OrphanPolicy);
         let is_deployed = self.now.revisions().values().next_back() == Some(&"deployed");
-        if !is_deployed || self.model.belongs_to_helm || !orphan.is_possible(&self.now, &self.model) {
+        if !is_deployed || self.model.belongs_to_helm || !self.is_possible(orphan) {
             return Ok(false);
         }
         Box::pin(self.take(orphan, Disruption::None)).await?;
@@ -141,22 +191,19 @@ impl<'a> History<'a> {
         Ok(true)
     }
 
-    async fn prepare(&mut self, rng: &mut Rng, seed: u64) {
+    async fn prepare(&mut self, start: Start) {
         self.configure();
-        self.cluster.start_operator().await;
+        self.operator.start(&self.cluster).await;
         self.set_approval(true, true).await;
-        self.set_approval(false, rng.bool()).await;
-        let has_helm_record = seed % 6 == 1;
-        if seed % 6 == 5 {
+        self.set_approval(false, start.has_narrow_approval).await;
+        self.model.belongs_to_helm = start.origin != Origin::Empty;
+        if start.origin == Origin::CommandLine {
             sleep(OUTAGE).await;
-            Box::pin(standalone::install(&self.cluster)).await;
-            self.model.belongs_to_helm = true;
+            Box::pin(standalone::install(&self.cluster, self.sandbox.clone())).await;
             self.log.coverage.push("installed without an operator");
-        } else if has_helm_record || rng.u8(..5) == 0 {
-            self.model.belongs_to_helm = true;
-            self.lacks_helm_record = !has_helm_record && rng.u8(..3) == 0;
-            let number = if (seed / 6).is_multiple_of(2) { HelmNumber::FromSetFlag } else { HelmNumber::FromFile };
-            self.model.helm_number = (!self.lacks_helm_record).then_some(number);
+        } else if let Origin::Helm(number) = start.origin {
+            self.lacks_helm_record = number.is_none();
+            self.model.helm_number = number;
             let (objects, record) = package::helm_release(self.model.helm_number);
             for object in objects.into_iter().chain((!self.lacks_helm_record).then_some(record)) {
                 let path = format!("{}?fieldManager=helm", path_of(&object));
@@ -175,34 +222,39 @@ impl<'a> History<'a> {
         self.log.lines.push(format!("{}. {action:?}, disruption: {disruption:?}", self.step_number));
         match disruption {
             Disruption::None => {}
-            Disruption::Down => self.cluster.stop_operator().await,
+            Disruption::Down => self.operator.stop().await,
             Disruption::Killed(passed) => {
-                self.cluster.set_fault(Some(Fault::killed_after(Scope::Writes, passed, true)))
+                self.operator.set_fault(Some(Fault::killed_after(Scope::Writes, passed, true)))
             }
             Disruption::LostResponse(passed) => {
                 let fault =
                     Fault { scope: Scope::Writes, passed, times: Some(1), effect: Effect::Drop, performed: true };
-                self.cluster.set_fault(Some(fault));
+                self.operator.set_fault(Some(fault));
             }
         }
-        let held = self.cluster.hold_writes().await;
+        let held = self.operator.hold_writes().await;
         Box::pin(self.perform(action)).await;
-        let prediction = if action.reconciles() { Prediction::make(&self.cluster, &self.model).await } else { None };
+        let prediction =
+            if action.reconciles() { Prediction::make(&self.cluster, &self.sandbox, &self.model).await } else { None };
         self.log.lines.extend(prediction.iter().map(|it| format!("     plan: {}", it.describe())));
         drop(held);
         Box::pin(self.resume(action, disruption)).await?;
 
-        let (after, writes) = (self.cluster.snapshot().await, self.cluster.take_writes());
+        let (after, writes) = (self.cluster.snapshot().await, self.operator.take_writes());
         let rendered = Vec::from_iter(writes.iter().filter(|it| it.is_rendered()).map(Write::to_string));
         self.log.lines.extend((!rendered.is_empty()).then(|| format!("     writes: {}", rendered.join(", "))));
         let (revision, update) = (after.revisions().pop_last(), &after.application["status"]["update"]);
         let update = update["message"].as_str().unwrap_or_default();
         self.log.lines.push(format!("     status: {} {revision:?} {update}", after.describe()));
 
-        self.check_dependency(&after).await?;
-        self.check_number(&after).await?;
-        self.check_patches(action, &after).await?;
-        let rolled_back = self.has_rolled_back(&after).await;
+        let revisions = NewRevisions::read(&self.cluster, &self.now, &after).await;
+        // The model approves no patch.
+        let may_allow_patches =
+            self.model.authority.rule != GrantRule::AsApproved || matches!(action, Action::Grant(_));
+        revisions.check_dependency(&self.now, &after, &mut self.log.coverage)?;
+        revisions.check_number(&after, &mut self.log.coverage)?;
+        revisions.check_patches(&after, may_allow_patches, &mut self.log.coverage)?;
+        let rolled_back = revisions.has_rollback();
         self.log.coverage.extend(["step"].into_iter().chain(rolled_back.then_some("rollback")));
         let outcome = Outcome { before: &self.now, after: &after, writes: &writes, rolled_back };
         self.model.check(&outcome, &mut self.log.coverage)?;
@@ -218,98 +270,21 @@ impl<'a> History<'a> {
         if matches!(disruption, Disruption::Down | Disruption::Killed(_)) {
             sleep(OUTAGE).await;
             if disruption != Disruption::Down {
-                self.cluster.kill_operator().await;
+                self.operator.kill(&self.cluster).await;
             }
-            self.cluster.start_operator().await;
+            self.operator.start(&self.cluster).await;
         }
         if action == Action::Wait {
             sleep(RESTORATION_MAX).await;
         }
-        self.cluster.settle().await?;
-        self.cluster.set_fault(None);
+        self.operator.settle().await?;
+        self.operator.set_fault(None);
         if action == Action::Prune(Pruning::Crd) && !self.cluster.has_crds().await {
-            self.cluster.stop_operator().await;
-            self.cluster.start_operator().await;
-            self.cluster.settle().await?;
+            self.operator.stop().await;
+            self.operator.start(&self.cluster).await;
+            self.operator.settle().await?;
         }
         Ok(())
-    }
-
-    /// With a missing dependency, a new revision is a rollback or repeats the one before. Nothing else waits for it.
-    async fn check_dependency(&mut self, after: &Snapshot) -> Result<(), Violation> {
-        let is_waiting = after.application["status"]["blockedBy"]["dependency"].is_string();
-        self.log.coverage.extend(is_waiting.then_some("wait for a dependency"));
-        if is_waiting && (after.is_terminating() || !after.has_dependency()) {
-            return Err(Violation::new("progress", "it still waits for a dependency"));
-        }
-        if !self.now.has_dependency() || !after.has_dependency() {
-            return Ok(());
-        }
-        let (id, known) = (ApplicationId::new("default", "app").unwrap(), self.now.revisions().into_keys().next_back());
-        let records = Cluster::new(self.cluster.client()).release_history(&id).await.unwrap();
-        let mut previous = None;
-        for record in &records {
-            let is_repeated = previous.replace(&record.digest) == Some(&record.digest);
-            if Some(record.revision) > known && record.rollback_of.is_none() && !is_repeated {
-                return Err(Violation::new("dependencies", format!("revision {} did not wait", record.revision)));
-            }
-        }
-        Ok(())
-    }
-
-    /// A newly rendered revision has all patches applied, so there is none while a patch fails or lacks its approval.
-    async fn check_patches(&mut self, action: Action, after: &Snapshot) -> Result<(), Violation> {
-        let Some(patches) = after.application["spec"]["patches"].as_array() else { return Ok(()) };
-        let (id, known) = (ApplicationId::new("default", "app").unwrap(), self.now.revisions().into_keys().next_back());
-        let records = Cluster::new(self.cluster.client()).release_history(&id).await.unwrap();
-        let is_new = |[before, it]: &&[Record; 2]| {
-            Some(it.revision) > known && it.rollback_of.is_none() && it.digest != before.digest
-        };
-        let may_run = patches.iter().all(|it| it["target"]["kind"] != "Nothing")
-            && (self.model.authority.rule != GrantRule::AsApproved || matches!(action, Action::Grant(_)));
-        for [_, record] in records.array_windows().filter(is_new) {
-            if !may_run || record.objects.iter().any(|it| it.object["metadata"]["annotations"][PATCHED].is_null()) {
-                return Err(Violation::new("attachments", format!("revision {} bypassed a patch", record.revision)));
-            }
-            self.log.coverage.push("revision with patches");
-        }
-        Ok(())
-    }
-
-    /// A newly rendered revision prints the number with the type that the spec gives it, and prunes the history.
-    async fn check_number(&mut self, after: &Snapshot) -> Result<(), Violation> {
-        let spec = &after.application["spec"];
-        if spec["settings"]["number"].is_null() {
-            return Ok(());
-        }
-        let id = ApplicationId::new("default", "app").unwrap();
-        let records = Cluster::new(self.cluster.client()).release_history(&id).await.unwrap();
-        let known = self.now.revisions().into_keys().next_back();
-        let Some(last) = records.last().filter(|it| Some(it.revision) > known) else { return Ok(()) };
-        if records.len() > HISTORY_LIMIT {
-            return Err(Violation::new("history", format!("{} revisions are kept", records.len())));
-        }
-        if last.rollback_of.is_some() {
-            return Ok(());
-        }
-        let is_integer = spec["integerSettings"].is_array();
-        let config = last.objects.iter().find(|it| it.target.name == "config").unwrap();
-        let word = config.object["data"]["word"].as_str().unwrap();
-        if !word.ends_with(if is_integer { " 1000000" } else { " 1e+06" }) {
-            return Err(Violation::new("numbers", format!("revision {} has {word:?}", last.revision)));
-        }
-        self.log.coverage.extend(is_integer.then_some("revision with an integer"));
-        Ok(())
-    }
-
-    async fn has_rolled_back(&self, after: &Snapshot) -> bool {
-        let [known, last] = [&self.now, after].map(|it| it.revisions().into_keys().next_back());
-        if known == last {
-            return false;
-        }
-        let id = ApplicationId::new("default", "app").unwrap();
-        let records = Cluster::new(self.cluster.client()).release_history(&id).await.unwrap();
-        records.iter().any(|record| Some(record.revision) > known && record.rollback_of.is_some())
     }
 
     async fn perform(&mut self, action: Action) {
@@ -405,7 +380,7 @@ impl<'a> History<'a> {
                 self.model.helm_number = None;
                 let spec = json!({
                     "settings": {"number": 1_000_000}, "integerSettings": is_integer.then_some(["/number"]),
-                    "release": {"historyLimit": HISTORY_LIMIT}, "patches": null,
+                    "release": {"historyLimit": HISTORY_LIMIT},
                 });
                 self.change(spec).await;
             }

@@ -1,7 +1,8 @@
 //! The package of all histories. Its objects have distinct names, and an annotation with the version that rendered them.
 
-use std::path::Path;
-
+use barbless_catalog::image::Image;
+use barbless_catalog::layout::Layout;
+use barbless_domain::catalogue::VersionId;
 use barbless_domain::package::PackageSource;
 use base64::prelude::*;
 use serde_json::{Value, json};
@@ -115,17 +116,19 @@ fn manifest(version: u8) -> Value {
     })
 }
 
-/// Writes all versions into a folder for `--packages`. They require the module `storage`.
-pub(super) fn publish(folder: &Path) {
+/// All versions, for `--packages`. They require the module `storage`.
+///
+/// It is an OCI layout: the operator lists its packages hundreds of times in a history, and would parse those of a folder.
+pub(super) fn publish() -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
     for version in 1..=LAST_VERSION {
         let mut manifest = manifest(version);
         manifest["requirements"] = json!({"modules": {"mandatory": [{"name": "storage"}]}});
-        for (path, bytes) in source(version).with("package.yaml", &manifest.to_string()).iter() {
-            let path = folder.join("shop").join(version_name(version)).join(path);
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(path, bytes).unwrap();
-        }
+        let image = Image::of(&source(version).with("package.yaml", &manifest.to_string())).unwrap();
+        let id = VersionId::new(None, "shop", &version_name(version)).unwrap();
+        Layout(folder.path().to_owned()).add(&id, &image, &[]).unwrap();
     }
+    folder
 }
 
 /// How Helm got the value `number`. Its record has the same JSON for both.

@@ -11,13 +11,15 @@ use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::PackageSource;
 use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
+use barbless_sandbox::Sandbox;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
-use super::checks::{GrantRule, Model, Outcome, Violation};
+use super::checks::{GrantRule, Model, Outcome};
 use super::cluster::{ModelCluster, Snapshot};
 use super::history::configuration;
 use super::package::{self, BROKEN_VERSION, OBJECTS};
+use super::runner::Violation;
 
 pub(super) struct Version(pub(super) u8);
 
@@ -54,7 +56,7 @@ fn content(object: &Value) -> Value {
 
 impl Prediction {
     /// `None` if the operator is not about to reconcile the spec, for a reason that is outside a plan.
-    pub(super) async fn make(cluster: &ModelCluster, model: &Model) -> Option<Self> {
+    pub(super) async fn make(cluster: &ModelCluster, sandbox: &Sandbox, model: &Model) -> Option<Self> {
         let start = cluster.snapshot().await;
         let version = wanted_version(&start)?;
         let automatic_rollback = &start.application["status"]["update"]["selected"]["rollback"]["revision"];
@@ -86,7 +88,7 @@ impl Prediction {
             now: barbless::driver::now(),
             cluster: String::new(),
         };
-        let plan = Box::pin(foresee_review(cluster.client(), cluster.sandbox.clone(), &request)).await;
+        let plan = Box::pin(foresee_review(cluster.client(), sandbox.clone(), &request)).await;
         Some(Self { start, version, plan })
     }
 
@@ -134,7 +136,7 @@ impl Prediction {
         if stalled.is_some() && !(applies && self.version == BROKEN_VERSION) {
             return Err(format!("the plan had no problem, but the operator is {}", after.describe()));
         }
-        let [from, to] = [&self.start, after].map(|it| it.revisions().into_keys().next_back());
+        let [from, to] = [&self.start, after].map(Snapshot::last_revision);
         if applies != (from != to) {
             return Err(format!("the action was {}, but the revision went from {from:?} to {to:?}", plan.action));
         }
@@ -166,7 +168,11 @@ impl Prediction {
                 return Err(format!("{name}: the plan said {predicted:?}, the operator's result is {actual:?}"));
             }
         }
-        coverage.push(if applies { "plan with changes" } else { "plan without changes" });
+        coverage.push(match plan.summary.change {
+            _ if applies => "plan with changes",
+            0 => "plan without changes",
+            _ => "plan with a drift correction",
+        });
         Ok(())
     }
 }

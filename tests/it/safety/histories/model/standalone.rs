@@ -9,6 +9,7 @@ use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::install::outcome;
 use barbless_domain::requirement::Platform;
 use barbless_engine::reconciler::{ApprovalSource, DeletionApproval, InstallRole, Role};
+use barbless_sandbox::Sandbox;
 use serde_json::json;
 
 use super::checks::GrantRule;
@@ -18,7 +19,7 @@ use super::package::version_name;
 use super::plan::Version;
 
 /// Installs version 1 with the PVC `data`.
-pub(super) async fn install(cluster: &ModelCluster) {
+pub(super) async fn install(cluster: &ModelCluster, sandbox: Sandbox) {
     let application = json!({
         "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application",
         "metadata": {"name": "app", "namespace": "default", "generation": 1},
@@ -38,7 +39,7 @@ pub(super) async fn install(cluster: &ModelCluster) {
         auto_grant: None,
     });
     let instance = Instance::launch(role, seen.id.clone(), Arc::new(Version(1)), Grants::Configured(trust));
-    let services = Services::temporary(client, cluster.sandbox.clone(), "barbless", facts);
+    let services = Services::temporary(client, sandbox, "barbless", facts);
     let handle = barbless::driver::start(services, instance);
     handle.send(seen.event()).await;
     let app = handle.wait_for(|app| outcome(app).is_some()).await.unwrap();

@@ -7,6 +7,7 @@ use fastrand::Rng;
 use super::checks::{GrantRule, Model};
 use super::cluster::Snapshot;
 use super::package::{BROKEN_VERSION, LAST_VERSION, VOLUMES, version_name};
+use super::runner;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
@@ -113,9 +114,7 @@ impl Action {
     }
 
     fn is_selected(self) -> bool {
-        let name = format!("{self:?}");
-        let kind = name.split(['(', ' ']).next().unwrap();
-        kind == "Create" || selected_kinds().is_none_or(|kinds| kinds.split(',').any(|it| it == kind))
+        matches!(self, Self::Create { .. }) || runner::is_selected(self) != Some(false)
     }
 
     pub(super) fn is_possible(self, now: &Snapshot, model: &Model) -> bool {
@@ -142,10 +141,6 @@ impl Action {
             _ => true,
         }
     }
-}
-
-pub(super) fn selected_kinds() -> Option<String> {
-    std::env::var("BARBLESS_STEPS").ok()
 }
 
 fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {

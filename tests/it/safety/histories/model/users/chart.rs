@@ -16,6 +16,15 @@ pub(super) const SOURCE: &str = "source";
 pub(super) const AWAITED: &str = "awaited";
 /// A ConfigMap of the release that Helm can take.
 pub(super) const SHARED: &str = "shared";
+/// A ConfigMap outside the release. Once `lookup` finds it, the chart drops the ConfigMap `extra`.
+pub(super) const SWITCH: &str = "switch";
+/// The ConfigMap that [`ModeScript::SetsMode`] writes.
+const STAMP: &str = "stamp";
+/// The CRD in `crds/`.
+pub(super) const CRD: &str = "gadgets.example.com";
+/// The start of the secret that users pass as a value. Its length is a multiple of three, so base64 keeps it a prefix.
+pub(super) const CANARY: &str = "Canary";
+pub(super) const HISTORY_LIMIT: u32 = 5;
 pub(super) const RESTART_ANNOTATION: &str = "packages.deckhouse.io/restart-on-change";
 
 pub(super) const PASSWORD_SCRIPT: &str = r#"import { hook } from "barbless";
@@ -25,13 +34,18 @@ hook("generate", { beforeHelm: 10 }, (ctx) => {
   ctx.values.set("/isGenerated", true);
 });"#;
 
-const VALUES: &str = "{word: none, password: unset, mode: normal, dsn: none, region: none, shared: true}";
+const SETS_MODE: &str = "ctx.values.set('/mode', 'debug'); \
+    ctx.patches.createOrUpdate({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'stamp' }, data: { mode: 'debug' } });";
+
+const NOTES: &str = "Log in with {{ .Values.password }} or {{ .Values.apiKey }}.";
+const VALUES: &str = "{word: none, password: unset, apiKey: none, mode: normal, dsn: none, region: none, shared: true}";
 const TEMPLATE: &str = r#"
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: config}
 data:
   version: {{ .Chart.Version | quote }}
+  release: {{ .Release.Name | quote }}
   word: {{ .Values.word | quote }}
   mode: {{ .Values.mode | quote }}
   dsn: {{ .Values.dsn | quote }}
@@ -49,6 +63,12 @@ kind: Secret
 metadata: {name: token}
 data:
   value: {{ randAlphaNum 16 | b64enc | quote }}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: api}
+data:
+  key: {{ .Values.apiKey | b64enc | quote }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -78,6 +98,12 @@ kind: ConfigMap
 metadata: {name: shared}
 data: {user: app}
 {{- end }}
+{{- if not (lookup "v1" "ConfigMap" .Release.Namespace "switch") }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: extra}
+{{- end }}
 "#;
 
 /// A StatefulSet that leaves its replicas to an autoscaler. Its PVCs are `state-NAME-N`.
@@ -92,6 +118,15 @@ pub(super) fn stateful_set(name: &str) -> Value {
     json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": name}, "spec": spec})
 }
 
+fn crd(version: u8) -> Value {
+    let schema = json!({"type": "object", "description": format!("version {version}")});
+    let spec = json!({
+        "group": "example.com", "scope": "Namespaced", "names": {"kind": "Gadget", "plural": "gadgets"},
+        "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}],
+    });
+    json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": CRD}, "spec": spec})
+}
+
 pub(super) fn folder(packages: &Path, version: u8) -> PathBuf {
     packages.join(format!("shop/{version}.0.0"))
 }
@@ -99,15 +134,19 @@ pub(super) fn folder(packages: &Path, version: u8) -> PathBuf {
 /// Uninstalling this version also deletes the PVCs of its StatefulSet.
 pub(super) const DELETING_VERSION: u8 = 2;
 
-/// Writes the versions 1 and 2 into a folder for `--packages`.
-pub(super) fn publish(packages: &Path) {
+/// A folder for `--packages` with the versions 1 and 2.
+pub(super) fn publish() -> tempfile::TempDir {
+    let packages = tempfile::tempdir().unwrap();
     for version in [1, 2] {
-        let folder = folder(packages, version);
+        let folder = folder(packages.path(), version);
+        std::fs::create_dir_all(folder.join("crds")).unwrap();
         std::fs::create_dir_all(folder.join("templates")).unwrap();
         let write = |path: &str, text: &str| std::fs::write(folder.join(path), text).unwrap();
         write("Chart.yaml", &format!("apiVersion: v2\nname: shop\nversion: {version}.0.0\n"));
         write("values.yaml", VALUES);
+        write("crds/gadgets.yaml", &crd(version).to_string());
         write("templates/all.yaml", TEMPLATE);
+        write("templates/NOTES.txt", NOTES);
         write("values.schema.json", &json!({"properties": {"tier": {"type": "string"}}}).to_string());
         let mut database = stateful_set("db");
         if version == DELETING_VERSION {
@@ -115,6 +154,7 @@ pub(super) fn publish(packages: &Path) {
         }
         write("templates/db.yaml", &format!("{database:#}"));
     }
+    packages
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -159,7 +199,7 @@ fn resize(stateful_set: &str, size: &str) -> Value {
     extension("resize-volumes", &json!({"statefulSet": stateful_set, "size": size}))
 }
 
-/// The body of a script that sets an ordinary value.
+/// The body of a script that sets an ordinary value and writes [`STAMP`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ModeScript {
     SetsMode,
@@ -184,6 +224,11 @@ pub(super) type Objects = BTreeMap<String, Value>;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Desired {
     pub(super) version: u8,
+    /// `None` for the operator's folder.
+    pub(super) repository: Option<&'static str>,
+    pub(super) release_name: Option<&'static str>,
+    /// The version of the CRD when the policy became `Create`. Otherwise the policy is `Replace`.
+    pub(super) kept_crd: Option<u8>,
     /// Differs in each change, so that the objects show when the change is applied.
     pub(super) word: usize,
     /// The name of the inline hook that generates the password.
@@ -201,6 +246,10 @@ pub(super) struct Desired {
     /// Whether the values break the schema, and its validation is off.
     pub(super) skips_validation: bool,
     pub(super) omits_shared: bool,
+    /// Whether the ConfigMap [`SWITCH`] exists.
+    pub(super) has_switch: bool,
+    /// Whether the operator's configuration requires a mirror for the image of the StatefulSet.
+    pub(super) has_required_mirror: bool,
     pub(super) mistake: Option<Mistake>,
 }
 
@@ -213,20 +262,29 @@ impl Desired {
         json!({"dsn": format!("dsn-{}", self.source_edits), "region": "north"})
     }
 
+    pub(super) fn crd_policy(&self) -> &'static str {
+        if self.kept_crd.is_some() { "Create" } else { "Replace" }
+    }
+
+    fn api_key(&self) -> String {
+        format!("{CANARY}-{}", self.word)
+    }
+
     pub(super) fn values(&self) -> Value {
         let is_invalid = self.skips_validation || self.mistake == Some(Mistake::InvalidValue);
         let tier = if is_invalid { json!(true) } else { json!("first") };
-        json!({"word": format!("word-{}", self.word), "shared": !self.omits_shared, "tier": tier})
+        json!({"word": format!("word-{}", self.word), "apiKey": self.api_key(), "shared": !self.omits_shared, "tier": tier})
     }
 
     /// The content of a file for `--attach`.
     pub(super) fn attachments(&self) -> Value {
         let password = self.password_script.map(|name| json!({"name": name, "script": PASSWORD_SCRIPT}));
         let mode = self.mode_script.map(|script| {
-            let body = if script == ModeScript::SetsMode { "ctx.values.set('/mode', 'debug');" } else { "" };
+            let body = if script == ModeScript::SetsMode { SETS_MODE } else { "" };
             let script =
                 format!("import {{ hook }} from 'barbless'; hook('set', {{ beforeHelm: 20 }}, (ctx) => {{ {body} }});");
-            json!({"name": "mode", "script": script})
+            let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["create", "patch"]});
+            json!({"name": "mode", "script": script, "permissions": [permission]})
         });
         let resizes = matches!(self.mistake, Some(Mistake::ResizeWithBadPatch | Mistake::ResizeNeighbour));
         let is_replaced = |it: &&Extension| resizes && **it == Extension::ResizeVolumes;
@@ -243,28 +301,46 @@ impl Desired {
         json!({"patches": patches, "hooks": Vec::from_iter(password.into_iter().chain(mode)), "extensions": extensions})
     }
 
+    /// The operator's configuration.
+    pub(super) fn configuration(&self) -> Value {
+        let permissions = json!([
+            {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["watch"]},
+            {"apiGroups": ["apiextensions.k8s.io"], "kinds": ["CustomResourceDefinition"], "verbs": ["apply"], "cluster": true},
+        ]);
+        let grant = json!({"packages": ["*"], "permissions": permissions, "attachments": "Approved"});
+        let rule = json!({"packages": ["*"], "attach": [extension("image-mirror", &json!({"mirrors": {"docker.io": "hub.test"}}))]});
+        let required = Vec::from_iter(self.has_required_mirror.then_some(rule));
+        json!({"kind": "OperatorConfiguration", "enforcement": "enforce", "grants": [grant], "extensions": required})
+    }
+
     /// The spec as a repository has it.
     pub(super) fn spec(&self) -> Value {
         let source = json!({"kind": "ConfigMap", "name": SOURCE, "valuesKey": "region", "targetPath": "region"});
         let request = json!({"kind": "Deployment", "name": "web", "replicas": 2});
         let mut spec = self.attachments();
         spec["packageName"] = "shop".into();
+        spec["packageRepositoryName"] = self.repository.into();
         spec["packageVersion"] = format!("{}.0.0", self.version).into();
         spec["settings"] = self.values();
         spec["settingsFrom"] = Value::from_iter(self.has_settings_from.then_some(source));
         spec["resourceRequests"] = Value::from_iter(self.has_resource_requests.then_some(request));
         spec["driftDetection"] =
             json!({"mode": "Correct", "ignore": [{"object": "ConfigMap/config", "field": ".data.note"}]});
-        spec["release"] = json!({"wait": self.word.is_multiple_of(2), "timeout": "10m"});
-        spec["release"]["skipSchemaValidation"] = self.skips_validation.into();
+        spec["release"] = json!({
+            "name": self.release_name, "crds": self.crd_policy(), "historyLimit": HISTORY_LIMIT,
+            "wait": self.word.is_multiple_of(2), "timeout": "10m", "skipSchemaValidation": self.skips_validation,
+        });
+        spec["update"] = Value::Null;
         spec
     }
 
     pub(super) fn objects(&self) -> Objects {
         let size = if self.has(Extension::ResizeVolumes) { "2Gi" } else { "1Gi" };
         let replicas = if self.is_scaled { 2 } else { 1 };
+        let database_image = if self.has_required_mirror { "hub.test/library/db" } else { "db" };
         let config = json!({
             "version": format!("{}.0.0", self.version),
+            "release": self.release_name.unwrap_or("app"),
             "word": self.values()["word"],
             "mode": if self.mode_script == Some(ModeScript::SetsMode) { "debug" } else { "normal" },
             "dsn": if self.has(Extension::ValuesFromObject) { self.source_data()["dsn"].clone() } else { "none".into() },
@@ -282,22 +358,27 @@ impl Desired {
             ("config", config),
             ("login", if self.password_script.is_some() { generated.clone() } else { json!({}) }),
             ("token", generated.clone()),
+            ("api", json!({"key": BASE64_STANDARD.encode(self.api_key())})),
+            (CRD, json!({"description": format!("version {}", self.kept_crd.unwrap_or(self.version))})),
             ("data", json!({"size": "1Gi"})),
             ("web", web),
-            ("db", json!({"size": size, "replicas": replicas})),
+            ("db", json!({"size": size, "replicas": replicas, "image": database_image})),
             ("state-db-0", json!({"size": size})),
         ];
         objects.extend(self.is_scaled.then(|| ("state-db-1", json!({"size": size}))));
         objects.extend(self.has(Extension::WebhookCertificate).then_some(("certificate", generated)));
         objects.extend((!self.omits_shared).then(|| (SHARED, json!({"user": "app"}))));
+        objects.extend((!self.has_switch).then(|| ("extra", json!({}))));
+        objects.extend((self.mode_script == Some(ModeScript::SetsMode)).then(|| (STAMP, json!({"mode": "debug"}))));
         objects.into_iter().map(|(name, fields)| (name.to_owned(), fields)).collect()
     }
 }
 
-/// The data of a Secret, unless it is the chart's default.
+/// The data of a Secret, unless it is the chart's default or a user's value.
 pub(super) fn generated_data(object: &Value) -> Option<&Value> {
     let data = &object["data"];
-    (object["kind"] == "Secret" && data["value"] != BASE64_STANDARD.encode("unset")).then_some(data)
+    let is_given = data["value"] == BASE64_STANDARD.encode("unset") || data["key"].is_string();
+    (object["kind"] == "Secret" && !is_given).then_some(data)
 }
 
 /// Whether a live object has the fields that [`Desired::objects`] predicts.
@@ -308,13 +389,17 @@ pub(super) fn has_fields(object: &Value, predicted: &Value) -> bool {
 
 pub(super) fn fields(object: &Value) -> Value {
     let spec = &object["spec"];
+    let image = &spec["template"]["spec"]["containers"][0]["image"];
     let size = |claim: &Value| claim["spec"]["resources"]["requests"]["storage"].clone();
     match object["kind"].as_str().unwrap() {
-        "Secret" => json!({"isGenerated": generated_data(object).is_some()}),
+        "Secret" => json!({"isGenerated": generated_data(object).is_some(), "key": object["data"]["key"]}),
+        "CustomResourceDefinition" => spec["versions"][0]["schema"]["openAPIV3Schema"].clone(),
         "PersistentVolumeClaim" => json!({"size": size(object)}),
-        "StatefulSet" => json!({"size": size(&spec["volumeClaimTemplates"][0]), "replicas": spec["replicas"]}),
+        "StatefulSet" => {
+            json!({"size": size(&spec["volumeClaimTemplates"][0]), "replicas": spec["replicas"], "image": image})
+        }
         "Deployment" => json!({
-            "image": spec["template"]["spec"]["containers"][0]["image"],
+            "image": image,
             "replicas": spec["replicas"],
             "restartsOnChange": spec["template"]["metadata"]["annotations"][RESTART_ANNOTATION].is_string(),
         }),

@@ -11,9 +11,11 @@ use serde_json::{Value, json};
 use tokio::sync::RwLock;
 use tower::ServiceExt as _;
 
-use super::super::checks::Violation;
 use super::super::cluster::{KINDS, collection};
-use super::chart::{self, Objects};
+use super::super::runner::Violation;
+use super::chart::{self, CRD, Objects};
+
+const CRD_KIND: &str = "CustomResourceDefinition";
 
 /// A write that created or deleted an object, or changed its data or spec.
 pub(super) struct Change {
@@ -61,6 +63,15 @@ pub(super) fn is_in_plan(plan: &str, kind: &str, name: &str) -> bool {
     lines.any(|line| line.contains(kind) && line.split_whitespace().any(is_name))
 }
 
+pub(super) fn is_write(request: &Request) -> bool {
+    request.method() != Method::GET && !request.uri().query().is_some_and(|query| query.contains("dryRun"))
+}
+
+/// The kind that a request is about, if the chart has it.
+pub(super) fn kind_of(path: &str) -> Option<&'static str> {
+    KINDS.into_iter().chain([CRD_KIND]).find(|kind| path.starts_with(&collection(kind)))
+}
+
 #[derive(Default)]
 pub(super) struct Journal {
     changes: Arc<Mutex<Vec<Change>>>,
@@ -78,9 +89,7 @@ impl Journal {
         Router::new().fallback(move |request: Request| async move {
             let path = request.uri().path().to_owned();
             let method = request.method().clone();
-            let is_dry_run = request.uri().query().is_some_and(|query| query.contains("dryRun"));
-            let kind = KINDS.into_iter().find(|kind| path.starts_with(&collection(kind)));
-            let Some(kind) = kind.filter(|_| method != Method::GET && !is_dry_run) else {
+            let Some(kind) = kind_of(&path).filter(|_| is_write(&request)) else {
                 return api.oneshot(request).await.unwrap();
             };
             let (parts, body) = request.into_parts();
@@ -90,7 +99,8 @@ impl Journal {
             let name = in_path.or(body["metadata"]["name"].as_str()).unwrap_or_default().to_owned();
             let request = Request::from_parts(parts, Body::from(bytes));
             // Only the Secrets in which Barbless keeps its own state have a dot in their names.
-            if !body["dryRun"].is_null() || (kind == "Secret" && name.contains('.')) {
+            let is_own_state = (kind == "Secret" && name.contains('.')) || (kind == CRD_KIND && name != CRD);
+            if is_own_state || !body["dryRun"].is_null() {
                 return api.oneshot(request).await.unwrap();
             }
             let _unrecorded = in_flight.read().await;
@@ -115,6 +125,11 @@ impl Journal {
 
     pub(super) fn take(&self) -> Vec<Change> {
         std::mem::take(&mut self.changes.lock().unwrap())
+    }
+
+    /// The data of the Secrets whose values are generated.
+    pub(super) fn generated(&self) -> impl Iterator<Item = &Value> {
+        self.generated.values()
     }
 
     /// `states` are those that the release may pass, in order. `plan` is what a command showed before it was confirmed.

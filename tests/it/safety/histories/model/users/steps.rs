@@ -2,12 +2,16 @@
 
 use fastrand::Rng;
 
-use super::super::steps::selected_kinds;
+use super::super::runner::is_selected;
 use super::chart::{Extension, Mistake, ModeScript};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Version,
+    /// Sets the CRD policy to `Create`, or back to `Replace`.
+    KeepCrd(bool),
+    /// Follows a channel. A closed window and `blockOnAlerts` delay the update.
+    Channel,
     /// Attaches the script that generates the password under this name, or removes it.
     Password(Option<&'static str>),
     Mode(ModeScript),
@@ -31,6 +35,8 @@ pub(super) enum Step {
     StalePrompt,
     /// Applies a saved plan after somebody else has made an upgrade.
     StalePlan,
+    /// Somebody makes a deletion due between a confirmation and the operator's run.
+    LateChange,
     /// Helm takes an object for another release, and then this release drops it.
     HelmTakesObject,
     /// A tenant adds a patch, and an administrator upgrades while it waits for approval.
@@ -70,7 +76,9 @@ const SEQUENCES: &[&[Step]] = {
         &[Mistake(self::Mistake::InvalidValue), SkipValidation],
         &[EditObject],
         &[Mistake(self::Mistake::ResizeNeighbour)],
-        &[Version, SettingsFrom, ResourceRequests],
+        &[KeepCrd(true), Version, KeepCrd(false), SettingsFrom, ResourceRequests],
+        &[Channel],
+        &[LateChange],
         &[StalePrompt],
         &[StalePlan],
         &[HelmTakesObject],
@@ -80,21 +88,15 @@ const SEQUENCES: &[&[Step]] = {
 };
 
 impl Step {
-    fn is_possible(self, owner: Owner) -> bool {
+    fn is_possible(self, owner: Owner, seed: u64) -> bool {
         use Step::*;
         match self {
-            DeleteAwaited | EditObject | SettingsFrom | ResourceRequests | Rollback | TenantPatch | Restart => {
-                owner == Owner::Operator
-            }
+            DeleteAwaited | EditObject | SettingsFrom | ResourceRequests | Rollback | TenantPatch | LateChange
+            | Restart => owner == Owner::Operator,
+            Channel => has_registry(seed),
             TenantApplication | TakeOver => owner == Owner::CommandLine,
             _ => true,
         }
-    }
-
-    fn is_selected(self) -> bool {
-        let name = format!("{self:?}");
-        let kind = name.split('(').next().unwrap();
-        selected_kinds().is_none_or(|kinds| kinds.split(',').any(|it| it == kind))
     }
 }
 
@@ -103,11 +105,16 @@ pub(super) fn first_owner(seed: u64) -> Owner {
     if seed.div_ceil(2).is_multiple_of(2) { Owner::Operator } else { Owner::CommandLine }
 }
 
+/// Half of the histories that begin with an operator get the chart from a registry.
+pub(super) fn has_registry(seed: u64) -> bool {
+    seed.div_ceil(2) % 4 == 2
+}
+
 /// An odd seed and the next one divide the sequences between them. `BARBLESS_STEPS` selects those that have such a step.
 pub(super) fn draw(rng: &mut Rng, seed: u64) -> Vec<Step> {
     let mut sequences = SEQUENCES.to_vec();
-    if selected_kinds().is_some() {
-        sequences.retain(|steps| steps.iter().any(|it| it.is_selected()));
+    if is_selected(Step::Version).is_some() {
+        sequences.retain(|steps| steps.iter().any(|it| is_selected(it) == Some(true)));
     } else {
         Rng::with_seed(seed.div_ceil(2)).shuffle(&mut sequences);
         sequences = sequences.into_iter().skip(usize::from(seed.is_multiple_of(2))).step_by(2).collect();
@@ -116,10 +123,10 @@ pub(super) fn draw(rng: &mut Rng, seed: u64) -> Vec<Step> {
     let mut steps = Vec::new();
     while !sequences.is_empty() {
         let sequence = rng.usize(..sequences.len());
-        steps.extend(sequences[sequence].split_off_first().filter(|it| it.is_possible(owner)));
+        steps.extend(sequences[sequence].split_off_first().filter(|it| it.is_possible(owner, seed)));
         sequences.retain(|it| !it.is_empty());
         let needs_command_line = sequences.iter().any(|it| it.contains(&Step::TenantApplication));
-        let may_take_over = seed % 4 == 2 && Step::TakeOver.is_possible(owner) && !needs_command_line;
+        let may_take_over = seed % 4 == 2 && Step::TakeOver.is_possible(owner, seed) && !needs_command_line;
         if may_take_over && rng.usize(..=2 * sequences.len()) == 0 {
             steps.push(Step::TakeOver);
             owner = Owner::Operator;

@@ -1,0 +1,104 @@
+//! The steps in which somebody else acts beside a command: another administrator, a tenant or Helm.
+
+use barbless_cluster::Cluster;
+use serde_json::json;
+
+use super::super::super::cluster::APPLICATIONS;
+use super::super::super::runner::Violation;
+use super::super::chart::{Desired, NEIGHBOUR, SHARED, SWITCH};
+use super::super::environment::{config_map, expect_failure, pending_approval};
+use super::super::steps::Owner;
+use super::History;
+use super::routes::Route;
+
+impl History<'_> {
+    pub(super) async fn confirm_stale_prompt(&mut self) -> Result<(), Violation> {
+        let stale = self.next();
+        let arguments = self.apply_command("upgrade", &stale, "");
+        let prompt = self.env.terminal.open_prompt(&arguments).await.map_err(|it| Violation::new("progress", it))?;
+        let next = Desired { version: 3 - self.desired.version, ..self.next() };
+        self.change(next, Route::Command).await?;
+        let finished = self.env.record("upgrade", prompt.confirm().await);
+        self.env.check_writes(&[], None)?;
+        expect_failure(&finished)
+    }
+
+    pub(super) async fn apply_stale_plan(&mut self) -> Result<(), Violation> {
+        let stale = self.next();
+        self.save_plan(&stale).await?;
+        self.change_word(self.route_without_prompt()).await?;
+        let finished = self.env.run(self.apply_command("upgrade", &stale, "--plan=plan.json")).await;
+        self.env.check_writes(&[], None)?;
+        if !finished.stderr.contains("PlanOutdated") {
+            return Err(Violation::new("writes were confirmed", format!("a stale plan led to:\n{}", finished.stderr)));
+        }
+        expect_failure(&finished)
+    }
+
+    pub(super) async fn change_after_confirmation(&mut self) -> Result<(), Violation> {
+        let next = self.next();
+        let arguments = self.apply_command("upgrade", &next, "--yes");
+        self.env.terminal.breakpoint.hold_at_application();
+        let mut upgrade = self.env.start(&arguments);
+        if !self.env.terminal.run_to_breakpoint(&mut upgrade).await {
+            let output = upgrade.finish().await.output();
+            return Err(Violation::new("progress", format!("upgrade did not write the Application:\n{output}")));
+        }
+        self.env.put_config_map(SWITCH, &json!({})).await;
+        self.env.terminal.breakpoint.clear();
+        let finished = self.env.record("upgrade", upgrade.finish().await);
+        self.env.check_writes(&[], None)?;
+        expect_failure(&finished)?;
+        self.change(Desired { has_switch: true, ..next }, Route::Command).await
+    }
+
+    pub(super) async fn lose_object_to_helm(&mut self) -> Result<(), Violation> {
+        // A running operator would race with Helm for the object.
+        if self.owner == Owner::Operator {
+            self.env.stop_operator().await;
+        }
+        self.env.apply_as_helm(config_map(SHARED, &json!({"user": NEIGHBOUR}))).await;
+        // Neither state has the object, so each write to it is a violation.
+        self.desired.omits_shared = true;
+        let next = self.next();
+        if self.owner == Owner::Operator {
+            self.env.patch_spec(&next.spec()).await;
+            self.env.start_operator().await;
+        }
+        self.change(next, self.route_without_prompt()).await?;
+        self.rollback_target = None;
+        Ok(())
+    }
+
+    pub(super) async fn upgrade_beside_pending_patch(&mut self) -> Result<(), Violation> {
+        let patch = json!({"target": {"kind": "ConfigMap", "name": "config"}, "patch": "data: {unreviewed: text}"});
+        self.env.patch_spec(&json!({"patches": [patch]})).await;
+        self.env.wait_for("the request for approval", |now| pending_approval(now).is_some()).await?;
+        let approvals = self.env.approvals().await;
+        let next = self.next();
+        let mut arguments = self.apply_command("upgrade", &next, "--yes --timeout=1s");
+        arguments.retain(|it| !it.starts_with("--attach"));
+        let finished = self.env.run(arguments).await;
+        if self.env.approvals().await != approvals {
+            return Err(Violation::new("writes were confirmed", "upgrade approved a patch that it was not given"));
+        }
+        expect_failure(&finished)?;
+        self.env.check_writes(&[], None)?;
+        self.change(next, Route::Git).await?;
+        self.rollback_target = None;
+        Ok(())
+    }
+
+    pub(super) async fn delete_refused_application(&mut self) -> Result<(), Violation> {
+        // It exists when the first operator creates its key and signs the records.
+        Cluster::new(self.env.cluster.client()).establish_crds().await.unwrap();
+        let version = &self.desired.spec()["packageVersion"];
+        let spec = json!({"packageName": "shop", "packageVersion": version, "deletionPolicy": "Delete"});
+        self.env.create_application(&spec).await;
+        self.env.start_operator().await;
+        self.env.wait_for("the refusal", |now| now.message().contains("ReleaseNotAdopted")).await?;
+        self.env.cluster.send("DELETE", &format!("{APPLICATIONS}/app"), &json!({})).await;
+        self.env.wait_for("the end of the Application", |now| now.application.is_null()).await?;
+        self.env.check_writes(&[], None)
+    }
+}
