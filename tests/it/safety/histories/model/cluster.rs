@@ -145,7 +145,11 @@ impl ModelCluster {
     }
 
     pub(super) async fn snapshot(&self) -> Snapshot {
-        let application = self.send("GET", &format!("{APPLICATIONS}/app"), &json!({})).await;
+        self.snapshot_with("app").await
+    }
+
+    pub(super) async fn snapshot_with(&self, application: &str) -> Snapshot {
+        let application = self.send("GET", &format!("{APPLICATIONS}/{application}"), &json!({})).await;
         let mut objects = BTreeMap::new();
         for kind in KINDS {
             let mut list = self.send("GET", &collection(kind), &json!({})).await;

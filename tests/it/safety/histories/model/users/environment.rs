@@ -24,6 +24,8 @@ const LOG_LINES: usize = 12;
 
 pub(super) struct Environment<'a> {
     pub(super) cluster: ModelCluster,
+    /// The name of the Application.
+    pub(super) name: &'static str,
     pub(super) terminal: Terminal,
     pub(super) packages: &'a Path,
     pub(super) outputs: Outputs,
@@ -42,7 +44,18 @@ impl<'a> Environment<'a> {
         let terminal = Terminal::new(journal.recording(cluster.router())).await;
         let operator_terminal = Terminal::new(journal.recording(cluster.router())).await;
         let outputs = Outputs::default();
-        Self { cluster, terminal, packages, outputs, log, approved: None, journal, operator_terminal, operator: None }
+        Self {
+            cluster,
+            name: "app",
+            terminal,
+            packages,
+            outputs,
+            log,
+            approved: None,
+            journal,
+            operator_terminal,
+            operator: None,
+        }
     }
 
     /// Ends a history with this result, and searches all its output for secrets.
@@ -61,7 +74,7 @@ impl<'a> Environment<'a> {
     }
 
     pub(super) async fn snapshot(&self) -> Snapshot {
-        let mut now = self.cluster.snapshot().await;
+        let mut now = self.cluster.snapshot_with(self.name).await;
         let path = format!("{}/{CRD}", collection("CustomResourceDefinition"));
         let crd = self.cluster.send("GET", &path, &json!({})).await;
         now.objects.extend(crd.is_object().then(|| (CRD.to_owned(), crd)));
@@ -111,7 +124,7 @@ impl<'a> Environment<'a> {
             };
             let now = self.wait_for(what, |now| is_new(now) || is_done(now)).await?;
             if is_new(&now) {
-                let finished = self.run(words("approve app --yes")).await;
+                let finished = self.run(self.command("approve", "--yes")).await;
                 // The operator may not have seen an earlier approval, or the last change, when it wrote the status.
                 if finished.code == Some(0) || finished.stderr.contains("NothingToApprove") {
                     self.approved = pending_approval(&now).cloned();
@@ -131,6 +144,11 @@ impl<'a> Environment<'a> {
         let names = Vec::from_iter(changes.iter().map(Change::name));
         self.log.lines.push(format!("     changed: {names:?}"));
         changes.iter().try_for_each(|change| self.journal.check(change, states, plan))
+    }
+
+    /// The arguments of a command for the application.
+    pub(super) fn command(&self, verb: &str, flags: &str) -> Vec<String> {
+        words(&format!("{verb} {} {flags}", self.name))
     }
 
     fn note_command(&mut self, arguments: &[String]) {
@@ -214,12 +232,20 @@ impl<'a> Environment<'a> {
     }
 
     pub(super) async fn create_application(&self, spec: &Value) {
-        let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "app"}, "spec": spec});
+        let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": self.name}, "spec": spec});
         self.cluster.send("POST", APPLICATIONS, &application).await;
     }
 
+    pub(super) fn application_path(&self) -> String {
+        format!("{APPLICATIONS}/{}", self.name)
+    }
+
+    pub(super) async fn annotate(&self, key: &str, value: Option<&str>) {
+        self.cluster.send("PATCH", &self.application_path(), &json!({"metadata": {"annotations": {key: value}}})).await;
+    }
+
     pub(super) async fn patch_spec(&self, spec: &Value) {
-        self.cluster.send("PATCH", &format!("{APPLICATIONS}/app"), &json!({"spec": spec})).await;
+        self.cluster.send("PATCH", &self.application_path(), &json!({"spec": spec})).await;
     }
 
     pub(super) async fn put_config_map(&self, name: &str, data: &Value) {

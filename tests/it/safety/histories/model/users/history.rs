@@ -159,6 +159,8 @@ impl<'a> History<'a> {
             Step::DeleteAwaited => return Box::pin(self.delete_awaited()).await,
             Step::Mistake(mistake) => return Box::pin(self.make_mistake(mistake)).await,
             Step::Rollback => return Box::pin(self.roll_back()).await,
+            Step::RequireMirror(is_required) => return Box::pin(self.require_mirror(is_required)).await,
+            Step::Rename => return Box::pin(self.rename()).await,
             Step::Channel => return Box::pin(self.follow_channel()).await,
             Step::LateChange => return Box::pin(self.change_after_confirmation()).await,
             Step::StalePrompt => return Box::pin(self.confirm_stale_prompt()).await,
@@ -190,16 +192,16 @@ impl<'a> History<'a> {
     }
 
     async fn eject(&mut self) -> Result<(), Violation> {
-        self.env.succeed(words("eject app --yes")).await?;
+        self.env.succeed(self.env.command("eject", "--yes")).await?;
         self.env.check_writes(&[], None)
     }
 
     async fn uninstall(&mut self, runs_hook: bool) -> Result<(), Violation> {
-        let mut arguments = words("uninstall app --yes");
+        let mut arguments = self.env.command("uninstall", "--yes");
         match self.owner {
             _ if runs_hook => {}
             Owner::CommandLine => arguments.push("--no-hooks".to_owned()),
-            Owner::Operator => drop(self.env.succeed(words("skip app --delete-hooks")).await?),
+            Owner::Operator => drop(self.env.succeed(self.env.command("skip", "--delete-hooks")).await?),
         }
         let plan = self.env.succeed(arguments).await?;
         let installed = self.desired.objects();

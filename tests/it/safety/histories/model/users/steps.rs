@@ -10,6 +10,10 @@ pub(super) enum Step {
     Version,
     /// Sets the CRD policy to `Create`, or back to `Replace`.
     KeepCrd(bool),
+    /// The operator's configuration requires an extension, or no longer does. The next plan must know that.
+    RequireMirror(bool),
+    /// Replaces the Application by one of another name.
+    Rename,
     /// Follows a channel. A closed window and `blockOnAlerts` delay the update.
     Channel,
     /// Attaches the script that generates the password under this name, or removes it.
@@ -78,6 +82,8 @@ const SEQUENCES: &[&[Step]] = {
         &[Mistake(self::Mistake::ResizeNeighbour)],
         &[KeepCrd(true), Version, KeepCrd(false), SettingsFrom, ResourceRequests],
         &[Channel],
+        &[RequireMirror(true), RequireMirror(false)],
+        &[Rename],
         &[LateChange],
         &[StalePrompt],
         &[StalePlan],
@@ -92,7 +98,7 @@ impl Step {
         use Step::*;
         match self {
             DeleteAwaited | EditObject | SettingsFrom | ResourceRequests | Rollback | TenantPatch | LateChange
-            | Restart => owner == Owner::Operator,
+            | RequireMirror(_) | Rename | Restart => owner == Owner::Operator,
             Channel => has_registry(seed),
             TenantApplication | TakeOver => owner == Owner::CommandLine,
             _ => true,

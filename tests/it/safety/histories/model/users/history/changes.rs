@@ -1,14 +1,18 @@
 //! The steps of the release's own users that are more than one change of the spec.
 
+use barbless_domain::install::Progress;
+use barbless_domain::request::{RETRY, TAKE_OVER};
 use serde_json::{Value, json};
 
 use super::super::super::cluster::{Snapshot, collection};
 use super::super::super::runner::Violation;
 use super::super::chart::{self, AWAITED, CRD, Desired, Extension, Mistake, NEIGHBOUR, SOURCE};
-use super::super::environment::{expect_failure, is_observed, words};
+use super::super::environment::{expect_failure, is_observed};
+use super::super::journal::is_in_plan;
 use super::super::steps::Owner;
 use super::routes::Route;
 use super::{CHANNEL, History, difference, is_state_claim};
+use crate::support::eventually;
 
 impl History<'_> {
     pub(super) async fn resize(&mut self, route: Route) -> Result<(), Violation> {
@@ -68,7 +72,7 @@ impl History<'_> {
             .await?;
         self.env.check_writes(&[self.desired.objects()], None)?;
         self.env.put_config_map(AWAITED, &json!({})).await;
-        self.env.succeed(words("retry app")).await?;
+        self.env.succeed(self.env.command("retry", "")).await?;
         self.settle(&[self.desired.objects(), next.objects()], None).await?;
         self.desired = next;
         self.rollback_target = None;
@@ -101,7 +105,7 @@ impl History<'_> {
         let (revision, mut objects) = self.rollback_target.take().unwrap();
         // Volumes do not shrink, and CRDs are not rolled back.
         objects.extend(self.desired.objects().into_iter().filter(|(name, _)| is_state_claim(name) || name == CRD));
-        self.env.succeed(words(&format!("rollback app {revision} --wait"))).await?;
+        self.env.succeed(self.env.command("rollback", &format!("{revision} --wait"))).await?;
         self.env.wait_for("the objects of that revision", |now| difference(now, &objects).is_none()).await?;
         self.env.check_writes(&[self.desired.objects(), objects.clone()], None)?;
 
@@ -110,6 +114,47 @@ impl History<'_> {
         self.settle(&[objects, next.objects()], None).await?;
         self.desired = next;
         Ok(())
+    }
+
+    pub(super) async fn require_mirror(&mut self, is_required: bool) -> Result<(), Violation> {
+        let edited = Desired { has_required_mirror: is_required, ..self.desired.clone() };
+        let objects = edited.objects();
+        self.env.cluster.configure(&edited.configuration());
+        self.env.wait_for("the image of db", |now| difference(now, &objects).is_none()).await?;
+        self.settle(&[self.desired.objects(), objects], None).await?;
+        self.desired = edited;
+
+        let next = self.next();
+        let plan = self.env.succeed(self.apply_command("upgrade", &next, "--yes")).await?;
+        if is_in_plan(&plan, "StatefulSet", "db") {
+            return Err(Violation::new("plan", format!("db stays as it is, but is in this plan:\n{plan}")));
+        }
+        self.settle(&[self.desired.objects(), next.objects()], Some(&plan)).await?;
+        self.desired = next;
+        self.rollback_target = None;
+        Ok(())
+    }
+
+    /// Only metadata may change.
+    pub(super) async fn rename(&mut self) -> Result<(), Violation> {
+        self.env.patch_spec(&json!({"deletionPolicy": "Orphan"})).await;
+        let former = self.env.application_path();
+        self.desired.release_name.get_or_insert(self.env.name);
+        self.env.name = "renamed";
+        self.env.create_application(&self.desired.spec()).await;
+        self.env.annotate(TAKE_OVER, Some("true")).await;
+        self.env.approve_until("the refusal", |now| now.message().contains("ReleaseOfApplication")).await?;
+        self.env.cluster.send("DELETE", &former, &json!({})).await;
+        eventually("the end of the former Application", async || {
+            let object = self.env.cluster.send("GET", &former, &json!({})).await;
+            if object.is_null() { Ok(()) } else { Err(object["status"]["summary"].to_string()) }
+        })
+        .await;
+        self.env.annotate(RETRY, Some("renamed")).await;
+        self.env.approve_until("the take-over", |now| Progress::of(&now.application) == Progress::Applied).await?;
+        self.env.check_writes(&[], None)?;
+        self.env.annotate(TAKE_OVER, None).await;
+        self.change_word(Route::Git).await
     }
 
     pub(super) async fn follow_channel(&mut self) -> Result<(), Violation> {

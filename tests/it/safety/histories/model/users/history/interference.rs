@@ -3,7 +3,6 @@
 use barbless_cluster::Cluster;
 use serde_json::json;
 
-use super::super::super::cluster::APPLICATIONS;
 use super::super::super::runner::Violation;
 use super::super::chart::{Desired, NEIGHBOUR, SHARED, SWITCH};
 use super::super::environment::{config_map, expect_failure, pending_approval};
@@ -97,7 +96,7 @@ impl History<'_> {
         self.env.create_application(&spec).await;
         self.env.start_operator().await;
         self.env.wait_for("the refusal", |now| now.message().contains("ReleaseNotAdopted")).await?;
-        self.env.cluster.send("DELETE", &format!("{APPLICATIONS}/app"), &json!({})).await;
+        self.env.cluster.send("DELETE", &self.env.application_path(), &json!({})).await;
         self.env.wait_for("the end of the Application", |now| now.application.is_null()).await?;
         self.env.check_writes(&[], None)
     }

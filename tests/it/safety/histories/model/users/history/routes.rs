@@ -148,12 +148,13 @@ impl History<'_> {
             Owner::CommandLine => "--skip-background-hooks".to_owned(),
             Owner::Operator => format!("--repository={}", desired.repository.unwrap_or("local")),
         };
-        [words(&format!("{verb} app {of_owner} {flags}")), self.inputs(desired)].concat()
+        [self.env.command(verb, &format!("{of_owner} {flags}")), self.inputs(desired)].concat()
     }
 
     /// Writes `plan.json`, and returns the text of the plan.
     pub(super) async fn save_plan(&mut self, desired: &Desired) -> Result<String, Violation> {
-        let arguments = [words("plan --name=app --out=plan.json"), self.inputs(desired)].concat();
+        let arguments =
+            [words(&format!("plan --name={} --out=plan.json", self.env.name)), self.inputs(desired)].concat();
         let finished = self.env.run(arguments).await;
         if finished.code != Some(PLAN_HAS_CHANGES) {
             let detail = format!("plan ended with {:?}:\n{}", finished.code, finished.output());
