@@ -175,7 +175,6 @@ metadata:
     env.install("web", "shop", json!({})).await;
     env.ready("web").await;
     let pruned = give_to_helm(&env, "pruned").await;
-    let removed = give_to_helm(&env, "removed").await;
     let plan = "plan packages/shop/1.0.0 --name web --set word=new";
     let shown = run(&env, plan, 3).await;
     assert!(shown.contains("it belongs to release \"other\"") && !shown.contains("to delete"), "{shown}");
@@ -185,6 +184,7 @@ metadata:
 
     let hook = give_to_helm(&env, "hook").await;
     assert!(run(&env, &format!("{plan}er"), 1).await.contains("ObjectNotOwned"));
+    let removed = give_to_helm(&env, "removed").await;
     env.change("web", json!({"settings": {"word": "newer"}})).await;
     env.fails_with("web", "ObjectNotOwned").await;
     env.delete("web").await;

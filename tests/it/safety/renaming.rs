@@ -10,6 +10,7 @@ use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
 use serde_json::{Value, json};
 
+use super::policy::configure;
 use crate::charts::standalone::run;
 use crate::support::{OperatorEnv, eventually, plain};
 
@@ -120,6 +121,49 @@ async fn a_renamed_application_keeps_its_passwords_its_pvc_and_its_history() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_chart_with_a_stateful_set_is_renamed_twice_without_a_new_generation() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    let labels = json!({"app.kubernetes.io/instance": "{{ .Release.Name }}"});
+    let storage = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    let set = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "{{ .Release.Name }}"}, "spec": {
+        "serviceName": "db", "selector": {"matchLabels": labels},
+        "template": {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "a", "image": "i"}]}},
+        "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": storage}],
+    }});
+    let folder = env.path("packages/shop/1.0.0");
+    std::fs::create_dir_all(folder.join("templates")).unwrap();
+    std::fs::write(folder.join("Chart.yaml"), "{apiVersion: v2, name: shop, version: 1.0.0}").unwrap();
+    std::fs::write(folder.join("templates/set.yaml"), format!("{set:#}")).unwrap();
+    std::fs::write(folder.join("templates/more.yaml"), OBJECTS).unwrap();
+    configure(&env, json!({"enforcement": "enforce", "grants": [{"packages": ["*"], "asRequested": true}]}));
+    let _operator = env.operator(&[]).await;
+    let workload = async || {
+        let mut set = env.object("apps/v1", "StatefulSet", "db").await;
+        [set["metadata"]["uid"].take(), set["metadata"]["generation"].take(), set["spec"].take()]
+    };
+    create(&env, "db", false, spec("first")).await;
+    applied(&env, "db", "first").await;
+    let data_before = data(&env).await;
+    let workload_before = workload().await;
+    assert!(workload_before.iter().all(|it| !it.is_null()));
+
+    for (former, name) in [("db", "second"), ("second", "third")] {
+        orphan(&env, former).await;
+        create(&env, name, false, spec("first")).await;
+        env.fails_with(name, "ReleaseOfApplication").await;
+        run(&env, &format!("plan packages/shop/1.0.0 --name {name} --take-ownership"), 3).await;
+        env.cluster.annotate_application(&env.id(name), TAKE_OVER, Some("true")).await.unwrap();
+        applied(&env, name, "first").await;
+        assert_eq!(data(&env).await, data_before);
+        assert_eq!(workload().await, workload_before);
+        assert_eq!(labelled(&env, former).await, 0);
+    }
+    env.delete("third").await;
+    assert_eq!(env.object("apps/v1", "StatefulSet", "db").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rename_is_planned_before_it_is_requested_and_needs_the_same_package() {
     let env = env_with(OBJECTS).await;
     env.publish(&plain("blog", "1.0.0", ""));
@@ -182,7 +226,12 @@ async fn a_rename_goes_on_after_a_crash_at_each_write() {
         .await;
         operator.stop().await;
     }
+    // The release is not the new Application's before that has begun a revision.
+    env.cluster.delete_application(&env.id("new")).await.unwrap();
     let _operator = env.operator(&[]).await;
+    env.wait_for_application("new", "gone", Value::is_null).await;
+    assert_eq!(data(&env).await, before);
+    create(&env, "new", true, spec_with_hook("second")).await;
     applied(&env, "new", "second").await;
     assert_eq!(data(&env).await, before);
     assert_eq!(labelled(&env, "old").await, 0);
