@@ -316,3 +316,16 @@ async fn a_local_plan_says_that_it_is_not_the_operators() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_leader_makes_the_plan_and_a_standby_replica_does_not() {
+    let fixture = PlanFixture::start(json!({"grants": [{"packages": ["*"], "asRequested": true}]}), &[SECURE]).await;
+    let env = &fixture.env;
+    chart(&env.path("packages"), "web", &[]);
+    let standby = env.operator_on(env.api.router(), &[SECURE, "--identity=standby"]).await;
+    let install = "install web packages/web --repository local --dry-run";
+    fixture.planned(install, 0).await;
+    let address = standby.shared.config.https.secure_listen.unwrap();
+    let printed = fixture.run(&format!("{install} --operator-address {address}"), 0).await;
+    assert!(printed.stdout.contains(FALLBACK) && printed.stderr.contains("[NotLeader]"), "{}", printed.stderr);
+}

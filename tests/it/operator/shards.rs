@@ -56,6 +56,11 @@ async fn commands_find_the_replica_of_a_namespace() {
     for namespace in &namespaces {
         cli.shows(&format!("runs -n {namespace}"), &["startup"]).await;
         cli.shows(&format!("dump {namespace}/web"), &["hello"]).await;
+        let mut plan = cli.program();
+        plan.arg("plan").arg(env.path("packages/shop/1.0.0")).args(["--name", "web", "-n", namespace, "-o", "json"]);
+        let output = plan.output().await.unwrap();
+        let plan: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        assert_eq!(plan["source"], json!({"type": "operator"}), "{output:?}");
     }
     assert_eq!([&first, &second].map(|it| it.shared.fleet.handles().len()), [1, 1]);
     cli.shows("runs -A", &[&namespaces[0], &namespaces[1]]).await;
