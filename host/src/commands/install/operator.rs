@@ -8,7 +8,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
-use barbless_domain::request::CONFIRMED_PLAN;
+use barbless_domain::request::{CONFIRMED_PLAN, TAKE_OVER};
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::status::Operator;
@@ -119,6 +119,10 @@ pub(super) async fn apply(
     let replaced = preview.as_ref().and_then(|it| replaced_in_same_generation(release, &written, it));
     let confirmed = preview.as_ref().and_then(|it| it.data_loss.as_ref()).map(|it| it.objects.clone());
     Box::pin(follow(session, release, &written, confirmed, replaced, request.timeout())).await?;
+    if request.args.take_ownership {
+        // As in Helm, the flag holds for one command. The annotation would let every later upgrade take objects.
+        ask(session, session.cluster.replace_annotation(&release.id, TAKE_OVER, "true", None)).await?;
+    }
     terminal::succeeded(session, request, release, preview.as_ref().map(|it| &*it.secrets)).await
 }
 
