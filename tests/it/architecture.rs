@@ -457,6 +457,7 @@ fn only_the_executor_writes_a_release_and_only_the_hook_writer_an_operation() {
         ".undo_edit(",
         ".find_edit(",
         ".purge_orphans(",
+        ".purge_selected_orphans(",
         "cluster.perform(",
     ];
     let mut files = Vec::new();

@@ -32,6 +32,8 @@ const OTHER_WORDS: &[&str] = &[
      OperatorConfiguration Plan Accepted Configured Create Drifted FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
      LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
      RequestsAccepted Stalled Verified Active Error Terminating Hook",
+    // Rust types in attributes.
+    "Review Value",
     // Tasks, their steps and their states, as the queues show them.
     "ApplyKubeConfigValues ConvergeModules DiscoverHelmReleases GlobalHookEnableKubernetesBindings \
      GlobalHookEnableScheduleBindings GlobalHookRun GlobalHookWaitKubernetesSynchronization HookRun ModuleDelete \

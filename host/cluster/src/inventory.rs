@@ -283,6 +283,12 @@ impl Cluster {
         self.purge_selected_orphans(application, kinds, &|_| true).await.report
     }
 
+    /// Internal. The orphans that [`Self::purge_orphans`] would delete, as the unselected ones of a purge that deletes nothing.
+    #[doc(hidden)]
+    pub async fn find_orphans(&self, application: &ApplicationId, kinds: &[(String, String)]) -> SelectivePurge {
+        self.purge_selected_orphans(application, kinds, &|_| false).await
+    }
+
     /// Internal. As [`Self::purge_orphans`], but deletes only the orphans that `is_selected` accepts.
     #[doc(hidden)]
     pub async fn purge_selected_orphans(

@@ -23,7 +23,7 @@ impl PredictedWrites {
     }
 
     /// Takes back [`Self::add_release`]. Later writes to other objects stay.
-    pub fn remove_release(&self, replaced: ReplacedPredictions) {
+    pub fn revert(&self, replaced: ReplacedPredictions) {
         let mut all = self.lock();
         for (target, earlier) in replaced.0.into_iter().rev() {
             match earlier {

@@ -29,7 +29,7 @@ impl PredictedApply {
 
     pub(super) fn remove(&mut self, env: &Environment) {
         if let Some((writes, replaced)) = env.cluster.predicted_writes().zip(self.0.take()) {
-            writes.remove_release(replaced);
+            writes.revert(replaced);
         }
     }
 }

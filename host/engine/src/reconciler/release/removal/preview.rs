@@ -75,7 +75,7 @@ impl RemovalPreview {
     pub(crate) async fn add_purge(&mut self, release: &Release, intent: &Intent) -> Result<(), Failure> {
         let Some(admitted) = Box::pin(admitted_purge(release, intent)).await? else { return Ok(()) };
         let env = &release.env;
-        let found = Box::pin(env.cluster.purge_selected_orphans(&env.id, admitted.kinds(), &|_| false)).await;
+        let found = Box::pin(env.cluster.find_orphans(&env.id, admitted.kinds())).await;
         self.notes.extend(found.report.lines());
         self.orphans = found.unselected;
         let plan = plan_removal(&RemovalInput {
