@@ -17,6 +17,7 @@ use secrets::Secrets;
 
 pub(crate) use barbless_domain::sensitive::REDACTED;
 
+pub(crate) mod hook_values;
 pub mod logs;
 pub(crate) mod patterns;
 pub mod revisions;
@@ -75,6 +76,7 @@ struct Known {
     paths: RecentSet,
     /// JSON pointers of settings that a revision has put into a Secret. Unlike `paths`, they are not stored.
     rendered_paths: RecentSet,
+    hook_values: hook_values::HookValueState,
     cached: Option<Arc<Secrets>>,
     rendered: Arc<revisions::RenderedLines>,
 }

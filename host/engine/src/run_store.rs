@@ -318,6 +318,38 @@ impl RunLog {
         (record, handed)
     }
 
+    /// Changes a record that is still kept. `edit` returns whether it has changed anything.
+    pub(crate) fn amend(&self, application: &str, id: u64, edit: impl FnOnce(&mut RunRecord) -> bool) {
+        // Held to the end, so that the disk gets the record before it is told to drop it.
+        let mut state = self.state();
+        let Some(ring) = state.rings.get_mut(application) else { return };
+        let Some(kept) = ring.records.iter_mut().find(|it| it.record.summary.id == id) else { return };
+        let mut record = Arc::unwrap_or_clone(kept.record.whole());
+        if !edit(&mut record) {
+            return;
+        }
+        kept.record = PackedRecord::of(&mut record);
+        if record.is_of_webhook() {
+            return;
+        }
+        let handed = serde_json::to_vec(&record).map_err(RunsError::Encode).and_then(|text| {
+            let new = NewRecord {
+                key: disk::key(application, id),
+                text,
+                outline: record.input,
+                component: record.component,
+                // The stored ones stay.
+                inputs: None,
+                circumstances: Circumstances::default(),
+            };
+            self.hand_over(Some(new), &[])
+        });
+        drop(state);
+        if let Err(error) = handed {
+            tracing::warn!(application, %error, "cannot update a run record on disk");
+        }
+    }
+
     /// An application is gone. Its records stay for whoever wants to know what happened, until those of so many others
     /// that are gone came after; a new run of an application of that name makes them ordinary records again.
     pub fn retire(&self, application: &str) {

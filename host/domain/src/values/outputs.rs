@@ -40,6 +40,15 @@ pub(super) fn refuse(name: &str, value: Option<&Value>, is_module: bool) -> Opti
     }
 }
 
+impl ValuesChange {
+    /// Internal. Whether it sets or removes an output.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_output(&self) -> bool {
+        name(self).is_some()
+    }
+}
+
 impl Patches {
     /// Internal. The outputs that hooks have set.
     #[doc(hidden)]

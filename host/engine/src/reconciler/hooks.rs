@@ -4,6 +4,7 @@
 //! metrics. Any validation error means that nothing is applied. A run that fails applies only what it had marked
 //! `on_failure`, and that passes the same checks.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, HookWriter};
@@ -14,7 +15,7 @@ use barbless_domain::external::Exchange;
 use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
-use barbless_domain::hook::{RELEASE_SNAPSHOT, Trigger};
+use barbless_domain::hook::{RELEASE_SNAPSHOT, Stage, Trigger};
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
 use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
 use barbless_domain::reason::Code;
@@ -34,8 +35,9 @@ use super::environment::{Environment, denied, into_failure, locked};
 use super::gate::{Gate, permissions, policy};
 use super::package::jq::JqPatches;
 use super::package::values::{check_values, commit_values, note_run, sees_secrets, visible_to};
-use super::package::{LinkedComponent, LoadedPackage, Packages};
+use super::package::{LinkedComponent, LoadedPackage, Packages, provisional};
 use crate::progress::Notice;
+use crate::redaction::hook_values::{ProvisionalRun, mentioned};
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use crate::run_store::{Circumstances, Inputs, shown};
 
@@ -96,7 +98,7 @@ pub(crate) async fn run(
             let wall_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
             let end = RunEnd::Cancelled { why: stop.why().to_owned() };
             let outcome = RunOutcome::new(end.clone(), Usage { wall_us, ..Usage::default() });
-            let record = record(&runner.env, kept, (&input, Vec::new()), outline, end, outcome, Results::new());
+            let record = record(runner, kept, (&input, Vec::new()), outline, end, outcome, Results::new());
             runner.env.notice(Notice::Ran(record));
             return Ok(Answer::Cancelled);
         }
@@ -127,9 +129,8 @@ pub(crate) async fn run(
         Err(Refusal::Stopped(what)) => RunEnd::Unsettled { what: what.clone() },
         _ => outcome.end.clone(),
     };
-    let record = record(&runner.env, kept, (&input, exchanges), outline, end, outcome, results);
+    let record = record(runner, kept, (&input, exchanges), outline, end, outcome, results);
     let secrets = shown::secrets_of(&record, false);
-    runner.env.instance.redactor.add_found(&secrets);
     runner.env.notice(Notice::Ran(record));
     match verdict {
         Ok(values_changed) => Ok(Answer::HookRan { values_changed }),
@@ -543,7 +544,7 @@ async fn carry_out(
 
 /// Keeps the record of a run, and what a replay of it needs.
 pub(crate) fn record(
-    env: &Environment,
+    runner: &HookRunner,
     (package, component): (&LoadedPackage, &LinkedComponent),
     (input, exchanges): (&Arc<RunInput>, Vec<Exchange>),
     outline: InputOutline,
@@ -551,6 +552,7 @@ pub(crate) fn record(
     outcome: RunOutcome,
     operations: Results,
 ) -> Arc<RunRecord> {
+    let env = &runner.env;
     let mut said = RunOutput::of(&outcome);
     if end != outcome.end {
         said.end(&end);
@@ -565,7 +567,7 @@ pub(crate) fn record(
     told.extend(said.matches(&env.instance.redactor.secrets()));
     told.sort_unstable();
     told.dedup();
-    let record = RunRecord {
+    let mut record = RunRecord {
         id: 0,
         application: env.id.to_string(),
         hook: input.hook.clone(),
@@ -587,6 +589,15 @@ pub(crate) fn record(
         told,
         usage: outcome.usage,
     };
+    // A webhook sees the objects of others, and a render registers the edits of an `afterRender` hook itself.
+    if !matches!(input.trigger, Trigger::Review(_) | Trigger::Lifecycle(Stage::AfterRender)) {
+        env.instance.redactor.add_found(&shown::secrets_of(&record, false));
+    }
+    let mut new_texts = provisional::of_changes(&runner.packages, &record.values);
+    let withheld = withhold(runner, &mut record, &new_texts);
+    if !record.end.is_ok() {
+        new_texts.clear();
+    }
     let inputs =
         Inputs { input: Arc::clone(input), package: Arc::clone(&package.package), component: component.path.clone() };
     env.services.metrics.ran(&record);
@@ -596,5 +607,19 @@ pub(crate) fn record(
     if let Err(error) = kept {
         tracing::warn!(application = %env.id, error = crate::report::chain(&error), "a run record is lost");
     }
+    env.instance.redactor.add_provisional_run(ProvisionalRun { id: record.id, committed: new_texts, withheld });
     record
+}
+
+/// Lists as secret what the log or the error of a run has of the provisionally secret values, and returns those texts.
+fn withhold(runner: &HookRunner, record: &mut RunRecord, new_texts: &BTreeSet<String>) -> Vec<String> {
+    let end = record.returned.as_ref().unwrap_or(&record.end);
+    if record.log.is_empty() && end.is_ok() {
+        return Vec::new();
+    }
+    let mut withheld = mentioned(&provisional::of_values(&runner.packages) | new_texts, &record.log, end);
+    withheld.retain(|it| !record.told.contains(it));
+    record.told.extend_from_slice(&withheld);
+    record.told.sort_unstable();
+    withheld
 }

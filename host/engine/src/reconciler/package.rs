@@ -34,6 +34,7 @@ mod link;
 pub(crate) mod load;
 mod process_options;
 pub(crate) mod renamed;
+pub(crate) mod provisional;
 pub(crate) mod requirements;
 pub(crate) mod settings;
 pub(crate) mod transition;

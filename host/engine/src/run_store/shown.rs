@@ -146,15 +146,25 @@ pub fn secrets<'a>(
         match object_of(operation) {
             Some(object) => objects.push(object.clone()),
             None if operation.target.gvk.kind == "Secret" => {
-                if let Action::MergePatch { patch } | Action::JsonPatch { patch } = &operation.action {
-                    objects.push(json!({"kind": "Secret", "data": {"patch": patch}}));
-                }
+                let patch = match &operation.action {
+                    Action::MergePatch { patch } | Action::JsonPatch { patch } => patch.clone(),
+                    Action::JqPatch { program } => json!(assigned_literals(program)),
+                    _ => continue,
+                };
+                objects.push(json!({"kind": "Secret", "data": {"patch": patch}}));
             }
             None => {}
         }
     }
     let changes: Vec<Value> = values.into_iter().map(nested).collect();
     Secrets::of(&objects, changes.iter().chain(documents.iter().copied()))
+}
+
+/// The strings of a jq program that follow `=` or `:`. Others are keys or conditions.
+fn assigned_literals(program: &str) -> Vec<&str> {
+    let parts = Vec::from_iter(program.split('"'));
+    let is_assignment = |before: &str| before.trim_end_matches([' ', '(']).ends_with(['=', ':']);
+    parts.windows(2).step_by(2).filter(|it| is_assignment(it[0])).map(|it| it[1]).collect()
 }
 
 /// Learns what is secret in a record.

@@ -24,9 +24,9 @@ const TOKEN: &str = r#"hook("token", { beforeHelm: 1 }, (ctx) => {
 hook("delay", { beforeHelm: 2 }, (ctx) => {
   if (ctx.settings.text !== "go") ctx.notYet("it is too early", 1);
 });"#;
-const UNRECORDED: &str = "sh.helm.release.v1.web.hook-values";
+pub(super) const UNRECORDED: &str = "sh.helm.release.v1.web.hook-values";
 
-async fn start(permissions: &Value, more: &str) -> (OperatorEnv, TestOperator) {
+pub(super) async fn start(permissions: &Value, more: &str) -> (OperatorEnv, TestOperator) {
     let env = OperatorEnv::new().await;
     allow(&env, permissions);
     env.publish(&plain("shop", "1.0.0", "").with("templates/secret.yaml", &format!("{SECRET}\n---\n{more}")));
@@ -35,7 +35,7 @@ async fn start(permissions: &Value, more: &str) -> (OperatorEnv, TestOperator) {
 }
 
 /// Writes the chart `web`.
-fn write_chart(env: &OperatorEnv, more: &str) {
+pub(super) fn write_chart(env: &OperatorEnv, more: &str) {
     let config = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web-config}, data: {word: '{{ .Values.word }}'}}";
     std::fs::create_dir_all(env.path("web/templates")).unwrap();
     std::fs::write(env.path("web/Chart.yaml"), "{apiVersion: v2, name: web, version: 1.0.0}").unwrap();

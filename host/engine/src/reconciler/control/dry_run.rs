@@ -205,6 +205,7 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
     {
         result.pending_deletion = Some(deletion);
     }
+    preview::withhold_provisional(&parts.packages, &mut result.runs);
     result.hooks = run.state.read(|app| app.loaded().map(|it| it.hooks.clone()).unwrap_or_default());
     result.attachments = parts.packages.current().map(|it| it.attachments.resolved.to_vec()).unwrap_or_default();
     if let Some(auto_grant) = &parts.env.instance.auto_grant {

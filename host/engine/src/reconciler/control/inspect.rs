@@ -27,7 +27,7 @@ use crate::documents::{
 use crate::format::{moment, spelled, text_of};
 use crate::reconciler::environment::clock::now;
 use crate::reconciler::environment::locked;
-use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::package::{LoadedPackage, provisional};
 use crate::reconciler::release::planning::planned;
 use crate::redaction::revisions::{RevisionMask, reads_objects};
 use crate::redaction::secrets::Secrets;
@@ -123,6 +123,7 @@ impl Inspection {
         }
         let documents = [&*self.values, &*self.settings].into_iter().chain(self.app.input().map(|it| it.settings()));
         let known = self.parts.env.instance.redactor.secrets();
+        let provisional = provisional::of_values(&self.parts.packages);
         let sources = SecretSources {
             // The redactor has the secrets of the records.
             records: &[],
@@ -131,7 +132,7 @@ impl Inspection {
             of_runs: runs.iter().flat_map(|run| &run.told).collect(),
             known: Some(&known),
         };
-        sources.secrets()
+        sources.secrets().union(&Secrets::registered(Vec::from_iter(provisional), Vec::new()))
     }
 
     /// Masks the objects of its release records. `known` is [`Self::secrets`].

@@ -93,7 +93,7 @@ pub(crate) async fn run(
         }
         _ => outcome.end.clone(),
     };
-    let record = record(env, (package, component), (&input, exchanges), outline, end, outcome, results);
+    let record = record(runner, (package, component), (&input, exchanges), outline, end, outcome, results);
     env.notice(Notice::Ran(Arc::clone(&record)));
     edits.map_err(|mut error| {
         let secrets = shown::secrets_of(&record, false);

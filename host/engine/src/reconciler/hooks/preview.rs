@@ -6,7 +6,7 @@ use barbless_cluster::ForeseenOperation;
 use barbless_domain::event::Failure;
 use barbless_domain::hook::Trigger;
 use barbless_domain::operation::{Operation, OperationResult};
-use barbless_domain::run::{LogLine, RunInput};
+use barbless_domain::run::{LogLine, RunEnd, RunInput};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -15,9 +15,10 @@ use super::external::Granted;
 use super::{HookRunner, check, check_placeholders, generated, input};
 use crate::reconciler::bindings::listing;
 use crate::reconciler::gate::policy;
-use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::jq::JqPatches;
 use crate::reconciler::package::values::{commit_values, note_run};
+use crate::reconciler::package::{LoadedPackage, Packages, provisional};
+use crate::redaction::hook_values::mentioned;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 
 /// One run of a hook.
@@ -41,6 +42,17 @@ pub struct DryRunHook {
     pub operations: Vec<(Operation, PredictedResult)>,
     /// Secrets that went into it and turn up in what came of it.
     pub told: Vec<String>,
+}
+
+/// Lists as secret what the runs of a finished preview say of values that no render has shown to be public.
+pub(crate) fn withhold_provisional(packages: &Packages, runs: &mut [DryRunHook]) {
+    let texts = provisional::of_values(packages);
+    for run in runs.iter_mut().filter(|_| !texts.is_empty()) {
+        run.told.extend(mentioned(texts.clone(), &run.log, &RunEnd::Ok));
+        let messages = run.failure.iter().map(|it| &it.message).chain(&run.waiting);
+        run.told
+            .extend(messages.flat_map(|message| texts.iter().filter(move |it| message.contains(it.as_str()))).cloned());
+    }
 }
 
 /// What would come of an operation.

@@ -14,7 +14,7 @@ use super::link::link;
 use super::requirements::unmet_by;
 use super::unrecorded::{self, StoredState};
 use super::values::{over_helm_values, restored, tell, with_global};
-use super::{LoadedPackage, Packages, attachments, process_options, transition};
+use super::{LoadedPackage, Packages, attachments, process_options, provisional, transition};
 use crate::reconciler::gate::{approvals, policy};
 use crate::reconciler::records;
 
@@ -120,6 +120,9 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let has_release = !history.is_empty() || suspended.is_some();
     let (helm_values, mut hook_values) = records::values(&history, suspended);
     if active.is_none() {
+        if !history.is_empty() {
+            provisional::classify_recorded(packages, &hook_values);
+        }
         let stored = StoredState {
             package_name: &loaded.package.manifest.name,
             history: &history,

@@ -28,6 +28,7 @@ use crate::reconciler::environment::seed::Seed;
 use crate::reconciler::gate::permissions;
 use crate::reconciler::hooks::after_render::{EditError, RenderInput};
 use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::package::provisional::RenderedValues;
 use crate::reconciler::package::values::mark_generated;
 use crate::reconciler::templates::lookup::ClusterLookup;
 use crate::reconciler::templates::offline::OfflineRender;
@@ -70,6 +71,13 @@ pub(super) struct ReleaseRenderer<'a> {
 
 impl ReleaseRenderer<'_> {
     pub(super) async fn manifests(&self, state: &ReleaseState) -> Result<Manifests, Failure> {
+        let hook_values = RenderedValues::before_render(&self.release.packages);
+        let manifests = Box::pin(self.deployed_or_next(state)).await?;
+        hook_values.classify(&self.release.packages);
+        Ok(manifests)
+    }
+
+    async fn deployed_or_next(&self, state: &ReleaseState) -> Result<Manifests, Failure> {
         if !self.package.package.has_chart && after_render::steps(self.package, self.intent).is_empty() {
             return Ok(Manifests { generated: state.values.clone(), ..Manifests::default() });
         }

@@ -65,8 +65,15 @@ impl Call<'_> {
         let line = |reply: &Reply| LogLine { level: LogLevel::Info, message: reply.to_string(), fields: Vec::new() };
         outcome.log.extend(reply.as_ref().map(line));
         outcome.values.clear();
-        let record =
-            hooks::record(&webhooks.env, (package, component), (&input, exchanges), outline, end, outcome, Vec::new());
+        let record = hooks::record(
+            &webhooks.runner,
+            (package, component),
+            (&input, exchanges),
+            outline,
+            end,
+            outcome,
+            Vec::new(),
+        );
         if logged || reply.is_none() {
             webhooks.env.notice(Notice::Ran(Arc::clone(&record)));
         }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use barbless_domain::external::{Exchange, Request, Response};
 use barbless_domain::hook::{HookDeclaration, Trigger};
 use barbless_domain::operation::Action;
-use barbless_domain::run::{RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
+use barbless_domain::run::{LogLine, RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
 use serde_json::Value;
 
 use super::{CUT, LEARNT_BYTES_MIN, LEARNT_MAX, Place, Secrets, forms, patterns, places};
@@ -29,19 +29,25 @@ pub struct RunOutput {
 }
 
 impl RunOutput {
-    /// Of what came out of the sandbox.
-    #[must_use]
-    pub fn of(outcome: &RunOutcome) -> Self {
-        let key_lines = patterns::private_key_lines(outcome.log.iter().map(|line| line.message.as_str()));
+    /// Of the log and the error of a run.
+    pub(crate) fn of_messages(log: &[LogLine], end: &RunEnd) -> Self {
+        let key_lines = patterns::private_key_lines(log.iter().map(|line| line.message.as_str()));
         let mut said = Self { texts: String::new(), key_lines: key_lines.map(str::to_owned).collect() };
-        for line in &outcome.log {
+        for line in log {
             said.add(&line.message);
             for (name, value) in &line.fields {
                 said.add(name);
                 said.add(value);
             }
         }
-        said.end(&outcome.end);
+        said.end(end);
+        said
+    }
+
+    /// Of what came out of the sandbox.
+    #[must_use]
+    pub fn of(outcome: &RunOutcome) -> Self {
+        let mut said = Self::of_messages(&outcome.log, &outcome.end);
         for operation in &outcome.operations {
             match &operation.action {
                 Action::Create { object }
