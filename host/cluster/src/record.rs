@@ -39,6 +39,7 @@ mod managers;
 mod manifest;
 mod rename;
 mod signature;
+mod signed_secret;
 mod snapshot;
 mod sources;
 mod store;

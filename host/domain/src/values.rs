@@ -18,6 +18,8 @@ mod helm;
 pub mod integers;
 mod outputs;
 mod overrides;
+#[doc(hidden)]
+pub mod unfinished;
 
 use std::collections::{BTreeMap, BTreeSet};
 

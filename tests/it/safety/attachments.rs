@@ -3,6 +3,7 @@
 mod commands;
 mod copied_secrets;
 mod extensions;
+mod interruptions;
 mod logged_values;
 mod values;
 mod volumes;

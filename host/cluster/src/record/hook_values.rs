@@ -1,15 +1,15 @@
 //! One Secret holds the values of hooks from the run that set them until a release record has them.
 
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::values::unfinished::UnfinishedRun;
 use barbless_domain::values::{HOOK_VALUES_SUFFIX, Patches};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::suspended::SIGNATURE;
+use super::signed_secret::SignedSecret;
 use super::{RecordKey, chart_files, store};
 use crate::Cluster;
 use crate::error::Error;
-use crate::request::{Target, annotation};
 
 const KEY: &str = "barbless-hook-values.json";
 
@@ -22,6 +22,9 @@ pub struct UnrecordedValues {
     pub package_name: String,
     /// What its hooks and attachments have set.
     pub values: Patches,
+    /// The runs whose operations have begun, and whose values are not among these yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unfinished_runs: Vec<UnfinishedRun>,
     /// Whether they continue the values of a release. If not, records that are restored later take precedence.
     pub continue_release: bool,
     /// Whether the Secret lacks a valid signature.
@@ -42,6 +45,10 @@ impl UnrecordedValues {
 
 #[doc(hidden)]
 impl Cluster {
+    fn values_secret<'a>(&'a self, application: &'a ApplicationId) -> SignedSecret<'a> {
+        SignedSecret { cluster: self, application, target: UnrecordedValues::secret(application), key: KEY }
+    }
+
     /// Internal. Creates or replaces the Secret.
     ///
     /// # Errors
@@ -51,18 +58,8 @@ impl Cluster {
         application: &ApplicationId,
         values: &UnrecordedValues,
     ) -> Result<(), Error> {
-        let target = UnrecordedValues::secret(application);
-        let mut secret = json!({
-            "apiVersion": "v1", "kind": "Secret",
-            "metadata": {"name": target.name, "namespace": target.namespace},
-            "data": {KEY: chart_files::encode(&json!(values))},
-        });
-        if let Some(key) = self.record_key.get() {
-            secret["metadata"]["annotations"] = json!({SIGNATURE: key.sign(application, &secret["data"][KEY])});
-        }
-        let resource = self.resolve(&target.gvk).await?;
-        self.apply_in(&Target { resource: &resource, object: &target }, None, store::MANAGER, true, &secret).await?;
-        Ok(())
+        let secret = self.values_secret(application);
+        secret.apply(&secret.manifest(&json!(values))).await
     }
 
     /// Internal. Reads the Secret.
@@ -72,10 +69,8 @@ impl Cluster {
     pub async fn unrecorded_values(&self, application: &ApplicationId) -> Result<Option<UnrecordedValues>, Error> {
         let target = UnrecordedValues::secret(application);
         let Some(secret) = self.get(&target).await? else { return Ok(None) };
-        let content = &secret["data"][KEY];
-        let signature = annotation(&secret, SIGNATURE).unwrap_or_default();
-        let is_forged = self.record_key.get().is_some_and(|key| !key.verifies(application, content, signature));
-        match chart_files::decode::<UnrecordedValues>(content) {
+        let is_forged = self.values_secret(application).is_forged(&secret);
+        match chart_files::decode::<UnrecordedValues>(&secret["data"][KEY]) {
             Some(values) => Ok(Some(UnrecordedValues { is_forged, ..values })),
             None => Err(Error::Malformed {
                 object: target.to_string(),
@@ -97,10 +92,8 @@ impl Cluster {
         application: &ApplicationId,
         key: &RecordKey,
     ) -> Result<(), Error> {
-        let target = UnrecordedValues::secret(application);
-        let Some(secret) = self.get(&target).await? else { return Ok(()) };
-        let patch = json!({"metadata": {"annotations": {SIGNATURE: key.sign(application, &secret["data"][KEY])}}});
-        let resource = self.resolve(&target.gvk).await?;
-        self.merge_in(&Target { resource: &resource, object: &target }, store::MANAGER, &patch).await.map(drop)
+        let secret = self.values_secret(application);
+        let Some(live) = self.get(&secret.target).await? else { return Ok(()) };
+        secret.sign(&live, key).await
     }
 }

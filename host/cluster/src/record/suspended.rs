@@ -7,16 +7,16 @@ use barbless_domain::values::Patches;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::signed_secret::SignedSecret;
 use super::{Record, RecordKey, chart_files, store};
 use crate::Cluster;
 use crate::error::Error;
-use crate::request::{Target, annotation, metadata};
+use crate::request::{annotation, metadata};
 
 const KEY: &str = "barbless-release.json";
 const CLAIM: &str = "PersistentVolumeClaim";
 /// PVCs that own one Secret.
 const CLAIM_OWNERS_MAX: usize = 500;
-pub(super) const SIGNATURE: &str = "packages.deckhouse.io/signature";
 /// The name of the application, if the release has another.
 const SAVED_BY: &str = "packages.deckhouse.io/saved-by";
 
@@ -151,6 +151,10 @@ impl Cluster {
         }
     }
 
+    fn state_secret<'a>(&'a self, application: &'a ApplicationId) -> SignedSecret<'a> {
+        SignedSecret { cluster: self, application, target: secret_ref(application), key: KEY }
+    }
+
     async fn own_state(&self, application: &ApplicationId) -> Result<Option<Value>, Error> {
         Ok(self.saved_state_secret(application).await?.filter(|it| saved_by_other(application, it).is_none()))
     }
@@ -168,24 +172,15 @@ impl Cluster {
         release: &SuspendedRelease,
         owners: &[Value],
     ) -> Result<(), Error> {
-        let target = secret_ref(application);
-        let mut secret = json!({
-            "apiVersion": "v1", "kind": "Secret",
-            "metadata": {"name": target.name, "namespace": target.namespace},
-            "data": {KEY: chart_files::encode(&json!(release))},
-        });
-        if let Some(key) = self.record_key.get() {
-            secret["metadata"]["annotations"] = json!({SIGNATURE: key.sign(application, &secret["data"][KEY])});
-        }
+        let state = self.state_secret(application);
+        let mut secret = state.manifest(&json!(release));
         if application.release_name() != application.name() {
             secret["metadata"]["annotations"][SAVED_BY] = application.name().into();
         }
         if !owners.is_empty() {
             secret["metadata"]["ownerReferences"] = json!(owners);
         }
-        let resource = self.resolve(&target.gvk).await?;
-        self.apply_in(&Target { resource: &resource, object: &target }, None, store::MANAGER, true, &secret).await?;
-        Ok(())
+        state.apply(&secret).await
     }
 
     /// The saved state, unless all its owners are gone. A restored Secret has no owner.
@@ -206,9 +201,8 @@ impl Cluster {
                 return Ok(None);
             }
         }
-        let (content, signature) = (&secret["data"][KEY], annotation(&secret, SIGNATURE).unwrap_or_default());
-        let is_forged = self.record_key.get().is_some_and(|key| !key.verifies(application, content, signature));
-        chart_files::decode(content)
+        let is_forged = self.state_secret(application).is_forged(&secret);
+        chart_files::decode(&secret["data"][KEY])
             .map(|release| Some(SuspendedRelease { is_forged, is_left_behind, ..release }))
             .ok_or_else(|| Error::Malformed {
                 object: target.to_string(),
@@ -221,11 +215,8 @@ impl Cluster {
         application: &ApplicationId,
         key: &RecordKey,
     ) -> Result<(), Error> {
-        let target = secret_ref(application);
         let Some(secret) = self.own_state(application).await? else { return Ok(()) };
-        let patch = json!({"metadata": {"annotations": {SIGNATURE: key.sign(application, &secret["data"][KEY])}}});
-        let resource = self.resolve(&target.gvk).await?;
-        self.merge_in(&Target { resource: &resource, object: &target }, store::MANAGER, &patch).await.map(drop)
+        self.state_secret(application).sign(&secret, key).await
     }
 
     /// Deletes the saved state, once a release record has it again.

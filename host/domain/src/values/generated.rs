@@ -133,6 +133,19 @@ impl Patches {
         self.mark_contained_in(search::secrets(manifests));
     }
 
+    /// Marks the changes whose values these operations write to a Secret.
+    pub(super) fn mark_written(&mut self, operations: &[Operation]) {
+        let on_secrets = operations.iter().filter(|it| it.target.gvk.is_core("Secret"));
+        self.mark_contained_in(on_secrets.filter_map(|it| match &it.action {
+            Action::Create { object }
+            | Action::CreateIfNotExists { object }
+            | Action::CreateOrUpdate { object }
+            | Action::Apply { object }
+            | Action::MergePatch { patch: object } => Some(object),
+            Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => None,
+        }));
+    }
+
     fn mark_contained_in<'a>(&mut self, secrets: impl Iterator<Item = &'a Value>) {
         let generated = &mut self.provenance.generated;
         let changes = self.entries.iter().map(|it| &it.change);
@@ -185,6 +198,11 @@ impl Values {
         self.patches.mark_generated(manifests);
     }
 
+    /// Internal. Marks the changes whose values these operations write to a Secret.
+    pub fn mark_written(&mut self, operations: &[Operation]) {
+        self.patches.mark_written(operations);
+    }
+
     /// Internal. Notes the code with which a hook has just changed the values.
     pub fn note_author(&mut self, hook: &str, attachments: &[Resolved]) {
         let Patches { entries, provenance, .. } = &mut self.patches;
@@ -206,14 +224,6 @@ impl Values {
                 }
             }
         }
-        let on_secrets = operations.iter().filter(|it| it.target.gvk.is_core("Secret"));
-        self.patches.mark_contained_in(on_secrets.filter_map(|it| match &it.action {
-            Action::Create { object }
-            | Action::CreateIfNotExists { object }
-            | Action::CreateOrUpdate { object }
-            | Action::Apply { object }
-            | Action::MergePatch { patch: object } => Some(object),
-            Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => None,
-        }));
+        self.patches.mark_written(operations);
     }
 }

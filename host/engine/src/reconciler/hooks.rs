@@ -1,7 +1,8 @@
 //! One run of a hook: input, sandbox, validation, operations, values, record.
 //!
-//! The order after a hook has returned is fixed: validate *all* of it, apply operations in order, commit values, then
-//! metrics. Any validation error means that nothing is applied. A run that fails applies only what it had marked
+//! The order after a hook has returned is fixed: validate *all* of it, store it as unfinished, apply operations in order,
+//! commit values, then metrics.
+//! Any validation error means that nothing is applied. A run that fails applies only what it had marked
 //! `on_failure`, and that passes the same checks.
 
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ use barbless_domain::run::{
     InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Snapshot, SnapshotItem, SnapshotState, Usage,
 };
 use barbless_domain::values::Computed;
+use barbless_domain::values::unfinished::UnfinishedRun;
 use futures::future::BoxFuture;
 use serde_json::json;
 use tokio::time::Instant;
@@ -35,9 +37,10 @@ use super::environment::{Environment, denied, into_failure, locked};
 use super::gate::{Gate, permissions, policy};
 use super::package::jq::JqPatches;
 use super::package::values::{check_values, commit_values, note_run, sees_secrets, visible_to};
-use super::package::{LinkedComponent, LoadedPackage, Packages, provisional};
+use super::package::{LinkedComponent, LoadedPackage, Packages, provisional, unrecorded};
 use crate::progress::Notice;
 use crate::redaction::hook_values::{ProvisionalRun, mentioned};
+use crate::redaction::secrets::Secrets;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use crate::run_store::{Circumstances, Inputs, shown};
 
@@ -47,6 +50,7 @@ pub(crate) mod denial;
 pub(crate) mod external;
 mod foreground;
 mod generated;
+mod interrupted;
 pub(crate) mod preview;
 #[cfg(test)]
 mod tests;
@@ -75,6 +79,17 @@ impl HookRunner {
     }
 }
 
+/// Where the values of a run are kept.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ValueStorage {
+    /// Only in this process, because the release is being removed.
+    Memory,
+    /// In the Secret of unrecorded values too.
+    Secret,
+    /// That Secret has the run already: it was interrupted.
+    StoredRun,
+}
+
 /// Runs a hook and carries out what it asked for.
 pub(crate) async fn run(
     runner: &HookRunner,
@@ -82,10 +97,18 @@ pub(crate) async fn run(
     trigger: Trigger,
     attempt: u32,
     rules: &OperationRules,
+    storage: ValueStorage,
     stop: &Stop,
 ) -> Result<Answer, Failure> {
     let (runner, package) = runner.of_hook(hook)?;
     let (runner, component) = (&runner, package.component(hook)?);
+    let mut finished_values = false;
+    if let Some(run) = unrecorded::interrupted_run(&runner.packages, hook).filter(|_| storage == ValueStorage::Secret) {
+        match Box::pin(interrupted::finish(runner, &package, &run, rules, stop)).await {
+            Ok(values_changed) => finished_values = values_changed,
+            Err(refusal) => return refusal.into_answer(&runner.env.instance.redactor.secrets()),
+        }
+    }
     let (input, outline) = input(runner, &package, hook, trigger, attempt);
     let kept = (&*package, &**component);
     let input = Arc::new(input);
@@ -106,7 +129,7 @@ pub(crate) async fn run(
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
     let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &outcome)).await;
     let effective = adjusted.as_ref().unwrap_or(&outcome);
-    let (results, verdict) = settle(runner, &package, hook, effective, rules, stop).await;
+    let (results, verdict) = settle(runner, &package, hook, effective, rules, storage, stop).await;
     if verdict.is_ok() {
         note_run(&runner.packages, &input, effective);
     }
@@ -133,21 +156,8 @@ pub(crate) async fn run(
     let secrets = shown::secrets_of(&record, false);
     runner.env.notice(Notice::Ran(record));
     match verdict {
-        Ok(values_changed) => Ok(Answer::HookRan { values_changed }),
-        Err(Refusal::Stopped(_)) => Ok(Answer::Cancelled),
-        Err(Refusal::NeedsApproval(pending)) => Ok(Answer::NeedsApproval(pending)),
-        Err(
-            Refusal::Run(failure)
-            | Refusal::Output(failure)
-            | Refusal::Denied(failure)
-            | Refusal::Operation(failure)
-            | Refusal::Late(failure),
-            // From here on it is shown: in the status, in events, in messages.
-        ) => Err(Failure {
-            message: secrets.mask_text(&failure.message),
-            hint: failure.hint.map(|hint| secrets.mask_text(&hint)),
-            ..failure
-        }),
+        Ok(values_changed) => Ok(Answer::HookRan { values_changed: values_changed || finished_values }),
+        Err(refusal) => refusal.into_answer(&secrets),
     }
 }
 
@@ -221,6 +231,23 @@ enum Refusal {
 }
 
 impl Refusal {
+    /// From here on it is shown: in the status, in Events and in messages.
+    fn into_answer(self, secrets: &Secrets) -> Result<Answer, Failure> {
+        match self {
+            Self::Stopped(_) => Ok(Answer::Cancelled),
+            Self::NeedsApproval(pending) => Ok(Answer::NeedsApproval(pending)),
+            Self::Run(failure)
+            | Self::Output(failure)
+            | Self::Denied(failure)
+            | Self::Operation(failure)
+            | Self::Late(failure) => Err(Failure {
+                message: secrets.mask_text(&failure.message),
+                hint: failure.hint.map(|hint| secrets.mask_text(&hint)),
+                ..failure
+            }),
+        }
+    }
+
     /// Adds all permissions that the run lacks. The check of its operations ends at the first.
     async fn completed(
         self,
@@ -278,6 +305,7 @@ async fn settle(
     hook: &str,
     outcome: &RunOutcome,
     rules: &OperationRules,
+    storage: ValueStorage,
     stop: &Stop,
 ) -> (Results, Result<bool, Refusal>) {
     let RunEffects { operations, values, failure: failed, .. } = outcome.effects(hook);
@@ -341,6 +369,7 @@ async fn settle(
             return (skipped(&wanted), Err(failed.map_or(refusal, Refusal::Run)));
         }
     };
+    let mut changes_values = false;
     let _one_at_a_time = if !values.is_empty() {
         // Others hold it for as long as their own operations take, which is bounded.
         let held = tokio::select! {
@@ -351,13 +380,38 @@ async fn settle(
                 return (results, Err(refusal));
             }
         };
-        if let Err(failure) = check_values(&runner.packages, hook, values) {
-            return (skipped(&wanted), Err(Refusal::Output(failure)));
+        match check_values(&runner.packages, hook, values) {
+            Ok(differs) => changes_values = differs,
+            Err(failure) => return (skipped(&wanted), Err(Refusal::Output(failure))),
         }
         Some(held)
     } else {
         None
     };
+    let is_stored_ahead = storage == ValueStorage::Secret && changes_values && !checked.is_empty();
+    if is_stored_ahead {
+        let run = UnfinishedRun {
+            hook: hook.to_owned(),
+            input_digest: interrupted::input_digest(runner, package, hook),
+            operations: checked.clone(),
+            values: values.to_vec(),
+        };
+        unrecorded::begin_run(&runner.packages, run);
+    }
+    // Also without values of its own: the operations may copy those of another hook.
+    if storage != ValueStorage::Memory && !checked.is_empty() {
+        let stored = tokio::select! {
+            biased;
+            stored = Box::pin(unrecorded::save_before_operations(&runner.packages, hook)) => stored.map_err(Refusal::Operation),
+            why = until.reached() => Err(Refusal::unsettled(hook, &why, &skipped(&wanted))),
+        };
+        if let Err(refusal) = stored {
+            if is_stored_ahead {
+                unrecorded::end_run(&runner.packages, hook);
+            }
+            return (skipped(&wanted), Err(failed.map_or(refusal, Refusal::Run)));
+        }
+    }
     let executor = OperationExecutor {
         writer,
         admitted,
@@ -367,28 +421,30 @@ async fn settle(
     let (results, interruption) =
         carry_out(checked, || AfterFailure::of(&package.package.source, hook), &Until::from_now(stop), &executor).await;
     if let Some(why) = interruption {
+        if is_stored_ahead {
+            unrecorded::postpone_run(&runner.packages, hook, &results);
+        }
         let refusal = Refusal::unsettled(hook, &why, &results);
         return (results, Err(refusal));
     }
-    if let Some(failed) = failed {
-        return (results, Err(Refusal::Run(failed)));
-    }
     let refused = results.iter().find_map(|(operation, result)| match result {
         OperationResult::Failed { reason, message } => {
-            Some(Failure::new(reason, format!("hook '{hook}': {operation}: {message}")))
+            Some(Refusal::Operation(Failure::new(reason, format!("hook '{hook}': {operation}: {message}"))))
         }
         _ => None,
     });
-    if let Some(refused) = refused {
-        return (results, Err(Refusal::Operation(refused)));
+    let verdict = match failed.map(Refusal::Run).or(refused).or(not_yet.map(Refusal::Run)) {
+        Some(refusal) => Err(refusal),
+        None => commit_values(&runner.packages, hook, values).map_err(Refusal::Output),
+    };
+    // In this order, no write of the Secret lacks both the run and its values.
+    if storage != ValueStorage::Memory && matches!(verdict, Ok(true)) {
+        unrecorded::note_changed(&runner.packages);
     }
-    if let Some(not_yet) = not_yet {
-        return (results, Err(Refusal::Run(not_yet)));
+    if is_stored_ahead {
+        unrecorded::end_run(&runner.packages, hook);
     }
-    match commit_values(&runner.packages, hook, values) {
-        Ok(changed) => (results, Ok(changed)),
-        Err(failure) => (results, Err(Refusal::Output(failure))),
-    }
+    (results, verdict)
 }
 
 /// Fails if an attachment passes on what it was given in place of a secret. That would become the password.

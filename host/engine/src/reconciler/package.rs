@@ -33,8 +33,8 @@ pub(crate) mod jq;
 mod link;
 pub(crate) mod load;
 mod process_options;
-pub(crate) mod renamed;
 pub(crate) mod provisional;
+pub(crate) mod renamed;
 pub(crate) mod requirements;
 pub(crate) mod settings;
 pub(crate) mod transition;
@@ -70,6 +70,8 @@ pub(crate) struct PackageData {
     recorded: Patches,
     /// What hooks have set and the values do not have yet, because they wait for settings that are valid.
     unrestored: Option<Patches>,
+    /// What the Secret of unrecorded values should have.
+    unsaved: unrecorded::SecretContent,
     /// The documents of the last apply that ended well.
     pub(crate) applied: Option<Computed>,
     /// The attachments that were last found to lack an approval.

@@ -16,6 +16,7 @@ use super::Parts;
 use super::status::{persist_deletion, persist_suspension};
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::gate::clear_approval;
+use crate::reconciler::hooks::ValueStorage;
 use crate::reconciler::package::requirements::check_enabled;
 use crate::reconciler::package::values::configure;
 use crate::reconciler::package::{load, unrecorded};
@@ -61,12 +62,11 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
             let rules = hooks::data_loss::OperationRules::new(env, intent, &hook, &trigger);
-            let answer = hooks::run(runner, &hook, trigger, attempt, &rules, stop).await.unwrap_or_else(Answer::Failed);
-            if let Answer::HookRan { values_changed } = answer
-                && !deletes
-                && !intent.is_uninstalling()
-            {
-                Box::pin(unrecorded::save(packages, values_changed)).await;
+            let storage = if deletes || intent.is_uninstalling() { ValueStorage::Memory } else { ValueStorage::Secret };
+            let answer =
+                hooks::run(runner, &hook, trigger, attempt, &rules, storage, stop).await.unwrap_or_else(Answer::Failed);
+            if storage == ValueStorage::Secret && !matches!(answer, Answer::Cancelled) {
+                Box::pin(unrecorded::save(packages)).await;
             }
             if deletes && answer.failure().is_some() {
                 Box::pin(terminating::report(env, intent)).await;

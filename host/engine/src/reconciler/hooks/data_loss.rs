@@ -129,7 +129,8 @@ impl PreviewCheck {
         }
         let writer = policy::hook_writer(&runner.gate, package.origin());
         let deleted = writer.endangered_by(&granted, &JqPatches::new(&runner.packages)).await;
-        self.writes = deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }).collect();
-        self.refusal = decide(&runner.env, hook, self.rule, deleted).await.err();
+        self.writes.extend(deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }));
+        let refusal = decide(&runner.env, hook, self.rule, deleted).await.err();
+        self.refusal = self.refusal.take().or(refusal);
     }
 }

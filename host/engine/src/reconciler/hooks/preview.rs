@@ -12,12 +12,12 @@ use sha2::{Digest as _, Sha256};
 
 use super::data_loss::PreviewCheck;
 use super::external::Granted;
-use super::{HookRunner, check, check_placeholders, generated, input};
+use super::{HookRunner, check, check_placeholders, generated, input, interrupted};
 use crate::reconciler::bindings::listing;
 use crate::reconciler::gate::policy;
 use crate::reconciler::package::jq::JqPatches;
-use crate::reconciler::package::values::{commit_values, note_run};
-use crate::reconciler::package::{LoadedPackage, Packages, provisional};
+use crate::reconciler::package::values::{commit_values, note_run, note_written};
+use crate::reconciler::package::{LoadedPackage, Packages, provisional, unrecorded};
 use crate::redaction::hook_values::mentioned;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 
@@ -74,11 +74,12 @@ pub(crate) async fn run(
 ) -> Result<DryRunHook, Failure> {
     let (runner, package) = runner.of_hook(hook)?;
     let (runner, component) = (&runner, package.component(hook)?);
+    let before = runner.packages.documents().values;
+    let mut operations = Box::pin(finish_interrupted(runner, &package, hook, data_check)).await;
     Box::pin(listing::follow_predicted_writes(&runner.bindings, &package, hook)).await?;
     // Not the seed of the run that follows, but the same in each plan: a plan that is made twice is the same twice.
     let seed = Sha256::digest(format!("plan of {}, hook {hook}, {}", runner.env.id, trigger.as_str())).into();
     let input = RunInput { dry_run: true, seed, ..input(runner, &package, hook, trigger.clone(), attempt).0 };
-    let before = runner.packages.documents().values;
     let input = Arc::new(input);
     let responder = Granted { dry_run: true, ..Granted::new(&runner.env, &package) };
     let (outcome, exchanges) = component.prepared.run_with(&input, &responder).await;
@@ -87,7 +88,6 @@ pub(crate) async fn run(
     let mut said = RunOutput::of(&outcome);
     let effects = outcome.effects(hook);
     Box::pin(data_check.examine(runner, &package, hook, &effects.operations)).await;
-    let mut operations = Vec::new();
     for operation in effects.operations {
         operations.push(fate(runner, &package, operation).await);
     }
@@ -113,6 +113,38 @@ pub(crate) async fn run(
     let after = runner.packages.documents().values;
     let (hook, log) = (hook.to_owned(), outcome.log);
     Ok(DryRunHook { hook, trigger, failure, waiting, log, before, after, operations, told })
+}
+
+/// Predicts the operations of an interrupted run of the hook, and keeps its values if they would succeed.
+async fn finish_interrupted(
+    runner: &HookRunner,
+    package: &LoadedPackage,
+    hook: &str,
+    data_check: &mut PreviewCheck,
+) -> Vec<(Operation, PredictedResult)> {
+    let Some(run) = unrecorded::interrupted_run(&runner.packages, hook) else { return Vec::new() };
+    unrecorded::end_run(&runner.packages, hook);
+    let outcome = run.outcome();
+    data_check.examine(runner, package, hook, &Vec::from_iter(&outcome.operations)).await;
+    let mut operations = Vec::new();
+    for operation in &outcome.operations {
+        operations.push(fate(runner, package, operation).await);
+    }
+    let succeeds = |predicted: &PredictedResult| match predicted {
+        PredictedResult::Foreseen(it) => !matches!(it.result, OperationResult::Failed { .. }),
+        PredictedResult::Denied(_) => false,
+    };
+    if operations.iter().all(|(_, it)| succeeds(it)) && commit_values(&runner.packages, hook, &run.values).is_ok() {
+        note_written(&runner.packages, &run.operations);
+    } else if interrupted::is_outdated(runner, package, &run) {
+        runner.env.progress(format!(
+            "an interrupted run of hook '{hook}' cannot be finished, and is discarded with its values"
+        ));
+        operations.retain(|(_, it)| succeeds(it));
+    } else {
+        runner.env.progress(format!("hook '{hook}': {}", interrupted::HINT));
+    }
+    operations
 }
 
 /// What would come of an operation.

@@ -162,12 +162,13 @@ pub(crate) fn adopt(packages: &Packages, intent: &Intent) -> Result<(), Failure>
     let hooks = candidate.all_hooks().map(|(_, hook)| hook.name().to_owned()).collect();
     packages.env.services.metrics.keep_hooks(&packages.env.id.to_string(), &hooks);
     let recorded = std::mem::take(&mut data.recorded);
-    let patches = match (data.unrestored.take(), &data.values) {
+    let mut patches = match (data.unrestored.take(), &data.values) {
         // It is the first package of this process.
         _ if data.current.is_none() => recorded,
         (Some(waiting), _) => waiting,
         (None, values) => values.as_ref().map(|values| values.patches().clone()).unwrap_or_default(),
     };
+    data.unsaved.abandon_runs(&hooks, &mut patches);
     let patches = patches.for_hooks(&hooks, &candidate.attachments.resolved);
     let wanted = intent.input.settings();
     let refused = packages.env.id.is_module() && wanted.is_null();

@@ -1,9 +1,16 @@
 //! Keeps the values of hooks in a Secret, from the run that set them until a release record has them.
+//!
+//! A run that sets values and has operations is stored before its first operation, as an [`UnfinishedRun`]. The write after
+//! its last operation replaces that with its values, or just removes it if the run has failed.
+
+use std::collections::BTreeSet;
 
 use barbless_cluster::{Record, UnrecordedValues};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
+use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::values::Patches;
+use barbless_domain::values::unfinished::UnfinishedRun;
 
 use super::Packages;
 use crate::reconciler::environment::cluster_failure;
@@ -14,10 +21,34 @@ use crate::reconciler::records;
 pub(super) struct SecretState {
     /// `None` until it was read or written.
     exists: Option<bool>,
-    /// The last attempt to write it failed.
-    is_outdated: bool,
+    /// The [`SecretContent::version`] that it has.
+    version: u64,
     /// See [`UnrecordedValues::continue_release`].
     continues_release: bool,
+}
+
+/// What the Secret should have, beside the values themselves.
+#[derive(Default)]
+pub(super) struct SecretContent {
+    /// Counts the changes.
+    version: u64,
+    /// Whether the values are newer than those of the release.
+    has_values: bool,
+    /// At most one for each hook.
+    runs: Vec<UnfinishedRun>,
+    /// The hook whose entry in `runs` is being applied for the first time.
+    running: Option<String>,
+}
+
+impl SecretContent {
+    /// Moves the values of the unfinished runs of removed hooks into `values`.
+    pub(super) fn abandon_runs(&mut self, hooks: &BTreeSet<String>, values: &mut Patches) {
+        for run in self.runs.iter().filter(|it| !hooks.contains(&it.hook)) {
+            values.add_abandoned(run);
+            self.has_values = true;
+        }
+        self.runs.retain(|it| hooks.contains(&it.hook));
+    }
 }
 
 /// What a process has read of its release before its first hook.
@@ -39,6 +70,7 @@ pub(super) async fn read(
     let env = &packages.env;
     let mut state = packages.unrecorded.lock().await;
     *state = SecretState { continues_release: stored.has_release, ..SecretState::default() };
+    packages.data().unsaved = SecretContent::default();
     if !stored.uses_hooks {
         return Ok(None);
     }
@@ -62,34 +94,108 @@ pub(super) async fn read(
         return Err(Failure { message, ..records::not_authentic(env, "") });
     }
     state.continues_release |= found.continue_release;
+    if found.is_forged {
+        // Whoever can write the Secret must not choose what the operator does with the grant.
+        found.unfinished_runs.iter_mut().for_each(|it| it.operations.clear());
+    }
+    packages.data().unsaved =
+        SecretContent { has_values: true, runs: found.unfinished_runs, ..SecretContent::default() };
     // A revision that failed may have put them into a Secret since.
     found.values.mark_generated(Record::manifests_of(stored.history).iter().map(|it| &it.object));
     Ok(Some(found.values))
 }
 
-/// Writes the current values if a run has changed them. The run has taken effect, so a failure is only a warning, and the
-/// next run tries again.
-pub(crate) async fn save(packages: &Packages, have_changed: bool) {
+/// Notes that a run has committed new values.
+pub(crate) fn note_changed(packages: &Packages) {
+    let content = &mut packages.data().unsaved;
+    content.has_values = true;
+    content.version += 1;
+}
+
+/// Notes a run whose operations are about to begin. The caller holds [`Packages::committing`] until [`end_run`].
+pub(crate) fn begin_run(packages: &Packages, run: UnfinishedRun) {
+    let content = &mut packages.data().unsaved;
+    content.runs.retain(|it| it.hook != run.hook);
+    content.running = Some(run.hook.clone());
+    content.runs.push(run);
+    content.version += 1;
+}
+
+/// Forgets the unfinished run of a hook.
+pub(crate) fn end_run(packages: &Packages, hook: &str) {
+    let content = &mut packages.data().unsaved;
+    content.running.take_if(|it| it.as_str() == hook);
+    content.runs.retain(|it| it.hook != hook);
+    content.version += 1;
+}
+
+/// Leaves the operations that have no successful result to the next run of the hook.
+pub(crate) fn postpone_run(packages: &Packages, hook: &str, results: &[(Operation, OperationResult)]) {
+    let content = &mut packages.data().unsaved;
+    content.running.take_if(|it| it.as_str() == hook);
+    content.runs.iter_mut().filter(|it| it.hook == hook).for_each(|it| it.advance(results));
+}
+
+/// The run of a hook that was interrupted, in this process or in an earlier one.
+pub(crate) fn interrupted_run(packages: &Packages, hook: &str) -> Option<UnfinishedRun> {
+    let content = &packages.data().unsaved;
+    content.runs.iter().find(|it| it.hook == hook && content.running.as_deref() != Some(hook)).cloned()
+}
+
+/// Brings the Secret up to date. It makes no request if nothing has changed.
+async fn write(packages: &Packages) -> Result<(), barbless_cluster::Error> {
     let env = &packages.env;
     let mut state = packages.unrecorded.lock().await;
-    if !have_changed && !state.is_outdated {
-        return;
-    }
-    let values = packages.data().valid_values().map(|it| it.patches().clone());
-    let Some((values, package)) = values.zip(packages.current().ok()) else { return };
-    let unrecorded = UnrecordedValues {
-        package_name: package.package.manifest.name.clone(),
-        values,
-        continue_release: state.continues_release,
-        is_forged: false,
+    let Ok(package) = packages.current() else { return Ok(()) };
+    let version;
+    let unrecorded = {
+        let data = packages.data();
+        version = data.unsaved.version;
+        let Some(values) = data.valid_values().filter(|_| version != state.version) else { return Ok(()) };
+        (data.unsaved.has_values || !data.unsaved.runs.is_empty()).then(|| UnrecordedValues {
+            package_name: package.package.manifest.name.clone(),
+            values: values.patches().clone(),
+            unfinished_runs: data.unsaved.runs.clone(),
+            continue_release: state.continues_release,
+            is_forged: false,
+        })
     };
-    let result = env.cluster.save_unrecorded_values(&env.id, &unrecorded).await;
-    state.exists = Some(true);
-    state.is_outdated = result.is_err();
-    if let Err(error) = result {
-        let message =
-            format!("the values set by hooks are not stored yet, and a restart loses them: {}", error.chain());
-        env.warn(Failure::new(error.reason(), message)).await;
+    if let Some(unrecorded) = unrecorded {
+        state.exists = Some(true);
+        env.cluster.save_unrecorded_values(&env.id, &unrecorded).await?;
+    } else if state.exists == Some(true) {
+        env.cluster.delete_unrecorded_values(&env.id).await?;
+        state.exists = Some(false);
+    }
+    state.version = version;
+    Ok(())
+}
+
+async fn warn_unsaved(packages: &Packages, error: &barbless_cluster::Error) {
+    let message = format!("the values set by hooks are not stored yet, and a restart loses them: {}", error.chain());
+    packages.env.warn(Failure::new(error.reason(), message)).await;
+}
+
+/// Stores what operations may copy into objects. If the API server refuses the Secret for good, for example because of its
+/// size, that is only a warning: no retry would help.
+pub(crate) async fn save_before_operations(packages: &Packages, hook: &str) -> Result<(), Failure> {
+    match write(packages).await {
+        Ok(()) => Ok(()),
+        Err(error) if matches!(error.code(), Some(403 | 404 | 413 | 422)) => {
+            warn_unsaved(packages, &error).await;
+            Ok(())
+        }
+        Err(error) => {
+            let message = format!("hook '{hook}': cannot store its values before its operations: {}", error.chain());
+            Err(Failure::new(error.reason(), message))
+        }
+    }
+}
+
+/// Stores the result of a run. It has taken effect, so a failure is only a warning, and the next run tries again.
+pub(crate) async fn save(packages: &Packages) {
+    if let Err(error) = write(packages).await {
+        warn_unsaved(packages, &error).await;
     }
 }
 
@@ -108,13 +214,25 @@ pub(crate) async fn note_recorded(packages: &Packages, recorded: &Patches) {
     let env = &packages.env;
     let mut state = packages.unrecorded.lock().await;
     state.continues_release = true;
-    if state.exists != Some(true) || packages.patches().entries() != recorded.entries() {
+    if state.exists != Some(true) {
         return;
     }
+    let version = {
+        let mut data = packages.data();
+        let current = data.values.as_ref().map(|it| it.patches().entries()).unwrap_or_default();
+        if current != recorded.entries() {
+            return;
+        }
+        data.unsaved.has_values = false;
+        if !data.unsaved.runs.is_empty() {
+            return;
+        }
+        data.unsaved.version
+    };
     match env.cluster.delete_unrecorded_values(&env.id).await {
         Ok(()) => {
             state.exists = Some(false);
-            state.is_outdated = false;
+            state.version = version;
         }
         // It is tried again after the next render.
         Err(error) => {
@@ -124,11 +242,12 @@ pub(crate) async fn note_recorded(packages: &Packages, recorded: &Patches) {
 }
 
 /// Deletes the Secret after an uninstall, which has saved the values if they are still needed. A suspension before the
-/// first release has nowhere else to keep them.
+/// first release has nowhere else to keep them, and no suspension has another place for an unfinished run.
 pub(crate) async fn discard(packages: &Packages, intent: &Intent) -> Result<(), Failure> {
     let env = &packages.env;
     let mut state = packages.unrecorded.lock().await;
-    if !intent.input.observed.is_deleting && !state.continues_release {
+    let is_needed = !state.continues_release || !packages.data().unsaved.runs.is_empty();
+    if is_needed && !intent.input.observed.is_deleting {
         return Ok(());
     }
     let deleted = async {
@@ -143,5 +262,6 @@ pub(crate) async fn discard(packages: &Packages, intent: &Intent) -> Result<(), 
         Err(error) if error.code() != Some(403) => return Err(cluster_failure(error)),
         _ => *state = SecretState { exists: Some(false), ..SecretState::default() },
     }
+    packages.data().unsaved = SecretContent::default();
     Ok(())
 }

@@ -7,6 +7,7 @@ use barbless_domain::attachment::{self, hidden};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::identity::Gvk;
+use barbless_domain::operation::Operation;
 use barbless_domain::package::{Package, Problem};
 use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
@@ -212,17 +213,22 @@ pub(crate) fn values_of(
     Values::new(package, settings, patches, applied, bytes)
 }
 
-pub(crate) fn check_values(packages: &Packages, hook: &str, changes: &[ValuesChange]) -> Result<(), Failure> {
+/// Validates the changes of a run, and returns whether they change anything.
+pub(crate) fn check_values(packages: &Packages, hook: &str, changes: &[ValuesChange]) -> Result<bool, Failure> {
     if changes.is_empty() {
-        return Ok(());
+        return Ok(false);
     }
     let may_hide_settings = packages.current().is_ok_and(|it| it.follows_addon_operator(hook));
     let data = packages.data();
     let Some(values) = &data.values else { return Err(without_values(hook)) };
     values
         .apply_hook_changes(hook, changes, may_hide_settings)
-        .map(|_| ())
+        .map(|changed| differ(values, &changed))
         .map_err(|problems| crate::report::failure_of(&problems))
+}
+
+fn differ(before: &Values, after: &Values) -> bool {
+    after.computed().digest != before.computed().digest || after.patches().outputs() != before.patches().outputs()
 }
 
 /// Keeps the values that a run set. They were checked before the operations, and nobody else commits meanwhile; a new
@@ -241,8 +247,7 @@ pub(crate) fn commit_values(packages: &Packages, hook: &str, changes: &[ValuesCh
     if let Some(package) = &package {
         changed.note_author(hook, &package.attachments.resolved);
     }
-    let differs = changed.computed().digest != values.computed().digest
-        || changed.patches().outputs() != values.patches().outputs();
+    let differs = differ(values, &changed);
     data.values = Some(changed);
     Ok(differs)
 }
@@ -251,6 +256,13 @@ pub(crate) fn commit_values(packages: &Packages, hook: &str, changes: &[ValuesCh
 pub(crate) fn note_run(packages: &Packages, input: &RunInput, outcome: &RunOutcome) {
     if let Some(values) = &mut packages.data().values {
         values.note_run(&input.hook, &input.trigger, &outcome.operations);
+    }
+}
+
+/// Marks the values of hooks that these operations write to a Secret as generated.
+pub(crate) fn note_written(packages: &Packages, operations: &[Operation]) {
+    if let Some(values) = &mut packages.data().values {
+        values.mark_written(operations);
     }
 }
 

@@ -1,0 +1,68 @@
+//! Finishes a run that was interrupted between its first operation and the storing of its values, before its hook runs again.
+//! It passes the same checks as a new run.
+
+use barbless_domain::values::digest;
+use barbless_domain::values::unfinished::UnfinishedRun;
+use serde_json::json;
+
+use super::data_loss::OperationRules;
+use super::{HookRunner, Refusal, ValueStorage, settle};
+use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::package::values::note_written;
+use crate::reconciler::package::{LoadedPackage, unrecorded};
+use crate::run_store::shown;
+
+pub(super) const HINT: &str = "an interrupted run of the hook has to be finished first; to discard it and its values, change the hook or \
+                    the settings";
+
+/// See [`UnfinishedRun::input_digest`].
+pub(super) fn input_digest(runner: &HookRunner, package: &LoadedPackage, hook: &str) -> String {
+    let code = package.components.get(hook).map(|it| &it.digest);
+    digest(&json!([code, runner.packages.documents().settings_digest]))
+}
+
+/// Whether a run that cannot be finished is discarded. The user has changed what made it.
+pub(super) fn is_outdated(runner: &HookRunner, package: &LoadedPackage, run: &UnfinishedRun) -> bool {
+    run.input_digest != input_digest(runner, package, &run.hook)
+}
+
+/// Returns whether values have changed.
+pub(super) async fn finish(
+    runner: &HookRunner,
+    package: &LoadedPackage,
+    run: &UnfinishedRun,
+    rules: &OperationRules,
+    stop: &Stop,
+) -> Result<bool, Refusal> {
+    let HookRunner { env, packages, .. } = runner;
+    let hook = run.hook.as_str();
+    env.instance.redactor.add_found(&shown::secrets(false, &run.operations, &run.values, &[]));
+    tracing::info!(application = %env.id, hook, operations = run.operations.len(), "finishing an interrupted run");
+    let (results, verdict) = settle(runner, package, hook, &run.outcome(), rules, ValueStorage::StoredRun, stop).await;
+    for (operation, result) in &results {
+        env.progress(format!("interrupted run of hook '{hook}': {operation}: {result}"));
+    }
+    match verdict {
+        Ok(values_changed) => {
+            note_written(packages, &run.operations);
+            unrecorded::end_run(packages, hook);
+            Ok(values_changed)
+        }
+        Err(Refusal::Output(mut failure) | Refusal::Denied(mut failure) | Refusal::Operation(mut failure))
+            if is_outdated(runner, package, run) =>
+        {
+            unrecorded::end_run(packages, hook);
+            failure.message = format!("an interrupted run is discarded with its values: {}", failure.message);
+            env.warn(failure).await;
+            Ok(false)
+        }
+        Err(mut refusal) => {
+            unrecorded::postpone_run(packages, hook, &results);
+            if let Refusal::Output(failure) | Refusal::Denied(failure) | Refusal::Operation(failure) = &mut refusal {
+                failure.hint =
+                    Some(failure.hint.as_ref().map_or_else(|| HINT.to_owned(), |it| format!("{it}; {HINT}")));
+            }
+            Err(refusal)
+        }
+    }
+}
