@@ -7,6 +7,7 @@ use barbless_domain::grant::{INSTANCE_LABEL, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use barbless_domain::reason::Code;
+use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{InventoryItem, ReleaseStatus};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
@@ -143,7 +144,12 @@ impl Cluster {
             foreign_owner(application, &item.target, &live, false).is_none()
                 || helm_marks(&live).is_some_and(|marks| marks.are_of(application))
         };
-        Ok(self.get_served(&at).await?.is_some_and(is_marked).then_some(item))
+        let counts = match self.get_served(&at).await? {
+            Some(live) => is_marked(live),
+            // The Pods of an interrupted resize still run.
+            None => is_stateful_set(&item.target.gvk) && self.replaced_set(application, &item.target).await?.is_some(),
+        };
+        Ok(counts.then_some(item))
     }
 
     /// Reads an object. A version of the API that is no longer served answers like an absent object, so that is ruled out.

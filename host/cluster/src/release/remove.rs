@@ -21,9 +21,8 @@ impl Run<'_> {
             None => None,
         };
         let ended = self.delete_if(target, propagation, left).await?;
-        // It may be absent because its replacement was interrupted.
-        if ended.outcome == Outcome::Done && is_stateful_set(&target.gvk) {
-            self.cluster.forget_replaced_set(self.application(), target).await?;
+        if matches!(ended.outcome, Outcome::Done | Outcome::Deleted) && is_stateful_set(&target.gvk) {
+            Box::pin(self.abandon_resize(target, propagation)).await?;
         }
         Ok(ended)
     }

@@ -218,7 +218,7 @@ impl Cluster {
     }
 
     /// The state of a replacement that has not finished.
-    pub(super) async fn replaced_set(
+    pub(crate) async fn replaced_set(
         &self,
         application: &ApplicationId,
         set: &ObjectRef,
@@ -246,7 +246,7 @@ impl Cluster {
         self.apply_in(&at, None, MANAGER, true, &secret).await.map(drop)
     }
 
-    pub(super) async fn forget_replaced_set(&self, application: &ApplicationId, set: &ObjectRef) -> Result<(), Error> {
+    async fn forget_replaced_set(&self, application: &ApplicationId, set: &ObjectRef) -> Result<(), Error> {
         let target = state_secret(application, set);
         let at = Target { resource: &self.resolve(&target.gvk).await?, object: &target };
         self.delete_in(&at, Propagation::Background, None).await.map(drop)
@@ -317,6 +317,22 @@ impl Run<'_> {
             self.cluster.forget_replaced_set(self.application(), target).await?;
         }
         Ok(live)
+    }
+
+    /// Ends an interrupted replacement of a StatefulSet that the release has deleted. Its Pods have no owner to go with.
+    pub(super) async fn abandon_resize(&self, set: &ObjectRef, propagation: Propagation) -> Result<(), Error> {
+        let Some(replaced) = self.cluster.replaced_set(self.application(), set).await? else { return Ok(()) };
+        if propagation != Propagation::Orphan {
+            let resource = self.cluster.resolve(&core_kind("Pod")).await?;
+            let pods = self.cluster.list_in(&resource, Some(&set.namespace), volumes::POD_NAME_LABEL, false).await?;
+            for pod in pods.iter().filter(|it| replaced.has_left(set, it)) {
+                let Ok(target) = ObjectRef::of(pod) else { continue };
+                let at = Target { resource: &resource, object: &target };
+                self.cluster.delete_in(&at, Propagation::Background, metadata(pod, "uid")).await?;
+                self.tell(Progress::Deleting { target });
+            }
+        }
+        self.cluster.forget_replaced_set(self.application(), set).await
     }
 
     async fn delete_without_pods(&self, target: &ObjectRef, checked: &Value) -> Result<ReplacedSet, ReleaseError> {

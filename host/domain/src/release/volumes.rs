@@ -17,6 +17,8 @@ mod tests;
 
 /// On a rendered StatefulSet: the claim templates whose PVCs follow their size, separated by commas.
 pub const RESIZE_ANNOTATION: &str = "packages.deckhouse.io/resize-volumes";
+/// The controller puts it on each Pod of a StatefulSet.
+pub const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 /// On a new StatefulSet: the fields that come from its predecessor, until another field manager holds them.
 const KEPT_ANNOTATION: &str = "packages.deckhouse.io/kept-fields";
 const KEPT_REPLICAS: &str = "replicas";
@@ -173,6 +175,16 @@ impl ReplacedSet {
             json_patch::merge(&mut result, &annotation_patch(KEPT_ANNOTATION, &kept.join(",")));
         }
         result
+    }
+
+    /// Whether a Pod is one that it has left, and that nobody has adopted.
+    #[must_use]
+    pub fn has_left(&self, set: &ObjectRef, pod: &Value) -> bool {
+        let name = name_of(pod);
+        let is_named =
+            name.rsplit_once('-').is_some_and(|(prefix, it)| prefix == set.name && it.parse::<u64>().is_ok());
+        let mut owners = pod["metadata"]["ownerReferences"].as_array().into_iter().flatten();
+        is_named && pod["metadata"]["labels"][POD_NAME_LABEL] == name && owners.all(|it| it["uid"] == *self.uid)
     }
 
     /// Stands in for the deleted StatefulSet when the data check asks which ordinals the manifest drops.

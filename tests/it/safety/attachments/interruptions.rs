@@ -9,6 +9,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse as _;
 
 use super::values::{UNRECORDED, start, write_chart};
+use super::volumes::{RESIZE, provision, stateful_set};
 use super::*;
 use crate::charts::standalone::run;
 
@@ -122,4 +123,43 @@ async fn a_run_whose_operation_is_rejected_leaves_no_values() {
     env.send("DELETE", "api/v1", "configmaps/first", &json!({})).await.unwrap();
     let _operator = restart(&env, failing).await;
     assert_eq!(word_of(&env, "web-config").await, word_of(&env, "first").await);
+}
+
+async fn running_pods(env: &OperatorEnv) -> Vec<Value> {
+    let pods = env.list("Pod", "app=db").await.into_iter().filter(|it| it["metadata"]["deletionTimestamp"].is_null());
+    pods.map(|it| it["metadata"]["name"].clone()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_deletes_the_pods_of_an_interrupted_resize() {
+    for has_deployed_revision in [true, false] {
+        let env = OperatorEnv::new().await;
+        provision(&env, "db", 1).await;
+        let mut set = stateful_set(&env, "db", "1Gi");
+        write_chart(&env, &set.to_string());
+        let server = env.serve(env.api.router()).await;
+        run(&env, "install web web --no-operator --yes", 0).await;
+        drop(server);
+        let mut stranger = set["spec"]["template"].take();
+        stranger["metadata"]["name"] = "db-debug".into();
+        env.send("POST", "api/v1", "pods", &stranger).await.unwrap();
+
+        let mut larger = stateful_set(&env, "db", "2Gi");
+        larger["metadata"]["annotations"] = json!({RESIZE: "data"});
+        write_chart(&env, &larger.to_string());
+        let router = cut_after(&env, "DELETE", "/statefulsets/db", &["/statefulsets"]);
+        run_cut_off(&env, router, "upgrade web web --no-operator --yes").await;
+        assert_eq!(env.object("apps/v1", "StatefulSet", "db").await, Value::Null);
+        assert_eq!(running_pods(&env).await, ["db-0", "db-debug"]);
+        if !has_deployed_revision {
+            env.send("DELETE", "api/v1", "secrets/sh.helm.release.v1.web.v1", &json!({})).await.unwrap();
+        }
+
+        let _server = env.serve(env.api.router()).await;
+        let plan = run(&env, "uninstall web --no-operator --dry-run", 0).await;
+        assert!(plan.contains("StatefulSet"), "{plan}");
+        run(&env, "uninstall web --no-operator --yes", 0).await;
+        assert_eq!(running_pods(&env).await, ["db-debug"]);
+        assert!(!json!(env.list("Secret", "").await).to_string().contains("barbless.resize."));
+    }
 }

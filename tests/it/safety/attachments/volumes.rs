@@ -12,7 +12,7 @@ use barbless_domain::approval::{APPROVAL_REQUIRED, APPROVE_DELETION};
 use super::*;
 use crate::charts::standalone::run;
 
-const RESIZE: &str = "packages.deckhouse.io/resize-volumes";
+pub(super) const RESIZE: &str = "packages.deckhouse.io/resize-volumes";
 const DB: &str = r#"{ apiVersion: "apps/v1", kind: "StatefulSet", name: "db" }"#;
 
 fn claim_spec(env: &OperatorEnv, size: &str) -> Value {
@@ -21,7 +21,7 @@ fn claim_spec(env: &OperatorEnv, size: &str) -> Value {
 }
 
 /// A StatefulSet without `replicas`, whose PVCs go with their Pods.
-fn stateful_set(env: &OperatorEnv, name: &str, size: &str) -> Value {
+pub(super) fn stateful_set(env: &OperatorEnv, name: &str, size: &str) -> Value {
     let mut set = deployment(name).0;
     set["kind"] = "StatefulSet".into();
     set["spec"].as_object_mut().unwrap().remove("replicas");
@@ -32,7 +32,7 @@ fn stateful_set(env: &OperatorEnv, name: &str, size: &str) -> Value {
 }
 
 /// Creates the StorageClass, and the bound PVCs of 1Gi that a StatefulSet would create.
-async fn provision(env: &OperatorEnv, set: &str, count: usize) {
+pub(super) async fn provision(env: &OperatorEnv, set: &str, count: usize) {
     let class = env.api.namespace();
     let object = json!({"metadata": {"name": class}, "provisioner": "example.com/disk", "allowVolumeExpansion": true});
     // It exists from the second call on.
