@@ -22,6 +22,7 @@ pub(crate) mod permission_approval;
 mod pod_security;
 mod policy;
 mod predicted_writes;
+mod pruning;
 mod records;
 mod removal_ownership;
 mod renaming;

@@ -8,7 +8,7 @@ use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::volumes::is_stateful_set;
-use barbless_domain::release::{InventoryItem, ReleaseStatus};
+use barbless_domain::release::{Directives, InventoryItem, ReleaseStatus};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
 use serde_json::Value;
@@ -145,7 +145,11 @@ impl Cluster {
                 || helm_marks(&live).is_some_and(|marks| marks.are_of(application))
         };
         let counts = match self.get_served(&at).await? {
-            Some(live) => is_marked(live),
+            Some(live) => {
+                // An object that was carried forward has no manifest.
+                item.propagation = item.propagation.or(Directives::of(&live).propagation);
+                is_marked(live)
+            }
             // The Pods of an interrupted resize still run.
             None => is_stateful_set(&item.target.gvk) && self.replaced_set(application, &item.target).await?.is_some(),
         };

@@ -120,6 +120,8 @@ pub struct Cluster {
     expects_first_revision: bool,
     /// See [`Self::with_revision_fence`].
     revision_fence: Option<Arc<RevisionFence>>,
+    /// See [`Self::with_confirmed_plan`].
+    confirmed_plan: Option<Arc<barbless_domain::release::scope::PlanScope>>,
     /// See [`Self::load_record_key`].
     record_key: record::CurrentKey,
     /// See [`Self::with_write_check`].
@@ -162,6 +164,7 @@ impl Cluster {
             record_snapshot: None,
             expects_first_revision: false,
             revision_fence: None,
+            confirmed_plan: None,
             record_key: record::CurrentKey::default(),
             write_check: None,
             release_access: barbless_domain::release::access::ReleaseAccess::Own,

@@ -102,7 +102,7 @@ pub struct Record {
     /// The revision that this one went back to.
     pub rollback_of: Option<u32>,
     /// What it drops but could not delete, because the cluster served the kind under no version when it was begun. Should
-    /// the kind be served again, it goes.
+    /// the kind be served again, it goes. Also what it has yet to delete and only pruned revisions listed.
     pub out_of_reach: Vec<ObjectRef>,
     /// Whether its objects are marked as left alone.
     pub maintenance: bool,
@@ -585,7 +585,17 @@ impl Cluster {
         }
         let number = history::next_number(known.iter().map(|it| it.number));
         let first_deployed = stored.iter().rev().find_map(|it| it.record.as_ref()?.first_deployed);
-        let out_of_reach = self.out_of_reach(&new.plan.prune).await?;
+        let revisions = Vec::from_iter(stored.iter().map(store::Stored::revision_objects));
+        let mut pruned = history::pruned(&revisions, new.kept_revisions, new.rollback_of);
+        if let Some(confirmed) = &self.confirmed_plan {
+            pruned.retain(|old| revisions.iter().any(|it| it.number == *old && confirmed.allows_pruning(it)));
+        }
+        let carried = history::carried_forward(&revisions, &pruned, &new.plan.prune);
+        // An old record stays until the new one lists its objects.
+        let pruned_later = if carried.is_empty() { Vec::new() } else { std::mem::take(&mut pruned) };
+        let mut out_of_reach = self.out_of_reach(&new.plan.prune).await?;
+        out_of_reach.retain(|it| !carried.contains(it));
+        out_of_reach.extend(carried);
         let mut record = Record::new(application, number, first_deployed, out_of_reach, &new);
         record.signature = self.record_key.get().map_or(Signature::Unchecked, Signature::Valid);
         if let Some(identity) = identity {
@@ -607,8 +617,7 @@ impl Cluster {
             // Either nobody works on it any more, or this is the way out of it.
             self.give_up(last, facts, new.now).await?;
         }
-        let revisions = Vec::from_iter(stored.iter().map(store::Stored::revision_objects));
-        for old in history::pruned(&revisions, new.kept_revisions, new.rollback_of) {
+        for old in pruned {
             self.delete_secret(&store::secret_ref(application, old)).await?;
         }
         // Creation is the lock: of two processes one gets an existing object.
@@ -625,6 +634,12 @@ impl Cluster {
             created => {
                 created?;
                 fence.inspect(|it| it.advance(number));
+                for old in pruned_later {
+                    // The revision has begun, and the next one prunes again.
+                    if let Err(error) = self.delete_secret(&store::secret_ref(application, old)).await {
+                        tracing::warn!(%application, revision = old, error = error.chain(), "cannot prune a revision");
+                    }
+                }
                 Ok(record)
             }
         }

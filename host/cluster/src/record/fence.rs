@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::history::{Refusal, Revision};
-use barbless_domain::release::scope::{BaseRevision, ReleaseOwner};
+use barbless_domain::release::scope::{BaseRevision, PlanScope, ReleaseOwner};
 
 use super::Record;
 use crate::Cluster;
@@ -63,6 +63,12 @@ impl Cluster {
     #[must_use]
     pub fn with_revision_fence(&self, fence: Option<Arc<RevisionFence>>) -> Self {
         Self { revision_fence: fence, ..self.clone() }
+    }
+
+    /// Internal. The same connection, on which a new revision prunes only what this plan allows.
+    #[must_use]
+    pub fn with_confirmed_plan(&self, plan: Option<Arc<PlanScope>>) -> Self {
+        Self { confirmed_plan: plan, ..self.clone() }
     }
 }
 

@@ -154,6 +154,9 @@ impl Cluster {
         let mut record = self.begin_release_with(application, revision, identity).await?;
         let kept = Kept { record: &mut record, owner: "", take_over };
         let result = self.keep(kept, plan, prepared, options).await?;
+        if let Ok(applied) = &result {
+            record.out_of_reach.retain(|it| !applied.pruned.contains(it));
+        }
         let (status, description) = match &result {
             Ok(_) => (ReleaseStatus::Deployed, "applied".to_owned()),
             Err(error) => (ReleaseStatus::Failed, error.chain()),

@@ -21,8 +21,6 @@ pub const OWNER_STALE: Duration = Duration::from_secs(60);
 pub const CLOCK_AHEAD: Duration = Duration::from_secs(5 * 60);
 /// Revisions that are kept, as many as Helm keeps.
 pub const KEPT_REVISIONS: usize = 10;
-/// Failed revisions that outlast older good ones because only they list an object.
-const FAILED_REVISIONS_SPARED: usize = 3;
 
 /// What a new revision does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -310,8 +308,8 @@ pub struct RevisionObjects<'a> {
 /// Internal. The revisions that are deleted before a new one is created, oldest first, so that with it there are at most
 /// `kept`; 0 keeps all. The deployed revision and the target of a rollback stay even above that limit.
 ///
-/// Failed revisions go first, so that retries do not push good ones out. Exceptions are the last revision, which has the
-/// newest generated values, and a few that are the only record of an object that they may have created.
+/// Failed revisions go first, so that retries do not push good ones out. The exception is the last revision, which has the
+/// newest generated values.
 #[doc(hidden)]
 #[must_use]
 pub fn pruned(history: &[RevisionObjects<'_>], kept: usize, rollback_target: Option<u32>) -> Vec<u32> {
@@ -320,32 +318,31 @@ pub fn pruned(history: &[RevisionObjects<'_>], kept: usize, rollback_target: Opt
         return Vec::new();
     }
     let last = history.iter().map(|it| it.number).max();
-    let deployed = history.iter().filter(|it| it.status == ReleaseStatus::Deployed).map(|it| it.number).max();
+    let deployed = deployed_number(history);
+    let is_expendable = |it: &RevisionObjects<'_>| it.status == ReleaseStatus::Failed && Some(it.number) != last;
     let mut candidates = Vec::from_iter(history);
-    candidates.sort_by_key(|it| std::cmp::Reverse(it.number));
-
-    let of_deployed = history.iter().filter(|it| Some(it.number) == deployed);
-    let mut listed: BTreeSet<&ObjectRef> = of_deployed.flat_map(|it| it.objects.iter().copied()).collect();
-    let mut expendable = BTreeSet::new();
-    let mut spared = 0;
-    for revision in &candidates {
-        let number = Some(revision.number);
-        let known_objects = listed.len();
-        listed.extend(revision.objects.iter().copied());
-        if revision.status != ReleaseStatus::Failed || number == last {
-            continue;
-        }
-        let is_only_record = number > deployed && listed.len() > known_objects;
-        if is_only_record && spared < FAILED_REVISIONS_SPARED {
-            spared += 1;
-        } else {
-            expendable.insert(revision.number);
-        }
-    }
-
     candidates.retain(|it| Some(it.number) != deployed && Some(it.number) != rollback_target);
-    candidates.sort_by_key(|it| (!expendable.contains(&it.number), it.number));
+    candidates.sort_by_key(|it| (!is_expendable(it), it.number));
     let mut numbers = Vec::from_iter(candidates.iter().take(count).map(|it| it.number));
     numbers.sort_unstable();
     numbers
+}
+
+fn deployed_number(history: &[RevisionObjects<'_>]) -> Option<u32> {
+    history.iter().filter(|it| it.status == ReleaseStatus::Deployed).map(|it| it.number).max()
+}
+
+/// Internal. Those of the objects that a new revision drops, which its record has to list because no other would after
+/// `pruned` are gone. It may fail before it has deleted them.
+#[doc(hidden)]
+#[must_use]
+pub fn carried_forward(history: &[RevisionObjects<'_>], pruned: &[u32], dropped: &[ObjectRef]) -> Vec<ObjectRef> {
+    // Revisions before the deployed one say nothing about what is in the cluster.
+    let deployed = deployed_number(history);
+    if pruned.iter().all(|it| Some(*it) < deployed) {
+        return Vec::new();
+    }
+    let staying = history.iter().filter(|it| Some(it.number) >= deployed && !pruned.contains(&it.number));
+    let listed = BTreeSet::from_iter(staying.flat_map(|it| it.objects.iter().copied()));
+    dropped.iter().filter(|it| !listed.contains(it)).cloned().collect()
 }

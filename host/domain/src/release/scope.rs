@@ -9,9 +9,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::Plan;
 use super::forecast::{Foreseen, PlannedChange, Role};
+use super::history::RevisionObjects;
 use super::rendering::secret_data;
+use super::{Plan, ReleaseStatus};
 use crate::application::ApplicationInput;
 use crate::event::Failure;
 use crate::hook::{Stage, Trigger};
@@ -198,6 +199,15 @@ impl PlanScope {
     pub fn allows_hook_deletion(&self, hook: &str, object: &ObjectRef) -> Result<(), Failure> {
         let write = GuardedWrite::HookDelete { hook: hook.to_owned(), object: object.clone() };
         if self.writes.contains(&write) { Ok(()) } else { Err(self.exceeded(&[format!("it would also {write}")])) }
+    }
+
+    /// Whether a new revision may delete the record of this one. What the plan has not shown is left to a later plan, except its
+    /// own failed attempts: an operator retries without end.
+    #[must_use]
+    pub fn allows_pruning(&self, revision: &RevisionObjects<'_>) -> bool {
+        let is_own = self.base.as_ref().is_none_or(|base| revision.number > base.number);
+        (is_own && revision.status == ReleaseStatus::Failed)
+            || self.writes.contains(&GuardedWrite::PruneRevision { revision: revision.number })
     }
 
     /// Checks the package that is about to be applied, if the plan was made from a package.

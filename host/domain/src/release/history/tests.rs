@@ -132,11 +132,8 @@ fn surplus(history: &[Revision], kept: usize) -> Vec<u32> {
     super::surplus(history, kept)
 }
 
-/// The numbers that are left after this many failed attempts. `name_of` names the one object of each revision.
-fn after_failures(good: u32, attempts: u32, kept: usize, target: Option<u32>, name_of: fn(u32) -> u32) -> Vec<u32> {
-    let object =
-        |number| serde_json::json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": format!("p{number}")}});
-    let objects = Vec::from_iter((0..=good + attempts).map(|it| ObjectRef::of(&object(name_of(it))).expect("named")));
+/// The numbers that are left after this many failed attempts.
+fn after_failures(good: u32, attempts: u32, kept: usize, target: Option<u32>) -> Vec<u32> {
     let mut history: Vec<RevisionObjects<'_>> = Vec::new();
     for number in 1..=good + attempts {
         let gone = pruned(&history, kept, target);
@@ -146,23 +143,30 @@ fn after_failures(good: u32, attempts: u32, kept: usize, target: Option<u32>, na
             std::cmp::Ordering::Equal => Deployed,
             std::cmp::Ordering::Greater => Failed,
         };
-        history.push(RevisionObjects { number, status, objects: vec![&objects[number as usize]] });
+        history.push(RevisionObjects { number, status, objects: Vec::new() });
     }
     history.iter().map(|it| it.number).collect()
 }
 
 #[test]
 fn repeated_failures_replace_each_other_and_not_the_good_revisions() {
-    assert_eq!(after_failures(3, 30, 6, None, |_| 0), [1, 2, 3, 31, 32, 33]);
-    assert_eq!(after_failures(6, 30, 6, None, |_| 0), [3, 4, 5, 6, 35, 36]);
-    assert_eq!(after_failures(6, 30, 6, Some(1), |_| 0), [1, 4, 5, 6, 35, 36]);
-    assert_eq!(after_failures(2, 30, 2, Some(1), |_| 0), [1, 2, 32], "the target stays above the limit");
+    assert_eq!(after_failures(3, 30, 6, None), [1, 2, 3, 31, 32, 33]);
+    assert_eq!(after_failures(6, 30, 6, None), [3, 4, 5, 6, 35, 36]);
+    assert_eq!(after_failures(6, 30, 6, Some(1)), [1, 4, 5, 6, 35, 36]);
+    assert_eq!(after_failures(2, 30, 2, Some(1)), [1, 2, 32], "the target stays above the limit");
 }
 
 #[test]
-fn a_few_failed_revisions_stay_if_only_they_list_an_object() {
-    assert_eq!(after_failures(3, 30, 6, None, |it| u32::from(it == 4)), [1, 2, 3, 4, 32, 33]);
-    assert_eq!(after_failures(10, 30, 10, None, |it| it), [6, 7, 8, 9, 10, 36, 37, 38, 39, 40]);
+fn an_object_that_only_pruned_revisions_list_is_carried_forward() {
+    let object = |name| serde_json::json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}});
+    let objects = ["a", "b", "c"].map(|it| ObjectRef::of(&object(it)).expect("named"));
+    let [a, b, c] = &objects;
+    let revision = |number, status, object| RevisionObjects { number, status, objects: vec![object] };
+    let history =
+        [revision(1, Superseded, b), revision(2, Deployed, a), revision(3, Failed, b), revision(4, Failed, c)];
+    assert_eq!(carried_forward(&history, &[1], &objects), []);
+    assert_eq!(carried_forward(&history, &[3], &objects), objects[1..2]);
+    assert_eq!(carried_forward(&history, &[3, 4], &objects), objects[1..]);
 }
 
 #[test]

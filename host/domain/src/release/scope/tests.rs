@@ -112,3 +112,19 @@ fn replaced_and_removed_keys_change_and_new_and_empty_ones_do_not() {
         ["removed", "replaced"].map(|key| GuardedWrite::ChangeSecretKey { object: object(), key: key.to_owned() });
     assert_eq!(secret_changes(&plan, [(&object(), &before)]), expected.into());
 }
+
+#[test]
+fn only_shown_revisions_and_the_own_failed_attempts_are_pruned() {
+    let base = BaseRevision { number: 3, is_deployed: true, first_deployed: None, owner: ReleaseOwner::Operator };
+    let scope = PlanScope {
+        release: "shop/db".to_owned(),
+        applied_by: ReleaseOwner::Operator,
+        base: Some(base),
+        inputs: InputDigests::default(),
+        permissions: BTreeSet::new(),
+        writes: [GuardedWrite::PruneRevision { revision: 1 }].into(),
+    };
+    let allows = |number, status| scope.allows_pruning(&RevisionObjects { number, status, objects: Vec::new() });
+    assert!(allows(1, ReleaseStatus::Superseded) && allows(4, ReleaseStatus::Failed));
+    assert!(!allows(2, ReleaseStatus::Failed) && !allows(4, ReleaseStatus::Superseded));
+}

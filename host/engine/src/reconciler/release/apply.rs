@@ -143,6 +143,7 @@ pub(super) async fn deploy(
         cluster = cluster.expecting_first_revision();
     }
     let cluster = cluster.with_revision_fence(release.gate.fence.clone());
+    let cluster = cluster.with_confirmed_plan(gate::confirmed_plan(&release.env, intent, plan.action).cloned());
     unrecorded::begin_release(&release.packages).await;
     Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;
     let result = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options)).await;
