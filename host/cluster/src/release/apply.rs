@@ -58,7 +58,7 @@ impl Run<'_> {
             before = after_hook.as_ref();
         }
         let object = &*with_creator(self.application(), target, object, before);
-        let mut anew = false;
+        let mut recreated = false;
         match before {
             None if policies.contains(&ResourcePolicy::SkipCreate) => {
                 return Ok(Ended::left("its resource policy says that it is not created"));
@@ -74,23 +74,24 @@ impl Run<'_> {
                     && target.gvk.kind != "CustomResourceDefinition" =>
             {
                 self.delete_and_wait(step, target, live).await?;
-                (before, anew) = (None, true);
+                before = None;
+                recreated = true;
             }
             _ => {}
         }
         let resized;
         if volumes::may_be_resized(self.plan, target, object, before) {
             resized = Box::pin(self.resize_volumes(step, target, object, before)).await?;
-            anew |= uid(before) != uid(resized.as_ref());
+            recreated |= uid(before) != uid(resized.as_ref());
             before = resized.as_ref();
         }
         let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable) || is_job(target);
-        let may_be_made_anew = asked && !policies.contains(&ResourcePolicy::SkipRecreate);
+        let may_recreate = asked && !policies.contains(&ResourcePolicy::SkipRecreate);
         let applied = match directives.replicas_on_creation {
-            Some(replicas) => self.apply_replicas(step, target, object, before, replicas, may_be_made_anew).await?,
-            None => self.bring(step, target, object, before, may_be_made_anew).await?,
+            Some(replicas) => self.apply_replicas(step, target, object, before, replicas, may_recreate).await?,
+            None => self.bring(step, target, object, before, may_recreate).await?,
         };
-        let outcome = if anew { Outcome::Recreated } else { applied.0 };
+        let outcome = if recreated { Outcome::Recreated } else { applied.0 };
         if self.cluster.awaits_first_consumer(&applied.1).await {
             // Without the object, the readiness step has nothing to wait for. A workload that needs the PVC has its own.
             return Ok(Ended::of(outcome));
@@ -107,18 +108,18 @@ impl Run<'_> {
         object: &Value,
         before: Option<&Value>,
         replicas: u32,
-        anew: bool,
+        may_recreate: bool,
     ) -> Result<(Outcome, Value), ReleaseError> {
         let mut object = object.clone();
         let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut) else {
-            return self.bring(step, target, &object, before, anew).await;
+            return self.bring(step, target, &object, before, may_recreate).await;
         };
         if before.is_some() {
             spec.remove("replicas");
-            return self.bring(step, target, &object, before, anew).await;
+            return self.bring(step, target, &object, before, may_recreate).await;
         }
         spec.insert("replicas".to_owned(), replicas.into());
-        let (outcome, created) = self.apply_object(step, target, &object, None, anew).await?;
+        let (outcome, created) = self.apply_object(step, target, &object, None, may_recreate).await?;
         let resource = self.served(target).await?;
         let at = Target { resource: &resource, object: target };
         let after = self.cluster.hold_initial_replicas(&at, &created, replicas).await?;
@@ -153,14 +154,14 @@ impl Run<'_> {
         target: &ObjectRef,
         object: &Value,
         before: Option<&Value>,
-        anew: bool,
+        may_recreate: bool,
     ) -> Result<(Outcome, Value), ReleaseError> {
         if let Some(before) = before
             && let Some(live) = self.unchanged(target, object, before).await?
         {
             return Ok((Outcome::Unchanged, live));
         }
-        self.apply_object(step, target, object, before, anew).await
+        self.apply_object(step, target, object, before, may_recreate).await
     }
 
     /// The live object if an apply would change nothing about it. What was seen before a hook ran or a while ago is looked
@@ -183,7 +184,7 @@ impl Run<'_> {
         Ok(live.filter(|live| changes_nothing(object, live, manager)))
     }
 
-    /// Applies one object; `before` is what was there, and `anew` says that it may be deleted and made anew if it cannot
+    /// Applies one object; `before` is what was there, and `may_recreate` says that it may be recreated if it cannot
     /// be changed. Fields of other managers are taken or left as the rules say.
     pub(super) async fn apply_object(
         &self,
@@ -191,7 +192,7 @@ impl Run<'_> {
         target: &ObjectRef,
         object: &Value,
         before: Option<&Value>,
-        anew: bool,
+        may_recreate: bool,
     ) -> Result<(Outcome, Value), ReleaseError> {
         let resource = self.served(target).await?;
         let at = Target { resource: &resource, object: target };
@@ -260,7 +261,7 @@ impl Run<'_> {
             } else if let Some(conflict) = error.field_conflict(target) {
                 (wanted, force) = self.settle(&at, &conflict, &wanted).await?;
             } else if let (Some(live), true) = (checked.as_deref(), is_immutable(&error)) {
-                if !anew {
+                if !may_recreate {
                     return Err(ReleaseError::Immutable { target: Box::new(target.clone()), source: error });
                 }
                 self.delete_and_wait(step, target, live).await?;
@@ -339,7 +340,7 @@ impl Run<'_> {
     }
 }
 
-/// A Job is made anew without being asked: what it did is done, and its new form has to run.
+/// A Job is recreated without being asked: what it did is done, and its new form has to run.
 pub(crate) fn is_job(target: &ObjectRef) -> bool {
     target.gvk.kind == "Job" && target.gvk.group == "batch"
 }

@@ -81,9 +81,9 @@ impl Run<'_> {
             }
             let Some(live) = self.cluster.get_in(&at).await? else {
                 match self.cluster.resolve_anew(&target.gvk).await {
-                    Ok(anew) if anew.api == resource.api => return Ok(Ended::of(Outcome::Done)),
+                    Ok(current) if current.api == resource.api => return Ok(Ended::of(Outcome::Done)),
                     // It was looked for under a version that is not served.
-                    anew => resolved = anew,
+                    current => resolved = current,
                 }
                 continue;
             };
@@ -101,7 +101,7 @@ impl Run<'_> {
         Ok(Ended::left("it was replaced by another object"))
     }
 
-    /// Deletes what is to be made anew, and waits until it is gone. It is known to have our label.
+    /// Deletes an object that is about to be recreated, and waits until it is gone. It is known to have our label.
     pub(super) async fn delete_and_wait(
         &self,
         step: StepId,
