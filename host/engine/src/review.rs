@@ -47,6 +47,9 @@ pub struct Review {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub source: Option<PlanSource>,
+    /// The Secrets in which the release keeps its own state while the plan runs, each as `Secret/NAME`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bookkeeping: Vec<String>,
     /// The writes that a confirmation of this plan covers.
     #[serde(skip)]
     pub writes: BTreeSet<GuardedWrite>,
@@ -64,6 +67,7 @@ impl Review {
             pruned_revisions: Vec::new(),
             changed_secret_keys: Vec::new(),
             deleted_data: Vec::new(),
+            bookkeeping: Vec::new(),
             source: None,
         };
         for write in writes {

@@ -51,7 +51,7 @@ fn state_secret(application: &ApplicationId, set: &ObjectRef) -> ObjectRef {
     ObjectRef {
         gvk: core_kind("Secret"),
         namespace: application.namespace().to_owned(),
-        name: format!("barbless.resize.{}.{}.{}", application.label(), set.namespace, set.name),
+        name: volumes::state_secret_name(application, set),
     }
 }
 

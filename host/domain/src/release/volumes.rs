@@ -10,7 +10,7 @@ use super::conflict::{self, Rule, Settled};
 use super::data_loss::{claim_ordinal, is_scaled_by_other};
 use super::live_difference::quantity;
 use super::{BadAnnotation, DeletePolicy, Directives, Ownership, Plan, ReleaseAction, ResourcePolicy};
-use crate::identity::{Gvk, ObjectRef};
+use crate::identity::{ApplicationId, Gvk, ObjectRef};
 
 #[cfg(test)]
 mod tests;
@@ -42,6 +42,12 @@ pub struct CannotShrink {
 #[must_use]
 pub fn is_stateful_set(gvk: &Gvk) -> bool {
     gvk.group == "apps" && gvk.kind == "StatefulSet"
+}
+
+/// The name of the Secret that has the [`ReplacedSet`] while a StatefulSet is replaced.
+#[must_use]
+pub fn state_secret_name(application: &ApplicationId, set: &ObjectRef) -> String {
+    format!("barbless.resize.{}.{}.{}", application.label(), set.namespace, set.name)
 }
 
 /// Whether a manifest asks for its PVCs to grow.

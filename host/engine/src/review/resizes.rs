@@ -38,14 +38,26 @@ fn acts_before(plan: &Plan, set: &ReleaseObject, foreseen: &[Foreseen]) -> Vec<(
             && plan.objects().all(|rendered| rendered.target != it.target)
     };
     let growing = Vec::from_iter(objects().filter(grows).map(|it| short(&it.target)));
-    let recreated = objects().find(|it| it.target == set.target && matches!(it.outlook, PlannedChange::Recreated(_)));
-    let live = recreated.and_then(|it| it.before.as_ref());
     let mut acts = Vec::new();
     if !growing.is_empty() {
         acts.push((GROW.to_owned(), growing));
     }
-    if live.is_some_and(|live| volumes::needs_replacement(plan.action, &set.object, live) == Ok(true)) {
+    if is_replaced(plan, set, foreseen) {
         acts.push((ORPHAN.to_owned(), vec![short(&set.target)]));
     }
     acts
+}
+
+fn is_replaced(plan: &Plan, set: &ReleaseObject, foreseen: &[Foreseen]) -> bool {
+    let is_recreated = |it: &&Foreseen| {
+        it.role == Role::Object && it.target == set.target && matches!(it.outlook, PlannedChange::Recreated(_))
+    };
+    let live = foreseen.iter().find(is_recreated).and_then(|it| it.before.as_ref());
+    live.is_some_and(|live| volumes::needs_replacement(plan.action, &set.object, live) == Ok(true))
+}
+
+/// The names of the Secrets that hold the state of each replaced StatefulSet.
+pub(crate) fn state_secrets(plan: &Plan, foreseen: &[Foreseen]) -> Vec<String> {
+    let sets = plan.objects().filter(|it| volumes::is_stateful_set(&it.target.gvk) && is_replaced(plan, it, foreseen));
+    sets.map(|it| volumes::state_secret_name(&plan.application, &it.target)).collect()
 }

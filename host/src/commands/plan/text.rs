@@ -35,6 +35,10 @@ pub(crate) fn print(review: &Review, colour: bool) -> String {
     page.hooks(document);
     page.steps(document);
     page.objects(document);
+    if !review.bookkeeping.is_empty() {
+        page.text.push('\n');
+        page.line("", &format!("temporary bookkeeping of the release: {}", review.bookkeeping.join(", ")));
+    }
     page.section("permissions", &review.permissions);
     page.section("attachments", &review.attachments);
     let pruned = Vec::from_iter(review.pruned_revisions.iter().map(|it| format!("revision {it}")));

@@ -87,6 +87,7 @@ async fn a_command_finishes_a_run_that_was_cut_off_after_any_write() {
         let _server = env.serve(env.api.router()).await;
         let plan = run(&env, &format!("{install} --dry-run"), 0).await;
         assert!(plan.contains("ConfigMap/second"), "{created}: {plan}");
+        assert!(plan.contains(&format!("bookkeeping of the release: Secret/{UNRECORDED}\n")), "{plan}");
         run(&env, install, 0).await;
         let word = word_of(&env, "web-config").await;
         assert_eq!(word.as_str().unwrap().len(), 36);
@@ -162,4 +163,21 @@ async fn an_uninstall_deletes_the_pods_of_an_interrupted_resize() {
         assert_eq!(running_pods(&env).await, ["db-debug"]);
         assert!(!json!(env.list("Secret", "").await).to_string().contains("barbless.resize."));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_names_the_secrets_that_let_the_next_process_continue() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    provision(&env, "db", 1).await;
+    write_chart(&env, &stateful_set(&env, "db", "1Gi").to_string());
+    assert!(!run(&env, "install web web --no-operator --yes", 0).await.contains("bookkeeping"));
+    let mut larger = stateful_set(&env, "db", "2Gi");
+    larger["metadata"]["annotations"] = json!({RESIZE: "data"});
+    write_chart(&env, &larger.to_string());
+    std::fs::write(env.path("word.js"), script(WORD)).unwrap();
+    let shown = run(&env, "plan web --no-operator --attach word.js -o json", 3).await;
+    let plan = serde_json::Deserializer::from_str(&shown).into_iter::<Value>().next().unwrap().unwrap();
+    let resize = format!("Secret/barbless.resize.web.{}.db", env.api.namespace());
+    assert_eq!(plan["bookkeeping"], json!([format!("Secret/{UNRECORDED}"), resize]));
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_cluster::Cluster;
+use barbless_cluster::{Cluster, Foreseen, UnrecordedValues};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
@@ -19,7 +19,7 @@ use crate::reconciler::environment::services::Services;
 use crate::redaction::Redactor;
 use crate::redaction::secrets::Secrets;
 use crate::report::Report;
-use crate::review::Review;
+use crate::review::{Review, resizes};
 use crate::run_store::shown;
 
 mod recorded;
@@ -149,6 +149,21 @@ impl Prediction {
         for corrected in foreseen.iter().filter(|it| run.corrected.contains(&it.target)) {
             writes.extend(live_secret_changes(std::slice::from_ref(corrected)));
         }
-        Ok(Self { review: Review::new(document, &writes), inputs, run, secrets })
+        let mut review = Review::new(document, &writes);
+        review.bookkeeping = bookkeeping(&run, &foreseen);
+        Ok(Self { review, inputs, run, secrets })
     }
+}
+
+/// See [`Review::bookkeeping`]. A hook that the dry run could not run may set values too.
+fn bookkeeping(run: &DryRun, foreseen: &[Foreseen]) -> Vec<String> {
+    let Some(planned) = &run.planned else { return Vec::new() };
+    let mut names = Vec::new();
+    if run.runs.iter().any(|it| it.changes_values) || !run.after.is_empty() {
+        names.push(UnrecordedValues::secret(&planned.plan.application).name);
+    }
+    if run.applies {
+        names.extend(resizes::state_secrets(&planned.plan, foreseen));
+    }
+    names.iter().map(|name| format!("Secret/{name}")).collect()
 }

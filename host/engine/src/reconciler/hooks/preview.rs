@@ -38,6 +38,8 @@ pub struct DryRunHook {
     pub before: Arc<Value>,
     /// The values after it.
     pub after: Arc<Value>,
+    /// Whether it changes the values or the outputs.
+    pub changes_values: bool,
     /// What it asked for, with what would come of it.
     pub operations: Vec<(Operation, PredictedResult)>,
     /// Secrets that went into it and turn up in what came of it.
@@ -75,6 +77,7 @@ pub(crate) async fn run(
     let (runner, package) = runner.of_hook(hook)?;
     let (runner, component) = (&runner, package.component(hook)?);
     let before = runner.packages.documents().values;
+    let outputs = runner.packages.patches().outputs();
     let mut operations = Box::pin(finish_interrupted(runner, &package, hook, data_check)).await;
     Box::pin(listing::follow_predicted_writes(&runner.bindings, &package, hook)).await?;
     // Not the seed of the run that follows, but the same in each plan: a plan that is made twice is the same twice.
@@ -111,8 +114,20 @@ pub(crate) async fn run(
     }
     let told = [told(&input, package.declaration(hook), &said), told_of_responses(&exchanges, &said)].concat();
     let after = runner.packages.documents().values;
-    let (hook, log) = (hook.to_owned(), outcome.log);
-    Ok(DryRunHook { hook, trigger, failure, waiting, log, before, after, operations, told })
+    let changes_values = before != after || outputs != runner.packages.patches().outputs();
+    let hook = hook.to_owned();
+    Ok(DryRunHook {
+        hook,
+        trigger,
+        failure,
+        waiting,
+        log: outcome.log,
+        before,
+        after,
+        changes_values,
+        operations,
+        told,
+    })
 }
 
 /// Predicts the operations of an interrupted run of the hook, and keeps its values if they would succeed.

@@ -244,7 +244,18 @@ impl Writer {
     }
 
     fn run(&mut self, run: &DryRunHook) -> HookPart {
-        let DryRunHook { hook, trigger, failure, log, before, after, operations, waiting: _, told: _ } = run;
+        let DryRunHook {
+            hook,
+            trigger,
+            failure,
+            log,
+            before,
+            after,
+            operations,
+            waiting: _,
+            told: _,
+            changes_values: _,
+        } = run;
         let mut lines: Vec<String> =
             log.iter().take(LOG_LINES_MAX).map(|line| self.secrets.mask_text(&line.to_string())).collect();
         if log.len() > LOG_LINES_MAX {
