@@ -5,24 +5,27 @@ use std::time::Duration;
 
 use crate::Cluster;
 
-/// An installation makes about half as many requests one after another.
-const DELAY_IN_WRITES: u32 = 50;
-const DELAY_MAX: Duration = Duration::from_secs(5);
+/// A small installation and the wait for its health take about as long as this many writes.
+const DELAY_IN_WRITES: u32 = 80;
+const DELAY_MAX: Duration = Duration::from_secs(8);
+const SAMPLES: usize = 5;
 
-/// How long the last two writes of an Application or Module took.
+/// How long the last writes of an Application or Module took.
 #[derive(Default)]
-pub(crate) struct WriteLatency(Mutex<[Duration; 2]>);
+pub(crate) struct WriteLatency(Mutex<[Duration; SAMPLES]>);
 
 impl WriteLatency {
     pub(crate) fn record(&self, latency: Duration) {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        *last = [last[1], latency];
+        last.rotate_right(1);
+        last[0] = latency;
     }
 
-    /// A single slow write does not count.
+    /// It follows the median, so single slow or fast writes do not count.
     fn delay(&self) -> Duration {
-        let last = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        last[0].min(last[1]).saturating_mul(DELAY_IN_WRITES).min(DELAY_MAX)
+        let mut last = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        last.sort_unstable();
+        last[SAMPLES / 2].saturating_mul(DELAY_IN_WRITES).min(DELAY_MAX)
     }
 }
 
@@ -42,10 +45,10 @@ mod tests {
     #[test]
     fn the_delay_follows_lasting_latency_up_to_a_limit() {
         let latency = WriteLatency::default();
-        let delays = [4, 4, 900, 4, 60, 60, 900, 900].map(|millis| {
+        let delays = [4, 4, 900, 4, 60, 60, 900, 900, 900].map(|millis| {
             latency.record(Duration::from_millis(millis));
             latency.delay().as_millis()
         });
-        assert_eq!(delays, [0, 200, 200, 200, 200, 3_000, 3_000, 5_000]);
+        assert_eq!(delays, [0, 0, 320, 320, 320, 4_800, 4_800, 4_800, 8_000]);
     }
 }

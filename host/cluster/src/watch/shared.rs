@@ -29,7 +29,7 @@ use crate::limits::{SHARED_WATCH_BACKLOG, SHARED_WATCH_GATHER, SHARED_WATCH_GROU
 use crate::request::label;
 
 /// The part of [`Cluster::batching_delay`] that lies between two lists for new members of a group. Their readiness waits for it.
-const NEWCOMER_DELAY_DIVISOR: u32 = 3;
+const NEWCOMER_DELAY_DIVISOR: u32 = 2;
 
 /// A selection, and the number of a group of applications.
 type Key = (WatchSpec, Option<usize>);
