@@ -197,8 +197,12 @@ pub(super) fn secret(record: &Record, target: &ObjectRef, payload: &str, now: Ti
 
 /// Gzip and base64 around the JSON: the value under `release`.
 pub(super) fn pack(document: &Map<String, Value>) -> std::io::Result<String> {
-    let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
-    packer.write_all(&serde_json::to_vec(document)?)?;
+    /// A smaller record is far from the size limit of a Secret, so speed matters more.
+    const BEST_FROM_BYTES: usize = 128 * 1024;
+    let json = serde_json::to_vec(document)?;
+    let level = if json.len() < BEST_FROM_BYTES { flate2::Compression::fast() } else { flate2::Compression::best() };
+    let mut packer = flate2::write::GzEncoder::new(Vec::new(), level);
+    packer.write_all(&json)?;
     Ok(STANDARD.encode(packer.finish()?))
 }
 
