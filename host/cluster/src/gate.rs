@@ -73,13 +73,6 @@ impl Cluster {
         Self { record_key: self.record_key.clone(), ..Self::new(client) }
     }
 
-    /// Internal. A connection that sends every write as a dry run. It verifies release records with the same key.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn for_dry_run(&self) -> Self {
-        Self { record_key: self.record_key.clone(), ..Self::new(crate::harmless(self.inner.plain.clone())) }
-    }
-
     /// A connection that impersonates a ServiceAccount. What the host writes about an application, which is its
     /// `Application` or `Module` and Events, it still writes as itself.
     #[must_use]

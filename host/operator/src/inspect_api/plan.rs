@@ -121,7 +121,7 @@ fn draft<'a>(
     let platform = watch::channel(shared.fleet.platform_for(id)).1;
     let sandbox = shared.services.sandbox.clone();
     let mut services =
-        Arc::unwrap_or_clone(Services::temporary(shared.cluster.for_dry_run(), sandbox, "plan", platform.clone()));
+        Arc::unwrap_or_clone(Services::temporary(shared.cluster.for_dry_runs(), sandbox, "plan", platform.clone()));
     services.library = shared.services.library.clone();
     let mut services = Arc::unwrap_or_clone(services.of(id.namespace(), &trust, platform));
     services.cluster = services.cluster.with_local_application(application);
