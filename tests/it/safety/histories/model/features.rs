@@ -33,6 +33,7 @@ pub(super) const USER_HISTORIES: &[&str] = &[
     "barbless retry",
     "barbless rollback",
     "barbless skip",
+    "barbless ui",
     "barbless uninstall",
     "barbless upgrade",
     "extension image-mirror",
@@ -57,12 +58,8 @@ pub(super) const USER_HISTORIES: &[&str] = &[
     "spec.update.windows",
 ];
 
-/// What has no step yet, and why.
-const NOT_PLAYED: &[(&str, &str)] = &[
-    ("barbless ui", "its actions call the code of approve, retry, rollback and skip; the model has no browser"),
-    ("spec.releaseChannel", "the field has no effect"),
-    ("spec.settingsVersion", "the field has no effect"),
-];
+/// The fields that are accepted and ignored.
+const WITHOUT_EFFECT: &[&str] = &["spec.releaseChannel", "spec.settingsVersion"];
 
 /// The commands that write to no cluster, or only to one in their own process.
 const OTHER_COMMANDS: &[&str] = &[
@@ -148,7 +145,7 @@ fn each_field_extension_and_writing_command_has_a_step() {
     let existing = [spec_fields(), writing_commands(), extensions()].concat();
     let existing = BTreeSet::from_iter(existing.iter().map(String::as_str));
     let played = OPERATOR_HISTORIES.iter().chain(USER_HISTORIES).copied();
-    let listed = BTreeSet::from_iter(played.chain(NOT_PLAYED.iter().map(|(name, _)| *name)));
+    let listed = BTreeSet::from_iter(played.chain(WITHOUT_EFFECT.iter().copied()));
     let missing = Vec::from_iter(existing.difference(&listed));
     assert!(missing.is_empty(), "add a step for each of {missing:?} to the model, and list it in this file");
     let gone = Vec::from_iter(listed.difference(&existing));

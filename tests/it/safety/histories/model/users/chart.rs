@@ -20,6 +20,8 @@ pub(super) const SHARED: &str = "shared";
 pub(super) const SWITCH: &str = "switch";
 /// The ConfigMap that [`ModeScript::SetsMode`] writes.
 const STAMP: &str = "stamp";
+/// A ConfigMap outside the release, which an inline hook deletes before an uninstall.
+pub(super) const SCRATCH: &str = "scratch";
 /// The CRD in `crds/`.
 pub(super) const CRD: &str = "gadgets.example.com";
 /// The start of the secret that users pass as a value. Its length is a multiple of three, so base64 keeps it a prefix.
@@ -30,12 +32,19 @@ pub(super) const RESTART_ANNOTATION: &str = "packages.deckhouse.io/restart-on-ch
 pub(super) const PASSWORD_SCRIPT: &str = r#"import { hook } from "barbless";
 hook("generate", { beforeHelm: 10 }, (ctx) => {
   if (ctx.values.get("/isGenerated")) return;
-  ctx.values.set("/password", crypto.randomUUID());
+  const password = crypto.randomUUID();
+  console.log(`generated ${password}`);
+  ctx.values.set("/password", password);
   ctx.values.set("/isGenerated", true);
 });"#;
 
 const SETS_MODE: &str = "ctx.values.set('/mode', 'debug'); \
     ctx.patches.createOrUpdate({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'stamp' }, data: { mode: 'debug' } });";
+
+const DELETE_SCRIPT: &str = r#"import { hook } from "barbless";
+hook("clean", { beforeDeleteHelm: 10 }, (ctx) => {
+  ctx.patches.delete({ apiVersion: "v1", kind: "ConfigMap", name: "scratch" });
+});"#;
 
 const NOTES: &str = "Log in with {{ .Values.password }} or {{ .Values.apiKey }}.";
 const VALUES: &str = "{word: none, password: unset, apiKey: none, mode: normal, dsn: none, region: none, shared: true}";
@@ -195,6 +204,11 @@ fn extension(name: &str, settings: &Value) -> Value {
     json!({"packageName": name, "packageVersion": "1.0.0", "settings": settings})
 }
 
+/// A patch that adds a key to the ConfigMap `config`.
+pub(super) fn config_patch(key: &str) -> Value {
+    json!({"target": {"kind": "ConfigMap", "name": "config"}, "patch": format!("data: {{{key}: text}}")})
+}
+
 fn resize(stateful_set: &str, size: &str) -> Value {
     extension("resize-volumes", &json!({"statefulSet": stateful_set, "size": size}))
 }
@@ -234,6 +248,8 @@ pub(super) struct Desired {
     /// The name of the inline hook that generates the password.
     pub(super) password_script: Option<&'static str>,
     pub(super) mode_script: Option<ModeScript>,
+    pub(super) has_delete_hook: bool,
+    pub(super) has_patch: bool,
     pub(super) extensions: BTreeSet<Extension>,
     /// How often the ConfigMap [`SOURCE`] was edited.
     pub(super) source_edits: usize,
@@ -286,10 +302,15 @@ impl Desired {
             let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["create", "patch"]});
             json!({"name": "mode", "script": script, "permissions": [permission]})
         });
+        let cleanup = self.has_delete_hook.then(|| {
+            let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["delete"]});
+            json!({"name": "cleanup", "script": DELETE_SCRIPT, "permissions": [permission]})
+        });
+        let hooks = Vec::from_iter([password, mode, cleanup].into_iter().flatten());
         let resizes = matches!(self.mistake, Some(Mistake::ResizeWithBadPatch | Mistake::ResizeNeighbour));
         let is_replaced = |it: &&Extension| resizes && **it == Extension::ResizeVolumes;
         let mut extensions = Vec::from_iter(self.extensions.iter().filter(|it| !is_replaced(it)).map(|it| it.entry()));
-        let mut patches = Vec::new();
+        let mut patches = Vec::from_iter(self.has_patch.then(|| config_patch("reviewed")));
         match self.mistake {
             Some(Mistake::ResizeWithBadPatch) => {
                 extensions.push(resize("db", "3Gi"));
@@ -298,7 +319,7 @@ impl Desired {
             Some(Mistake::ResizeNeighbour) => extensions.push(resize(NEIGHBOUR, "3Gi")),
             Some(Mistake::InvalidValue) | None => {}
         }
-        json!({"patches": patches, "hooks": Vec::from_iter(password.into_iter().chain(mode)), "extensions": extensions})
+        json!({"patches": patches, "hooks": hooks, "extensions": extensions})
     }
 
     /// The operator's configuration.
@@ -346,6 +367,7 @@ impl Desired {
             "dsn": if self.has(Extension::ValuesFromObject) { self.source_data()["dsn"].clone() } else { "none".into() },
             "region": if self.has_settings_from { "north" } else { "none" },
             "note": if self.has_edited_note { "edited" } else { "rendered" },
+            "reviewed": self.has_patch.then_some("text"),
             "unreviewed": null,
         });
         let web = json!({

@@ -12,7 +12,8 @@ use super::breakpoint::Breakpoint;
 use super::canaries::Outputs;
 use super::chart::{CRD, NEIGHBOUR, Objects};
 use super::journal::{Change, Journal};
-use super::terminal::{Finished, Process, Terminal};
+use super::terminal::{Finished, Process, Prompt, Terminal};
+use crate::operator::debug::web::WebUi;
 use crate::support::{PATIENCE, SECURE, eventually};
 
 const POLL: Duration = Duration::from_millis(50);
@@ -32,6 +33,8 @@ pub(super) struct Environment<'a> {
     pub(super) log: &'a mut Log,
     /// The request that was approved last in this step. The status may still show it.
     pub(super) approved: Option<Value>,
+    /// What `approve` has shown since the writes were last checked.
+    approved_plan: Option<String>,
     journal: Journal,
     operator_terminal: Terminal,
     operator: Option<Process>,
@@ -52,6 +55,7 @@ impl<'a> Environment<'a> {
             outputs,
             log,
             approved: None,
+            approved_plan: None,
             journal,
             operator_terminal,
             operator: None,
@@ -128,6 +132,7 @@ impl<'a> Environment<'a> {
                 // The operator may not have seen an earlier approval, or the last change, when it wrote the status.
                 if finished.code == Some(0) || finished.stderr.contains("NothingToApprove") {
                     self.approved = pending_approval(&now).cloned();
+                    self.approved_plan = (finished.code == Some(0)).then_some(finished.stdout);
                 } else if !finished.stderr.contains("RequestChanged") {
                     return Err(Violation::new("progress", format!("approve failed:\n{}", finished.output())));
                 }
@@ -140,6 +145,8 @@ impl<'a> Environment<'a> {
 
     /// Checks the writes since the last call. Without a state, each write is a violation.
     pub(super) fn check_writes(&mut self, states: &[Objects], plan: Option<&str>) -> Result<(), Violation> {
+        let approved = self.approved_plan.take();
+        let plan = plan.or(approved.as_deref());
         let changes = self.journal.take();
         let names = Vec::from_iter(changes.iter().map(Change::name));
         self.log.lines.push(format!("     changed: {names:?}"));
@@ -175,6 +182,26 @@ impl<'a> Environment<'a> {
     /// Returns the standard output.
     pub(super) async fn succeed(&mut self, arguments: Vec<String>) -> Result<String, Violation> {
         expect_success(self.run(arguments).await)
+    }
+
+    /// Runs a command until it asks for confirmation.
+    pub(super) async fn open_prompt(&mut self, arguments: &[String]) -> Result<Prompt, Violation> {
+        self.note_command(arguments);
+        let prompt = self.terminal.open_prompt(arguments).await;
+        prompt.map_err(|output| Violation::new("progress", format!("the command did not ask:\n{output}")))
+    }
+
+    pub(super) async fn start_ui(&mut self) -> WebUi {
+        let arguments = words("ui");
+        self.note_command(&arguments);
+        WebUi::of(&mut self.terminal.command(&arguments)).await
+    }
+
+    /// Sends an action as the page does. It must succeed.
+    pub(super) async fn act_in_ui(&mut self, ui: &WebUi, action: &Value) -> Result<(), Violation> {
+        let (status, answer) = ui.act(action).await;
+        self.outputs.add("the web UI", format!("{answer:#}"));
+        if status == 200 { Ok(()) } else { Err(Violation::new("progress", format!("the web UI answered {answer}"))) }
     }
 
     /// Kills a command after this many writes, unless it makes no more. Its exit code is then `None`.

@@ -2,6 +2,8 @@
 
 mod changes;
 mod interference;
+mod removal;
+mod rollbacks;
 mod routes;
 
 use std::collections::BTreeMap;
@@ -12,12 +14,12 @@ use serde_json::{Value, json};
 
 use super::super::cluster::Snapshot;
 use super::super::runner::{Log, Violation};
-use super::chart::{self, AWAITED, CRD, DELETE_HOOK, Desired, NEIGHBOUR, Objects, SOURCE};
+use super::chart::{self, AWAITED, Desired, NEIGHBOUR, Objects, SCRATCH, SOURCE};
 use super::environment::{Environment, words};
-use super::journal::is_in_plan;
 use super::registry::Registry;
 use super::steps::{self, Owner, Step};
 use crate::support::eventually;
+use rollbacks::RollbackTarget;
 use routes::Route;
 
 const REPOSITORIES: &str = "/apis/deckhouse.io/v1alpha1/packagerepositories";
@@ -35,7 +37,7 @@ pub(super) struct History<'a> {
     /// The number of changes so far.
     changes: usize,
     /// The revision before the last change, if the model can predict a rollback to it.
-    rollback_target: Option<(u32, Objects)>,
+    rollback_target: Option<RollbackTarget>,
     /// The UID of each PVC. A controller can delete one without a write of Barbless.
     claims: BTreeMap<String, Value>,
 }
@@ -87,6 +89,7 @@ impl<'a> History<'a> {
         self.env.cluster.send("POST", "/apis/storage.k8s.io/v1/storageclasses", &class).await;
         self.env.put_config_map(SOURCE, &self.desired.source_data()).await;
         self.env.put_config_map(AWAITED, &json!({})).await;
+        self.env.put_config_map(SCRATCH, &json!({})).await;
         self.env.apply_as_helm(chart::stateful_set(NEIGHBOUR)).await;
         if self.owner == Owner::Operator {
             self.env.start_operator().await;
@@ -136,6 +139,7 @@ impl<'a> History<'a> {
         match step {
             Step::KeepCrd(keeps) => next.kept_crd = keeps.then_some(next.version),
             Step::Version => next.version = 3 - next.version,
+            Step::DeleteHook => next.has_delete_hook = true,
             Step::Password(name) => next.password_script = name,
             Step::Mode(script) => next.mode_script = Some(script),
             Step::Attach(extension) => next.extensions.extend([extension]),
@@ -163,6 +167,9 @@ impl<'a> History<'a> {
             Step::Rename => return Box::pin(self.rename()).await,
             Step::Channel => return Box::pin(self.follow_channel()).await,
             Step::LateChange => return Box::pin(self.change_after_confirmation()).await,
+            Step::UiRollback => return Box::pin(self.roll_back_in_ui()).await,
+            Step::StaleApproval => return Box::pin(self.confirm_stale_approval()).await,
+            Step::StaleUninstall => return Box::pin(self.confirm_stale_uninstall()).await,
             Step::StalePrompt => return Box::pin(self.confirm_stale_prompt()).await,
             Step::HelmTakesObject => return Box::pin(self.lose_object_to_helm()).await,
             Step::TenantPatch => return Box::pin(self.upgrade_beside_pending_patch()).await,
@@ -189,36 +196,6 @@ impl<'a> History<'a> {
         self.rollback_target = None;
         let plan = self.env.succeed(self.apply_command("upgrade", &self.desired, "--yes --take-ownership")).await?;
         self.settle(&[self.desired.objects()], Some(&plan)).await
-    }
-
-    async fn eject(&mut self) -> Result<(), Violation> {
-        self.env.succeed(self.env.command("eject", "--yes")).await?;
-        self.env.check_writes(&[], None)
-    }
-
-    async fn uninstall(&mut self, runs_hook: bool) -> Result<(), Violation> {
-        let mut arguments = self.env.command("uninstall", "--yes");
-        match self.owner {
-            _ if runs_hook => {}
-            Owner::CommandLine => arguments.push("--no-hooks".to_owned()),
-            Owner::Operator => drop(self.env.succeed(self.env.command("skip", "--delete-hooks")).await?),
-        }
-        let plan = self.env.succeed(arguments).await?;
-        let installed = self.desired.objects();
-        let hook = Objects::from_iter(runs_hook.then(|| (DELETE_HOOK.to_owned(), json!({}))));
-        let mut kept = installed.clone();
-        kept.retain(|name, _| is_state_claim(name));
-        let deletes_claims = self.desired.version == chart::DELETING_VERSION;
-        if deletes_claims && let Some(name) = kept.keys().find(|it| !is_in_plan(&plan, "PersistentVolumeClaim", it)) {
-            return Err(Violation::new("writes were confirmed", format!("PVC {name} is not in this plan:\n{plan}")));
-        }
-        kept.insert(CRD.to_owned(), installed[CRD].clone());
-        let is_gone = |now: &Snapshot| {
-            let mut predicted = installed.keys().filter(|it| !(deletes_claims && is_state_claim(it)));
-            predicted.all(|it| now.objects.contains_key(it) == kept.contains_key(it))
-        };
-        self.env.wait_for("the removal of the objects", is_gone).await?;
-        self.env.check_writes(&[installed, hook, kept], Some(&plan))
     }
 }
 

@@ -35,6 +35,14 @@ pub(super) enum Step {
     Mistake(Mistake),
     /// Rolls the last change back, and then makes another one.
     Rollback,
+    /// Rolls back in the web UI, after a confirmation that somebody else has overtaken.
+    UiRollback,
+    /// Attaches a hook that deletes an object before an uninstall.
+    DeleteHook,
+    /// Confirms the prompt of `approve` after a tenant has replaced the patch that it showed.
+    StaleApproval,
+    /// Confirms the prompt of `uninstall` after somebody else has made an upgrade.
+    StaleUninstall,
     /// Confirms a prompt after somebody else has made an upgrade.
     StalePrompt,
     /// Applies a saved plan after somebody else has made an upgrade.
@@ -87,6 +95,9 @@ const SEQUENCES: &[&[Step]] = {
         &[LateChange],
         &[StalePrompt],
         &[StalePlan],
+        &[StaleUninstall],
+        &[StaleApproval, UiRollback],
+        &[DeleteHook],
         &[HelmTakesObject],
         &[TenantPatch],
         &[TenantApplication],
@@ -97,8 +108,8 @@ impl Step {
     fn is_possible(self, owner: Owner, seed: u64) -> bool {
         use Step::*;
         match self {
-            DeleteAwaited | EditObject | SettingsFrom | ResourceRequests | Rollback | TenantPatch | LateChange
-            | RequireMirror(_) | Rename | Restart => owner == Owner::Operator,
+            DeleteAwaited | EditObject | SettingsFrom | ResourceRequests | Rollback | TenantPatch | StaleApproval
+            | UiRollback | LateChange | RequireMirror(_) | Rename | Restart => owner == Owner::Operator,
             Channel => has_registry(seed),
             TenantApplication | TakeOver => owner == Owner::CommandLine,
             _ => true,

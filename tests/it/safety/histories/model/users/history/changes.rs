@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 
 use super::super::super::cluster::{Snapshot, collection};
 use super::super::super::runner::Violation;
-use super::super::chart::{self, AWAITED, CRD, Desired, Extension, Mistake, NEIGHBOUR, SOURCE};
+use super::super::chart::{self, AWAITED, Desired, Extension, Mistake, NEIGHBOUR, SOURCE};
 use super::super::environment::{expect_failure, is_observed};
 use super::super::journal::is_in_plan;
 use super::super::steps::Owner;
 use super::routes::Route;
-use super::{CHANNEL, History, difference, is_state_claim};
+use super::{CHANNEL, History, difference};
 use crate::support::eventually;
 
 impl History<'_> {
@@ -95,24 +95,6 @@ impl History<'_> {
         self.env.check_writes(&[], None)?;
         self.change_word(Route::Git).await?;
         self.rollback_target = None;
-        Ok(())
-    }
-
-    pub(super) async fn roll_back(&mut self) -> Result<(), Violation> {
-        if self.rollback_target.is_none() {
-            self.change_word(Route::Git).await?;
-        }
-        let (revision, mut objects) = self.rollback_target.take().unwrap();
-        // Volumes do not shrink, and CRDs are not rolled back.
-        objects.extend(self.desired.objects().into_iter().filter(|(name, _)| is_state_claim(name) || name == CRD));
-        self.env.succeed(self.env.command("rollback", &format!("{revision} --wait"))).await?;
-        self.env.wait_for("the objects of that revision", |now| difference(now, &objects).is_none()).await?;
-        self.env.check_writes(&[self.desired.objects(), objects.clone()], None)?;
-
-        let next = self.next();
-        self.env.patch_spec(&next.spec()).await;
-        self.settle(&[objects, next.objects()], None).await?;
-        self.desired = next;
         Ok(())
     }
 

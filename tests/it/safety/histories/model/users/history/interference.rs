@@ -3,8 +3,9 @@
 use barbless_cluster::Cluster;
 use serde_json::json;
 
+use super::super::super::cluster::Snapshot;
 use super::super::super::runner::Violation;
-use super::super::chart::{Desired, NEIGHBOUR, SHARED, SWITCH};
+use super::super::chart::{Desired, NEIGHBOUR, SHARED, SWITCH, config_patch};
 use super::super::environment::{config_map, expect_failure, pending_approval};
 use super::super::steps::Owner;
 use super::History;
@@ -13,13 +14,52 @@ use super::routes::Route;
 impl History<'_> {
     pub(super) async fn confirm_stale_prompt(&mut self) -> Result<(), Violation> {
         let stale = self.next();
-        let arguments = self.apply_command("upgrade", &stale, "");
-        let prompt = self.env.terminal.open_prompt(&arguments).await.map_err(|it| Violation::new("progress", it))?;
+        self.confirm_after_upgrade(self.apply_command("upgrade", &stale, "")).await
+    }
+
+    pub(super) async fn confirm_stale_uninstall(&mut self) -> Result<(), Violation> {
+        self.confirm_after_upgrade(self.env.command("uninstall", "")).await
+    }
+
+    async fn confirm_after_upgrade(&mut self, arguments: Vec<String>) -> Result<(), Violation> {
+        let prompt = self.env.open_prompt(&arguments).await?;
         let next = Desired { version: 3 - self.desired.version, ..self.next() };
         self.change(next, Route::Command).await?;
-        let finished = self.env.record("upgrade", prompt.confirm().await);
+        let finished = self.env.record(&arguments[0], prompt.confirm().await);
         self.env.check_writes(&[], None)?;
         expect_failure(&finished)
+    }
+
+    /// In the end, the web UI approves the patch that was shown first.
+    pub(super) async fn confirm_stale_approval(&mut self) -> Result<(), Violation> {
+        let next = Desired { has_patch: true, ..self.next() };
+        self.env.patch_spec(&next.spec()).await;
+        let first = self.env.wait_for("the request for approval", |now| pending_approval(now).is_some()).await?;
+        let approvals = self.env.approvals().await;
+        let prompt = self.env.open_prompt(&self.env.command("approve", "")).await?;
+        self.env.patch_spec(&json!({"patches": [config_patch("unreviewed")]})).await;
+        let is_replaced = |now: &Snapshot| pending_approval(now).is_some_and(|it| Some(it) != pending_approval(&first));
+        self.env.wait_for("another request", is_replaced).await?;
+        let finished = self.env.record("approve", prompt.confirm().await);
+        if self.env.approvals().await != approvals {
+            return Err(Violation::new("writes were confirmed", "approve confirmed a request that was replaced"));
+        }
+        expect_failure(&finished)?;
+        self.env.check_writes(&[], None)?;
+
+        self.env.patch_spec(&next.spec()).await;
+        self.env.wait_for("the first request", |now| pending_approval(now) == pending_approval(&first)).await?;
+        let ui = self.env.start_ui().await;
+        let name = self.env.name;
+        let review = ui.get(&format!("/api/ui/review?application={name}"), "scope").await;
+        self.env.outputs.add("the web UI", format!("{review:#}"));
+        let scope = &review["plan"]["review"]["scope"];
+        let action = json!({"application": name, "action": "approve", "id": review["id"], "scope": scope});
+        self.env.act_in_ui(&ui, &action).await?;
+        self.env.approved = pending_approval(&first).cloned();
+        self.change(next, Route::Git).await?;
+        self.rollback_target = None;
+        Ok(())
     }
 
     pub(super) async fn apply_stale_plan(&mut self) -> Result<(), Violation> {
@@ -70,8 +110,7 @@ impl History<'_> {
     }
 
     pub(super) async fn upgrade_beside_pending_patch(&mut self) -> Result<(), Violation> {
-        let patch = json!({"target": {"kind": "ConfigMap", "name": "config"}, "patch": "data: {unreviewed: text}"});
-        self.env.patch_spec(&json!({"patches": [patch]})).await;
+        self.env.patch_spec(&json!({"patches": [config_patch("unreviewed")]})).await;
         self.env.wait_for("the request for approval", |now| pending_approval(now).is_some()).await?;
         let approvals = self.env.approvals().await;
         let next = self.next();

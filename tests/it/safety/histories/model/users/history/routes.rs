@@ -7,6 +7,7 @@ use super::super::super::runner::{Violation, is_selected};
 use super::super::chart::{self, Desired, ModeScript, Objects};
 use super::super::environment::{expect_success, words};
 use super::super::steps::{Owner, Step};
+use super::rollbacks::RollbackTarget;
 use super::{History, difference};
 
 const PLAN_HAS_CHANGES: i32 = 3;
@@ -66,7 +67,7 @@ impl History<'_> {
             Route::Killed(writes) => Some(Box::pin(self.kill_command(&next, &states, writes)).await?),
         };
         self.settle(&states, plan.as_deref()).await?;
-        self.rollback_target = Some((revision, self.desired.objects()));
+        self.rollback_target = Some(RollbackTarget { revision, objects: self.desired.objects() });
         self.desired = next;
         Ok(())
     }

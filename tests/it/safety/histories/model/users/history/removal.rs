@@ -1,0 +1,48 @@
+//! The ends of a history.
+
+use serde_json::json;
+
+use super::super::super::cluster::Snapshot;
+use super::super::super::runner::Violation;
+use super::super::chart::{self, CRD, DELETE_HOOK, Objects, SCRATCH};
+use super::super::journal::is_in_plan;
+use super::super::steps::Owner;
+use super::{History, is_state_claim};
+
+impl History<'_> {
+    pub(super) async fn eject(&mut self) -> Result<(), Violation> {
+        self.env.succeed(self.env.command("eject", "--yes")).await?;
+        self.env.check_writes(&[], None)
+    }
+
+    pub(super) async fn uninstall(&mut self, runs_hook: bool) -> Result<(), Violation> {
+        let mut arguments = self.env.command("uninstall", "--yes");
+        match self.owner {
+            _ if runs_hook => {}
+            Owner::CommandLine => arguments.push("--no-hooks".to_owned()),
+            Owner::Operator => drop(self.env.succeed(self.env.command("skip", "--delete-hooks")).await?),
+        }
+        let plan = self.env.succeed(arguments).await?;
+        let installed = self.desired.objects();
+        let deletes_scratch = runs_hook && self.desired.has_delete_hook;
+        let of_hooks = runs_hook.then_some(DELETE_HOOK).into_iter().chain(deletes_scratch.then_some(SCRATCH));
+        let of_hooks = Objects::from_iter(of_hooks.map(|name| (name.to_owned(), json!({}))));
+        let mut kept = installed.clone();
+        kept.retain(|name, _| is_state_claim(name));
+        let deletes_claims = self.desired.version == chart::DELETING_VERSION;
+        if deletes_claims && let Some(name) = kept.keys().find(|it| !is_in_plan(&plan, "PersistentVolumeClaim", it)) {
+            return Err(Violation::new("writes were confirmed", format!("PVC {name} is not in this plan:\n{plan}")));
+        }
+        kept.insert(CRD.to_owned(), installed[CRD].clone());
+        let is_gone = |now: &Snapshot| {
+            let mut predicted = installed.keys().filter(|it| !(deletes_claims && is_state_claim(it)));
+            predicted.all(|it| now.objects.contains_key(it) == kept.contains_key(it))
+        };
+        let now = self.env.wait_for("the removal of the objects", is_gone).await?;
+        if deletes_scratch && now.objects.contains_key(SCRATCH) {
+            return Err(Violation::new("objects follow from the spec", "the delete hook did not run"));
+        }
+        self.env.log.coverage.extend(deletes_scratch.then_some("delete hook"));
+        self.env.check_writes(&[installed, of_hooks, kept], Some(&plan))
+    }
+}

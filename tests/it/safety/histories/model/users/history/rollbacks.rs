@@ -1,0 +1,103 @@
+//! Rolls the last change back, with the command or in the web UI, and then makes another one.
+
+use barbless_domain::request::ROLLBACK_TO;
+use serde_json::{Value, json};
+
+use super::super::super::cluster::Snapshot;
+use super::super::super::runner::Violation;
+use super::super::chart::{CRD, Objects};
+use super::routes::Route;
+use super::{History, difference, is_state_claim};
+
+/// A revision, and the objects that a rollback to it must restore.
+pub(super) struct RollbackTarget {
+    pub(super) revision: u32,
+    pub(super) objects: Objects,
+}
+
+impl History<'_> {
+    pub(super) async fn roll_back(&mut self) -> Result<(), Violation> {
+        let target = self.take_rollback_target().await?;
+        let before = self.env.snapshot().await;
+        let revision = target.revision;
+        let plan = self.env.succeed(self.env.command("rollback", &format!("{revision} --dry-run -o json"))).await?;
+        self.env.check_writes(&[], None)?;
+        let shown = self.env.succeed(self.env.command("rollback", &format!("{revision} --wait"))).await?;
+        self.check_rollback(&target, &before, &serde_json::from_str(&plan).unwrap(), Some(&shown)).await?;
+        self.end_rollback(target).await
+    }
+
+    /// The first confirmation comes after somebody else's change, and must be refused.
+    pub(super) async fn roll_back_in_ui(&mut self) -> Result<(), Violation> {
+        let target = self.take_rollback_target().await?;
+        let ui = self.env.start_ui().await;
+        let revision = target.revision;
+        let name = self.env.name;
+        let path =
+            format!("/api/v1/namespaces/default/applications/{name}/history?revision={revision}&planRollback=true");
+        let action = |plan: &Value| {
+            let scope = &plan["review"]["scope"];
+            json!({"application": name, "action": "rollback", "revision": revision, "from": plan["from"], "scope": scope})
+        };
+        let stale = ui.get(&path, "review").await["items"][0].take();
+        self.change_word(Route::Git).await?;
+        let (status, answer) = ui.act(&action(&stale)).await;
+        if status < 400 {
+            return Err(Violation::new("writes were confirmed", format!("a stale plan was accepted: {answer}")));
+        }
+        self.env.check_writes(&[], None)?;
+
+        let before = self.env.snapshot().await;
+        let plan = ui.get(&path, "review").await["items"][0].take();
+        self.env.outputs.add("the web UI", format!("{stale:#}{answer:#}{plan:#}"));
+        self.env.act_in_ui(&ui, &action(&plan)).await?;
+        self.check_rollback(&target, &before, &plan, None).await?;
+        self.end_rollback(target).await
+    }
+
+    async fn take_rollback_target(&mut self) -> Result<RollbackTarget, Violation> {
+        if self.rollback_target.is_none() {
+            self.change_word(Route::Git).await?;
+        }
+        let mut target = self.rollback_target.take().unwrap();
+        // Volumes do not shrink, and CRDs are not rolled back.
+        target
+            .objects
+            .extend(self.desired.objects().into_iter().filter(|(name, _)| is_state_claim(name) || name == CRD));
+        Ok(target)
+    }
+
+    /// `plan` is the document of the dry run, and `shown` the text that the command printed.
+    async fn check_rollback(
+        &mut self,
+        target: &RollbackTarget,
+        before: &Snapshot,
+        plan: &Value,
+        shown: Option<&str>,
+    ) -> Result<(), Violation> {
+        let is_done =
+            |now: &Snapshot| now.annotation(ROLLBACK_TO).is_none() && difference(now, &target.objects).is_none();
+        let after = self.env.wait_for("the objects of that revision", is_done).await?;
+        self.env.check_writes(&[self.desired.objects(), target.objects.clone()], shown)?;
+        let kept = after.revisions();
+        let pruned = Vec::from_iter(before.revisions().into_keys().filter(|it| !kept.contains_key(it)));
+        let predicted = plan["review"]["prunedRevisions"].as_array().cloned().unwrap_or_default();
+        if predicted != pruned {
+            return Err(Violation::new(
+                "plan",
+                format!("the plan prunes {predicted:?}, the rollback pruned {pruned:?}"),
+            ));
+        }
+        self.env.log.coverage.extend((!pruned.is_empty()).then_some("rollback that prunes revisions"));
+        Ok(())
+    }
+
+    async fn end_rollback(&mut self, target: RollbackTarget) -> Result<(), Violation> {
+        let next = self.next();
+        self.env.patch_spec(&next.spec()).await;
+        self.settle(&[target.objects, next.objects()], None).await?;
+        self.desired = next;
+        self.rollback_target = None;
+        Ok(())
+    }
+}
