@@ -103,6 +103,10 @@ impl<'a> History<'a> {
             Box::pin(history.take_with_sequel(steps::create(rng, &history.model), STEPS_AFTER_EJECT, rng)).await?;
         }
         let ending = if rng.bool() {
+            // With approvals, which the model gives to no patch, none is applied.
+            if rng.u8(..3) > 0 && history.is_possible(Action::Grant(GrantRule::Wide)) {
+                Box::pin(history.take(Action::Grant(GrantRule::Wide), Disruption::None)).await?;
+            }
             let second = if rng.bool() { Patches::RemoveClaims } else { Patches::MatchNothing };
             [Patches::Annotate, second].map(|it| (Action::Attach(it), STEPS_WITH_PATCHES))
         } else {
