@@ -29,12 +29,13 @@ pub(super) const CANARY: &str = "Canary";
 pub(super) const HISTORY_LIMIT: u32 = 5;
 pub(super) const RESTART_ANNOTATION: &str = "packages.deckhouse.io/restart-on-change";
 
+/// The name of its value does not say that it is a secret.
 pub(super) const PASSWORD_SCRIPT: &str = r#"import { hook } from "barbless";
 hook("generate", { beforeHelm: 10 }, (ctx) => {
   if (ctx.values.get("/isGenerated")) return;
   const password = crypto.randomUUID();
   console.log(`generated ${password}`);
-  ctx.values.set("/password", password);
+  ctx.values.set("/login", password);
   ctx.values.set("/isGenerated", true);
 });"#;
 
@@ -46,8 +47,8 @@ hook("clean", { beforeDeleteHelm: 10 }, (ctx) => {
   ctx.patches.delete({ apiVersion: "v1", kind: "ConfigMap", name: "scratch" });
 });"#;
 
-const NOTES: &str = "Log in with {{ .Values.password }} or {{ .Values.apiKey }}.";
-const VALUES: &str = "{word: none, password: unset, apiKey: none, mode: normal, dsn: none, region: none, shared: true}";
+const NOTES: &str = "Log in with {{ .Values.login }} or {{ .Values.apiKey }}.";
+const VALUES: &str = "{word: none, login: unset, apiKey: none, mode: normal, dsn: none, region: none, shared: true}";
 const TEMPLATE: &str = r#"
 apiVersion: v1
 kind: ConfigMap
@@ -65,7 +66,7 @@ apiVersion: v1
 kind: Secret
 metadata: {name: login}
 data:
-  value: {{ .Values.password | b64enc | quote }}
+  value: {{ .Values.login | b64enc | quote }}
 ---
 apiVersion: v1
 kind: Secret
