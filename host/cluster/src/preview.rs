@@ -12,6 +12,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
 use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
 use barbless_domain::release::spec::is_create_only;
+use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Plan, ReleaseObject, ResourcePolicy, check_definition, defined_by,
     is_kept, is_permanent, stale, why_kept,
@@ -452,7 +453,14 @@ impl Look<'_> {
                 }
                 seen.before = Some(live);
             }
-            Live::Absent(_) => seen.outlook = gone("it is already deleted"),
+            Live::Absent(_) => {
+                // The Pods of an interrupted resize are still to be deleted.
+                let has_pods = is_stateful_set(&target.gvk)
+                    && self.cluster.replaced_set(self.application, target).await?.is_some();
+                if !has_pods {
+                    seen.outlook = gone("it is already deleted");
+                }
+            }
             Live::NotServed => seen.outlook = gone("the cluster no longer serves its kind"),
         }
         Ok(seen)

@@ -56,8 +56,8 @@ fn is_replaced(plan: &Plan, set: &ReleaseObject, foreseen: &[Foreseen]) -> bool 
     live.is_some_and(|live| volumes::needs_replacement(plan.action, &set.object, live) == Ok(true))
 }
 
-/// The names of the Secrets that hold the state of each replaced StatefulSet.
+/// The Secrets that hold the state of the replaced StatefulSets, each as `Secret/NAME`.
 pub(crate) fn state_secrets(plan: &Plan, foreseen: &[Foreseen]) -> Vec<String> {
     let sets = plan.objects().filter(|it| volumes::is_stateful_set(&it.target.gvk) && is_replaced(plan, it, foreseen));
-    sets.map(|it| volumes::state_secret_name(&plan.application, &it.target)).collect()
+    sets.map(|it| format!("Secret/{}", volumes::state_secret_name(&plan.application, &it.target))).collect()
 }

@@ -158,7 +158,7 @@ async fn an_uninstall_deletes_the_pods_of_an_interrupted_resize() {
 
         let _server = env.serve(env.api.router()).await;
         let plan = run(&env, "uninstall web --no-operator --dry-run", 0).await;
-        assert!(plan.contains("StatefulSet"), "{plan}");
+        assert!(plan.contains("- delete StatefulSet.apps"), "{plan}");
         run(&env, "uninstall web --no-operator --yes", 0).await;
         assert_eq!(running_pods(&env).await, ["db-debug"]);
         assert!(!json!(env.list("Secret", "").await).to_string().contains("barbless.resize."));

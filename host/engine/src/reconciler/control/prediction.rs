@@ -160,10 +160,10 @@ fn bookkeeping(run: &DryRun, foreseen: &[Foreseen]) -> Vec<String> {
     let Some(planned) = &run.planned else { return Vec::new() };
     let mut names = Vec::new();
     if run.runs.iter().any(|it| it.changes_values) || !run.after.is_empty() {
-        names.push(UnrecordedValues::secret(&planned.plan.application).name);
+        names.push(format!("Secret/{}", UnrecordedValues::secret(&planned.plan.application).name));
     }
     if run.applies {
         names.extend(resizes::state_secrets(&planned.plan, foreseen));
     }
-    names.iter().map(|name| format!("Secret/{name}")).collect()
+    names
 }

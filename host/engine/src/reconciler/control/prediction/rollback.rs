@@ -18,7 +18,7 @@ use crate::reconciler::environment::into_failure;
 use crate::reconciler::release::Release;
 use crate::reconciler::release::rollback::preview;
 use crate::redaction::revisions::RevisionMask;
-use crate::review::Review;
+use crate::review::{Review, resizes};
 
 /// The rollback that a plan is wanted of.
 pub struct RollbackRequest<'a> {
@@ -73,7 +73,8 @@ pub(crate) async fn predict(
         let (before, after) = mask.mask_objects(before.as_ref(), after.as_ref());
         object.difference = difference::of(before.as_ref(), after.as_ref(), &mut budget);
     }
-    let review = Review::new(document, &preview.writes);
+    let mut review = Review::new(document, &preview.writes);
+    review.bookkeeping = resizes::state_secrets(&preview.plan, &preview.foreseen);
     let scope = recorded.scope(id, ReleaseOwner::Operator, &review);
     Ok(RollbackPrediction {
         review: ScopedReview::new(review, scope),
