@@ -514,6 +514,7 @@ impl App {
         // operator can ask for another attempt, and for one without the delete hooks.
         if self.removing {
             let is_retried = changes.is_some_and(|it| it.may_unblock)
+                || old.as_ref().is_some_and(|old| old.requests.confirmation != new.requests.confirmation)
                 || old.is_some_and(|old| old.requests.skip_delete_hooks != new.requests.skip_delete_hooks);
             if is_retried || skips_changed {
                 self.lifecycle.hurry();

@@ -1,5 +1,8 @@
 //! The operator stays within the plan that the user of a command has confirmed.
 
+use barbless_cluster::{Record, SeenApplication};
+use barbless_domain::application::Confirmation;
+use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
 use barbless_domain::request::CONFIRMED_PLAN;
 use serde_json::{Value, json};
 
@@ -57,4 +60,33 @@ async fn an_upgrade_that_leaves_the_spec_returns_once_its_plan_is_applied() {
     env.send("POST", "api/v1", "configmaps", &switch).await.unwrap();
     run(&env, &upgrade, 0).await;
     assert_eq!(env.config_map("extra").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_leaves_an_object_that_became_part_of_the_release_after_its_plan() {
+    let (env, _running) = with_operator(&[]).await;
+    let namespace = format!("--operator-namespace {}", env.api.namespace());
+    run(&env, &format!("install web packages/web --yes {}", operator_flags(&env)), 0).await;
+    let application = env.wait_for_application("web", "the confirmation is used", |it| !is_confirmed(it)).await;
+
+    // As a command leaves it whose plan had no objects.
+    let mut input = SeenApplication::parse(&application).unwrap().input();
+    input.observed.is_deleting = true;
+    let scope = PlanScope {
+        release: format!("{}/web", env.api.namespace()),
+        applied_by: ReleaseOwner::Operator,
+        base: env.cluster.latest_release(&env.id("web")).await.unwrap().as_ref().map(Record::as_base),
+        inputs: InputDigests::default(),
+        permissions: [].into(),
+        writes: [].into(),
+    };
+    let annotation = Confirmation::annotation(&input, &scope, jiff::Timestamp::now());
+    env.cluster.annotate_application(&env.id("web"), CONFIRMED_PLAN, annotation.as_deref()).await.unwrap();
+    env.cluster.delete_application(&env.id("web")).await.unwrap();
+    let is_stopped = |it: &Value| it["status"].to_string().contains("would also delete ConfigMap");
+    env.wait_for_application("web", "stopped", is_stopped).await;
+    assert_eq!(env.config_map("web-config").await["metadata"]["name"], "web-config");
+
+    run(&env, &format!("uninstall web --yes {namespace}"), 0).await;
+    assert_eq!(env.config_map("web-config").await, Value::Null);
 }

@@ -105,7 +105,9 @@ impl Changes {
         } else if new.release() != old.release() {
             // The running apply may be waiting for something that the new spec does not wait for.
             Some(Reaction::Reschedule(Cause::RetryRequested))
-        } else if confirmation.is_some() && *confirmation != old.requests.confirmation {
+        } else if confirmation.as_ref().is_some_and(|it| !it.is_for_uninstall())
+            && *confirmation != old.requests.confirmation
+        {
             // Only a reconciliation that began after it may remove it.
             Some(Reaction::Reschedule(Cause::RetryRequested))
         } else if *take_over && !old.requests.take_over && !is_module {

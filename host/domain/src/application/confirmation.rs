@@ -1,6 +1,7 @@
 //! The plan that the user of a command has confirmed, as the command passes it to the operator in an annotation.
 //!
 //! It only restricts. It holds for the request that it was made for, and the operator removes it after the next reconciliation.
+//! That of an uninstall stays until the Application is gone.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ pub struct Confirmation {
 }
 
 /// What somebody can change in order to ask for something else.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct ConfirmedRequest {
     generation: i64,
@@ -35,11 +36,17 @@ struct ConfirmedRequest {
     version: String,
     rollback_to: Option<u32>,
     options: String,
+    is_uninstall: bool,
 }
 
 impl ConfirmedRequest {
     fn of(input: &ApplicationInput) -> Self {
+        if input.observed.is_deleting {
+            // A deletion increases the generation, and follows no other request from then on.
+            return Self { is_uninstall: true, ..Self::default() };
+        }
         Self {
+            is_uninstall: false,
             generation: input.observed.generation,
             version: input.version().to_owned(),
             rollback_to: input.rollback_to(),
@@ -57,7 +64,7 @@ struct Annotation {
 }
 
 impl Confirmation {
-    /// The annotation for a plan. `input` is the Application as it is about to be stored. `None` if the plan is too large.
+    /// The annotation for a plan. `input` is the Application as it is about to be stored, or deleted. `None` if the plan is too large.
     ///
     /// Everybody who may read the Application reads it, so it has no digest of the values or attachments.
     #[must_use]
@@ -79,6 +86,12 @@ impl Confirmation {
     #[must_use]
     pub fn id(&self) -> &str {
         &self.id
+    }
+
+    /// Whether it is for the deletion of the Application, which the command requests next.
+    #[must_use]
+    pub fn is_for_uninstall(&self) -> bool {
+        self.request.is_uninstall
     }
 
     /// The confirmed plan, unless somebody has asked for something else since.

@@ -6,9 +6,9 @@ use barbless_api::crd::CrdPolicy;
 
 use super::{ApplicationInput, Retention};
 use crate::event::Failure;
-use crate::release::Plan;
 use crate::release::conflict::{self, Rule};
 use crate::release::scope::PlanScope;
+use crate::release::{Plan, ReleaseAction};
 
 /// For how long an application is reconciled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -46,11 +46,12 @@ impl Intent {
         self.input.observed.is_deleting || self.input.observed.recorded.suspension_step.is_some()
     }
 
-    /// The plan that a command has confirmed for this input. It does not restrict an uninstall or a repair.
+    /// The plan that a command has confirmed for this input. It does not restrict a suspension or a repair.
     #[must_use]
-    pub fn confirmed_plan(&self) -> Option<&Arc<PlanScope>> {
+    pub fn confirmed_plan(&self, action: ReleaseAction) -> Option<&Arc<PlanScope>> {
         let confirmation = self.input.requests.confirmation.as_ref()?;
-        confirmation.scope_for(&self.input).filter(|_| !self.is_uninstalling() && !self.is_change_waiting)
+        let is_other_work = action == ReleaseAction::Uninstall || self.is_uninstalling() || self.is_change_waiting;
+        confirmation.scope_for(&self.input).filter(|_| confirmation.is_for_uninstall() || !is_other_work)
     }
 
     /// Whether `spec.autoRollback` asked for the rollback to this revision.

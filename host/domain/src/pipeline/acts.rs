@@ -163,7 +163,7 @@ impl App {
 
     /// Removes the confirmation of a plan at the end of a run. If that fails, the next run tries again.
     fn clear_confirmation(&mut self) -> Option<Act> {
-        let id = self.input()?.requests.confirmation.as_ref()?.id().to_owned();
+        let id = self.input()?.requests.confirmation.as_ref().filter(|it| !it.is_for_uninstall())?.id().to_owned();
         let is_cleared = self.used_confirmation.replace(id.clone()).is_some_and(|it| it == id);
         (!is_cleared).then(|| Act::effect(Effect::ClearApproval { ticket: self.ticket(), id }))
     }

@@ -185,7 +185,7 @@ pub(crate) fn confirmed_plan<'a>(
     intent: &'a Intent,
     action: ReleaseAction,
 ) -> Option<&'a Arc<PlanScope>> {
-    env.instance.confirmed.as_ref().or_else(|| intent.confirmed_plan().filter(|_| action != ReleaseAction::Uninstall))
+    env.instance.confirmed.as_ref().or_else(|| intent.confirmed_plan(action))
 }
 
 /// What happens if an operation of this kind destroys data.

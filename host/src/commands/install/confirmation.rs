@@ -19,9 +19,7 @@ pub(super) fn check_saved(request: &Request<'_>, preview: &Preview) -> Result<()
 pub(in crate::commands) fn for_operator(application: &Value, shown: &PlanScope) -> Result<Option<String>, Report> {
     let annotation = Confirmation::annotation(&release::parse(application)?.input(), shown, jiff::Timestamp::now());
     if annotation.is_none() {
-        output::tell(
-            "warning: the plan is too large for an annotation, so the operator compares only a loss of data with it",
-        );
+        output::tell("warning: the plan is too large for an annotation, so the operator is not bound to it");
     }
     Ok(annotation)
 }

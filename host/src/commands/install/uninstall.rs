@@ -8,14 +8,14 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::{self, PlanScope};
 use barbless_domain::release::{HelmHook, HookEvent};
-use barbless_domain::request::SKIP_DELETE_HOOKS;
+use barbless_domain::request::{CONFIRMED_PLAN, SKIP_DELETE_HOOKS};
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
 
 use self::preview::{LocalUninstall, UninstallPlan};
 use super::release::{self, Reconciler, Release};
-use super::{ask, operator, standalone, terminal};
+use super::{ask, ask_if_allowed, confirmation, operator, standalone, terminal};
 use crate::cli::Uninstall;
 use crate::commands::debug::Session;
 use crate::source::{self, Resolved};
@@ -122,15 +122,38 @@ async fn through_operator(session: &Session, args: &Uninstall, release: &Release
     if spec != live["spec"] || !annotations.is_empty() {
         ask(session, session.cluster.replace_spec(live, &spec, &annotations)).await?;
     }
-    ask(session, session.cluster.delete_for_user(live)).await?;
     let mut deleted = live.clone();
     deleted["metadata"]["deletionTimestamp"] = jiff::Timestamp::now().to_string().into();
+    Box::pin(bind_operator(session, release, &deleted, &plan)).await?;
+    if let Err(report) = ask(session, session.cluster.delete_for_user(live)).await {
+        // It would hold up a later deletion. If it stays, the status of that deletion names it.
+        ask(session, session.cluster.annotate_application(&release.id, CONFIRMED_PLAN, None)).await.ok();
+        return Err(report);
+    }
     Box::pin(operator::follow(session, release, &deleted, None, None, args.timeout)).await?;
     let is_kept = ask(session, session.cluster.release_history(&release.id)).await.is_ok_and(|it| !it.is_empty());
     output::print(&match is_kept || is_unadopted {
         true => format!("\n{release}: the Application is deleted, and the release stays\n"),
         false => format!("\n{release} is uninstalled\n"),
     })
+}
+
+/// Has the operator delete only what a complete plan has shown. Another plan replaces an earlier confirmation with none.
+async fn bind_operator(
+    session: &Session,
+    release: &Release,
+    deleted: &Value,
+    plan: &UninstallPlan,
+) -> Result<(), Report> {
+    let annotation = if plan.is_complete { confirmation::for_operator(deleted, &plan.scope)? } else { None };
+    if annotation.is_none() && deleted["metadata"]["annotations"][CONFIRMED_PLAN].is_null() {
+        return Ok(());
+    }
+    let write = session.cluster.annotate_application(&release.id, CONFIRMED_PLAN, annotation.as_deref());
+    if ask_if_allowed(session, write).await?.is_none() {
+        output::tell("warning: you may not patch the Application, so the operator is not bound to this plan");
+    }
+    Ok(())
 }
 
 async fn in_this_process(session: &Session, args: &Uninstall, release: &Release, last: &Record) -> Result<(), Report> {

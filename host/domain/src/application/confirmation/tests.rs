@@ -31,7 +31,8 @@ fn a_confirmation_holds_only_for_the_request_that_it_was_made_for() {
     assert_eq!(scope.writes, shown(1).writes);
     assert_eq!(scope.inputs.package, "files");
 
-    let changes: [fn(&mut ApplicationInput); 5] = [
+    let changes: [fn(&mut ApplicationInput); 6] = [
+        |it| it.observed.is_deleting = true,
         |it| it.observed.generation += 1,
         |it| it.spec.package_version = "1.1.0".to_owned(),
         |it| it.requests.rollback_to = Some(1),

@@ -131,7 +131,7 @@ fn a_confirmation_starts_one_reconciliation_which_removes_it() {
     };
     let text = Confirmation::annotation(world.app.input().unwrap(), &scope, jiff::Timestamp::UNIX_EPOCH).unwrap();
     world.send(input(desired("1.0.0"), |it| it.requests.confirmation = Confirmation::read(&text)));
-    assert_eq!(world.app.intent().confirmed_plan().map(|it| &**it), Some(&scope));
+    assert_eq!(world.app.intent().confirmed_plan(crate::release::ReleaseAction::Upgrade).map(|it| &**it), Some(&scope));
     world.settle();
     assert!(world.take_log().ends_with(&["afterHelm a", "ClearApproval"].map(String::from)));
 

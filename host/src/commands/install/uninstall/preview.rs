@@ -37,6 +37,8 @@ pub(super) struct UninstallPlan {
     /// `None` if the release stays, or cannot be read.
     review: Option<Review>,
     pub(super) scope: PlanScope,
+    /// Whether it has everything that the uninstall would delete.
+    pub(super) is_complete: bool,
 }
 
 impl UninstallPlan {
@@ -45,7 +47,7 @@ impl UninstallPlan {
         let reconciler = if is_of_operator { "through the operator" } else { "without an operator" };
         let mut review = scoped.to_review();
         review.document.cluster = terminal::cluster_name(session, reconciler);
-        Self { review: Some(review), scope: scoped.scope }
+        Self { review: Some(review), scope: scoped.scope, is_complete: true }
     }
 
     /// The plan that deletes only the Application, as far as is known.
@@ -58,7 +60,7 @@ impl UninstallPlan {
             permissions: BTreeSet::new(),
             writes: BTreeSet::new(),
         };
-        Self { review: None, scope }
+        Self { review: None, scope, is_complete: false }
     }
 
     pub(super) fn show(&self, args: &Uninstall) -> Result<(), Report> {
@@ -88,7 +90,8 @@ pub(super) async fn of_application(
         LocalUninstall { reconciler: Reconciler::Operator, package: None, grants: Grants::AsAsked, runs_hooks: false };
     let mut plan = Box::pin(local.plan(session, args, release)).await?;
     let work = release.history.last().and_then(Record::identity).and_then(|it| it.uninstall_work);
-    if let Some(review) = plan.review.as_mut().filter(|_| work != Some(UninstallWork::Nothing)) {
+    plan.is_complete = work == Some(UninstallWork::Nothing);
+    if let Some(review) = plan.review.as_mut().filter(|_| !plan.is_complete) {
         review.document.notes.push(format!(
             "the package's delete hooks and the purge of orphanResources are not previewed, because the operator made no plan: {why}"
         ));
