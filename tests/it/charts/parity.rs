@@ -328,11 +328,9 @@ async fn the_history_is_limited_with_and_without_an_operator() {
         assert_eq!(revisions(release).await, ["2", "3"]);
         let plan =
             run(&env, &format!("plan packages/web --name {release} --set step=4 --history-max 1 -o json"), 3).await;
-        assert_eq!(
-            serde_json::from_str::<Value>(&plan).unwrap()["prunedRevisions"],
-            json!([2]),
-            "the deployed one stays"
-        );
+        // The standard error follows the document.
+        let plan: Value = serde_json::Deserializer::from_str(&plan).into_iter().next().unwrap().unwrap();
+        assert_eq!(plan["prunedRevisions"], json!([2]), "the deployed one stays");
     }
     env.cluster
         .annotate_application(&env.id("managed"), barbless_domain::request::ROLLBACK_TO, Some("2"))
