@@ -86,7 +86,7 @@ async fn a_command_finishes_a_run_that_was_cut_off_after_any_write() {
 
         let _server = env.serve(env.api.router()).await;
         let plan = run(&env, &format!("{install} --dry-run"), 0).await;
-        assert!(plan.contains("ConfigMap/second"), "{created}: {plan}");
+        assert!(plan.contains(&format!("ConfigMap {}/second", env.api.namespace())), "{created}: {plan}");
         assert!(plan.contains(&format!("bookkeeping of the release: Secret/{UNRECORDED}\n")), "{plan}");
         run(&env, install, 0).await;
         let word = word_of(&env, "web-config").await;
@@ -126,6 +126,12 @@ async fn a_run_whose_operation_is_rejected_leaves_no_values() {
     assert_eq!(word_of(&env, "web-config").await, word_of(&env, "first").await);
 }
 
+/// Writes the chart `web` with only this object.
+fn write_set(env: &OperatorEnv, set: &Value) {
+    write_chart(env, "");
+    std::fs::write(env.path("web/templates/all.yaml"), set.to_string()).unwrap();
+}
+
 async fn running_pods(env: &OperatorEnv) -> Vec<Value> {
     let pods = env.list("Pod", "app=db").await.into_iter().filter(|it| it["metadata"]["deletionTimestamp"].is_null());
     pods.map(|it| it["metadata"]["name"].clone()).collect()
@@ -137,7 +143,7 @@ async fn an_uninstall_deletes_the_pods_of_an_interrupted_resize() {
         let env = OperatorEnv::new().await;
         provision(&env, "db", 1).await;
         let mut set = stateful_set(&env, "db", "1Gi");
-        write_chart(&env, &set.to_string());
+        write_set(&env, &set);
         let server = env.serve(env.api.router()).await;
         run(&env, "install web web --no-operator --yes", 0).await;
         drop(server);
@@ -147,7 +153,7 @@ async fn an_uninstall_deletes_the_pods_of_an_interrupted_resize() {
 
         let mut larger = stateful_set(&env, "db", "2Gi");
         larger["metadata"]["annotations"] = json!({RESIZE: "data"});
-        write_chart(&env, &larger.to_string());
+        write_set(&env, &larger);
         let router = cut_after(&env, "DELETE", "/statefulsets/db", &["/statefulsets"]);
         run_cut_off(&env, router, "upgrade web web --no-operator --yes").await;
         assert_eq!(env.object("apps/v1", "StatefulSet", "db").await, Value::Null);
@@ -170,11 +176,11 @@ async fn a_plan_names_the_secrets_that_let_the_next_process_continue() {
     let env = OperatorEnv::new().await;
     let _server = env.serve(env.api.router()).await;
     provision(&env, "db", 1).await;
-    write_chart(&env, &stateful_set(&env, "db", "1Gi").to_string());
+    write_set(&env, &stateful_set(&env, "db", "1Gi"));
     assert!(!run(&env, "install web web --no-operator --yes", 0).await.contains("bookkeeping"));
     let mut larger = stateful_set(&env, "db", "2Gi");
     larger["metadata"]["annotations"] = json!({RESIZE: "data"});
-    write_chart(&env, &larger.to_string());
+    write_set(&env, &larger);
     std::fs::write(env.path("word.js"), script(WORD)).unwrap();
     let shown = run(&env, "plan web --no-operator --attach word.js -o json", 3).await;
     let plan = serde_json::Deserializer::from_str(&shown).into_iter::<Value>().next().unwrap().unwrap();
