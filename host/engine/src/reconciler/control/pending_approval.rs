@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Record, harmless};
+use barbless_cluster::Record;
 use barbless_domain::application::{ApplicationInput, Intent};
 use barbless_domain::attachment::policy::{AttachmentRequest, references};
 use barbless_domain::event::Failure;
@@ -38,7 +38,7 @@ impl Trial {
         let others = known.iter().filter(|it| it.attachments.is_empty() != assumed.attachments.is_empty());
         let approvals = others.chain([assumed]).cloned().collect();
         let instance = live.for_trial(ApprovalSource::fixed(&assumed.package_repository_name, approvals), purpose)?;
-        let cluster = Cluster::new(harmless(cluster.client().clone()));
+        let cluster = cluster.for_dry_runs();
         let temporary = Services::temporary(cluster, services.sandbox.clone(), "plan", services.platform.clone());
         let services = Arc::new(Services { library: services.library.clone(), ..Services::clone(&temporary) });
         let input = ApplicationInput::clone(&intent.input).for_preview();
