@@ -56,10 +56,9 @@ pub(super) async fn succeeded(
     let history = ask(session, session.cluster.release_history(&release.id)).await.unwrap_or_default();
     let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
     let revision = deployed.map(|it| format!(" as revision {}", it.revision)).unwrap_or_default();
-    output::print(&format!(
-        "\n{release}: {} {} is deployed{revision}\n",
-        request.manifest.name, request.manifest.version
-    ))?;
+    // An automatic update may have selected another version than the command was given.
+    let version = deployed.map_or_else(|| request.manifest.version.to_string(), |it| it.package.1.clone());
+    output::print(&format!("\n{release}: {} {version} is deployed{revision}\n", request.manifest.name))?;
     if let Some(record) = deployed.filter(|it| !request.args.hide_notes && !it.notes.trim().is_empty()) {
         let secrets = SecretSources { records: &history, known, ..SecretSources::default() }.secrets();
         let notes = secrets.mask_text(record.notes.trim());
