@@ -17,7 +17,7 @@ use super::super::runner::{Log, Violation};
 use super::chart::{self, AWAITED, Desired, NEIGHBOUR, Objects, SCRATCH, SOURCE};
 use super::environment::{Environment, words};
 use super::registry::Registry;
-use super::steps::{self, Owner, Step};
+use super::steps::{self, Ending, Owner, Step};
 use crate::support::eventually;
 use rollbacks::RollbackTarget;
 use routes::Route;
@@ -74,9 +74,9 @@ impl<'a> History<'a> {
             self.env.approved = None;
             Box::pin(self.take(step)).await?;
         }
-        match seed % 3 {
-            0 => Box::pin(self.eject()).await,
-            rest => Box::pin(self.uninstall(rest == 1)).await,
+        match steps::ending(seed) {
+            Ending::Eject => Box::pin(self.eject()).await,
+            ending => Box::pin(self.uninstall(ending == Ending::Uninstall)).await,
         }
     }
 

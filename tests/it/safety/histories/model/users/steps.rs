@@ -122,6 +122,22 @@ pub(super) fn first_owner(seed: u64) -> Owner {
     if seed.div_ceil(2).is_multiple_of(2) { Owner::Operator } else { Owner::CommandLine }
 }
 
+/// How a history ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    Eject,
+    Uninstall,
+    UninstallWithoutHooks,
+}
+
+pub(super) fn ending(seed: u64) -> Ending {
+    match seed % 3 {
+        0 => Ending::Eject,
+        1 => Ending::Uninstall,
+        _ => Ending::UninstallWithoutHooks,
+    }
+}
+
 /// Half of the histories that begin with an operator get the chart from a registry.
 pub(super) fn has_registry(seed: u64) -> bool {
     seed.div_ceil(2) % 4 == 2
@@ -149,5 +165,7 @@ pub(super) fn draw(rng: &mut Rng, seed: u64) -> Vec<Step> {
             owner = Owner::Operator;
         }
     }
+    let lacks_delete_hook = !steps.contains(&Step::DeleteHook) && is_selected(Step::DeleteHook) != Some(false);
+    steps.extend((lacks_delete_hook && ending(seed) == Ending::Uninstall).then_some(Step::DeleteHook));
     steps
 }
