@@ -341,7 +341,9 @@ impl Desired {
         let request = json!({"kind": "Deployment", "name": "web", "replicas": 2});
         let mut spec = self.attachments();
         spec["packageName"] = "shop".into();
-        spec["packageRepositoryName"] = self.repository.into();
+        if let Some(repository) = self.repository {
+            spec["packageRepositoryName"] = repository.into();
+        }
         spec["packageVersion"] = format!("{}.0.0", self.version).into();
         spec["settings"] = self.values();
         spec["settingsFrom"] = Value::from_iter(self.has_settings_from.then_some(source));

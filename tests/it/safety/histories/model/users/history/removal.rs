@@ -18,6 +18,10 @@ impl History<'_> {
     pub(super) async fn uninstall(&mut self, runs_hook: bool) -> Result<(), Violation> {
         let mut arguments = self.env.command("uninstall", "--yes");
         match self.owner {
+            Owner::CommandLine if runs_hook && self.desired.has_delete_hook => {
+                let package = chart::folder(self.env.packages, self.desired.version);
+                arguments.push(format!("--package={}", package.display()));
+            }
             _ if runs_hook => {}
             Owner::CommandLine => arguments.push("--no-hooks".to_owned()),
             Owner::Operator => drop(self.env.succeed(self.env.command("skip", "--delete-hooks")).await?),
