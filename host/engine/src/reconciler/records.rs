@@ -57,7 +57,7 @@ async fn history_on(cluster: &Cluster, env: &Environment, intent: &Intent) -> Re
 /// generated values.
 async fn labelled_history(cluster: &Cluster, env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
     let mut history = cluster.release_history(&env.id).await.map_err(cluster_failure)?;
-    if intent.input.requests.take_over && intent.mode == ReconcileMode::Continuous {
+    if (intent.input.requests.take_over || env.instance.is_preview()) && intent.mode == ReconcileMode::Continuous {
         // A preview has no key, and must read these records as the operator does.
         history.iter_mut().for_each(Record::disown_if_standalone);
     }

@@ -241,6 +241,11 @@ impl Instance {
         self.known_seed.map_or_else(Seed::fresh, Ok).map_err(|error| Code::NoRandomness.failure(error.to_string()))
     }
 
+    /// Whether it only plans or renders. Time stands still for those.
+    pub(crate) fn is_preview(&self) -> bool {
+        self.moment.is_some()
+    }
+
     /// The moment that hooks and templates see.
     pub(crate) fn now(&self) -> Time {
         self.moment.unwrap_or_else(now)

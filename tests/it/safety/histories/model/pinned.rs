@@ -75,3 +75,10 @@ fn a_rollback_that_holds_is_restored_with_the_permissions_of_its_version() {
     ];
     play(Origin::Empty, &steps, "plan with changes");
 }
+
+#[test]
+fn the_plan_refuses_a_release_of_the_command_line_without_a_take_over() {
+    let volumes = [true, false, true];
+    let create = Action::Create { version: 1, volumes, drift: "Correct", auto_rollback: false, take_over: false };
+    play(Origin::CommandLine, &[(create, Disruption::None)], "plan with a problem");
+}
