@@ -133,7 +133,7 @@ fn write_set(env: &OperatorEnv, set: &Value) {
 }
 
 async fn running_pods(env: &OperatorEnv) -> Vec<Value> {
-    let pods = env.list("Pod", "app=db").await.into_iter().filter(|it| it["metadata"]["deletionTimestamp"].is_null());
+    let pods = env.list("Pod", "").await.into_iter().filter(|it| it["metadata"]["deletionTimestamp"].is_null());
     pods.map(|it| it["metadata"]["name"].clone()).collect()
 }
 
@@ -148,7 +148,7 @@ async fn an_uninstall_deletes_the_pods_of_an_interrupted_resize() {
         run(&env, "install web web --no-operator --yes", 0).await;
         drop(server);
         let mut stranger = set["spec"]["template"].take();
-        stranger["metadata"]["name"] = "db-debug".into();
+        stranger["metadata"] = json!({"name": "db-7"});
         env.send("POST", "api/v1", "pods", &stranger).await.unwrap();
 
         let mut larger = stateful_set(&env, "db", "2Gi");
@@ -157,7 +157,7 @@ async fn an_uninstall_deletes_the_pods_of_an_interrupted_resize() {
         let router = cut_after(&env, "DELETE", "/statefulsets/db", &["/statefulsets"]);
         run_cut_off(&env, router, "upgrade web web --no-operator --yes").await;
         assert_eq!(env.object("apps/v1", "StatefulSet", "db").await, Value::Null);
-        assert_eq!(running_pods(&env).await, ["db-0", "db-debug"]);
+        assert_eq!(running_pods(&env).await, ["db-0", "db-7"]);
         if !has_deployed_revision {
             env.send("DELETE", "api/v1", "secrets/sh.helm.release.v1.web.v1", &json!({})).await.unwrap();
         }
@@ -166,7 +166,7 @@ async fn an_uninstall_deletes_the_pods_of_an_interrupted_resize() {
         let plan = run(&env, "uninstall web --no-operator --dry-run", 0).await;
         assert!(plan.contains("- delete StatefulSet.apps"), "{plan}");
         run(&env, "uninstall web --no-operator --yes", 0).await;
-        assert_eq!(running_pods(&env).await, ["db-debug"]);
+        assert_eq!(running_pods(&env).await, ["db-7"]);
         assert!(!json!(env.list("Secret", "").await).to_string().contains("barbless.resize."));
     }
 }
