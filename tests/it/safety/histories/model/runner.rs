@@ -1,5 +1,7 @@
 //! Plays the histories that the environment selects on several threads, and reports all that fail.
 
+#![expect(clippy::print_stdout, reason = "a run reports its progress and its failures")]
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, mpsc};
