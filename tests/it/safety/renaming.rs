@@ -121,6 +121,21 @@ async fn a_renamed_application_keeps_its_passwords_its_pvc_and_its_history() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn during_a_rename_a_command_finds_the_application_that_has_the_release() {
+    let env = env_with(OBJECTS).await;
+    let _server = env.serve(env.api.router()).await;
+    let _operator = env.operator(&[]).await;
+    let mut old = spec("first");
+    old["release"] = json!({"wait": false});
+    create(&env, "db", false, old).await;
+    applied(&env, "db", "first").await;
+    create(&env, "cache", true, spec("first")).await;
+    says(&env, "cache", "which still exists").await;
+    let plan = run(&env, &format!("uninstall db --dry-run --operator-namespace {}", env.api.namespace()), 0).await;
+    assert!(plan.contains(&format!("delete Application {}/db\n", env.api.namespace())), "{plan}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_chart_with_a_stateful_set_is_renamed_twice_without_a_new_generation() {
     let env = OperatorEnv::new().await;
     let _server = env.serve(env.api.router()).await;

@@ -74,7 +74,13 @@ impl Release {
         let mut forbidden = None;
         match ask(session, cluster.list(&crd::gvk("Application"), Some(namespace), "")).await {
             Ok(all) => {
-                let by_release = all.iter().find(|it| it["spec"]["release"]["name"] == name);
+                let has_release = |it: &&Value| match it["spec"]["release"]["name"].as_str() {
+                    Some(release_name) => release_name == name,
+                    None => it["metadata"]["name"] == name,
+                };
+                // During a rename, two Applications name the release. It belongs to the one that has installed it.
+                let by_release =
+                    all.iter().filter(has_release).min_by_key(|it| it["status"]["currentVersion"].is_null());
                 let by_name = || all.iter().find(|it| it["metadata"]["name"] == release.id.name());
                 (release.application, release.has_operator) = (by_release.or_else(by_name).cloned(), true);
                 release.neighbours = all;
