@@ -529,6 +529,8 @@ export interface Scheduling {
 export interface ScopedReview {
   /** Each attachment with its permissions. Only a release in a cluster has them. */
   attachments?: string[];
+  /** The Secrets in which the release keeps its own state while the plan runs, each as `Secret/NAME`. */
+  bookkeeping?: string[];
   /** The keys of Secrets that get another value or are removed, each as `Secret/NAME: KEY`. */
   changedSecretKeys?: string[];
   /** The PVCs, Namespaces and CRDs that are deleted, and the CRDs that lose fields. */
