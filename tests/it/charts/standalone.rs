@@ -198,7 +198,8 @@ async fn an_operator_adopts_the_release_only_when_asked_and_keeps_its_values() {
     let adopted =
         run(&env, &format!("upgrade web packages/web --take-ownership --repository local --yes {operator}"), 0).await;
     assert!(adopted.contains("deployed as revision 2"), "{adopted}");
-    let application = env.ready("web").await;
+    let application = env.object("deckhouse.io/v1alpha1", "Application", "web").await;
+    assert_eq!(application["metadata"]["name"], "web");
     assert!(!application["metadata"]["annotations"].to_string().contains("take-over"), "{application}");
     let listed = run(&env, "list -o wide --no-headers", 0).await;
     assert!(listed.lines().count() == 2 && !listed.contains("without an"), "only other and web: {listed}");
