@@ -421,6 +421,7 @@ impl Values {
         for entry in patches.entries.iter().take(CHANGES_MAX) {
             match values.refuse(&entry.change, patches.hidden_settings.contains_key(&entry.change.pointer)) {
                 None => kept.entries.push(entry.clone()),
+                Some(_) if values.merges_with_settings(&entry.change) => kept.entries.push(entry.clone()),
                 Some(_) if unfit.iter().any(|one| one.hook == entry.hook) => {}
                 Some(problem) => unfit.push(Unfit { hook: entry.hook.clone(), problems: vec![problem] }),
             }
@@ -580,6 +581,13 @@ impl Values {
         let declared = self.package.settings_schema.as_ref().is_some_and(|schema| schema.properties().contains(root));
         declared
             || (self.own.settings.get(root).is_some() && (!self.of_chart || helm::is_set(&self.own.settings, path)))
+    }
+
+    /// Whether a stored object has become the parent of a chart's setting. Its other members still apply.
+    fn merges_with_settings(&self, change: &ValuesChange) -> bool {
+        self.of_chart
+            && change.value.as_ref().is_some_and(Value::is_object)
+            && self.own.settings.pointer(&change.pointer).is_some_and(Value::is_object)
     }
 
     /// Why a change cannot be made whatever the document is.

@@ -105,6 +105,23 @@ async fn a_password_survives_other_scripts_without_an_operator() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_nested_password_survives_a_setting_beside_it() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    write_chart(&env, "");
+    std::fs::write(env.path("web/templates/all.yaml"), SECRET.replace("dbPassword", "db.password")).unwrap();
+    let body = r#"hook("make", { beforeHelm: 10 }, (ctx) => {
+      if (!ctx.values.get("/db/password")) ctx.values.set("/db/password", crypto.randomUUID());
+    });"#;
+    std::fs::write(env.path("gen.js"), script(body)).unwrap();
+    run(&env, "install web web --attach gen.js --no-operator --yes", 0).await;
+    let first = password(&env).await;
+    assert_eq!(first.len(), 36);
+    run(&env, "upgrade web web --set db.user=ada --no-operator --yes", 0).await;
+    assert_eq!(password(&env).await, first);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn other_values_start_empty_when_a_script_changes() {
     let (env, _operator) = start(&json!([]), "").await;
     create(&env, json!({"hooks": [inline("word", WORD)]})).await;

@@ -23,8 +23,6 @@ const GROWTH_MAX: usize = 8;
 pub struct Overwrite {
     /// Its JSON pointer.
     pub pointer: String,
-    /// The pointer of the stored change that has it.
-    change: String,
     previous: Value,
     new: Value,
     /// Whether the previous value stays if the new one is random.
@@ -52,13 +50,7 @@ impl Values {
             for (pointer, previous) in found {
                 let is_current = before.pointer(&pointer) == Some(previous);
                 let Some(new) = after.pointer(&pointer).filter(|it| is_current && *it != previous) else { continue };
-                overwrites.push(Overwrite {
-                    pointer,
-                    change: entry.change.pointer.clone(),
-                    previous: previous.clone(),
-                    new: new.clone(),
-                    is_protected,
-                });
+                overwrites.push(Overwrite { pointer, previous: previous.clone(), new: new.clone(), is_protected });
             }
         }
         overwrites
@@ -81,9 +73,8 @@ impl Values {
         let second = changed(&self.own.values, second_run).unwrap_or_default();
         overwrites.retain(|it| second.pointer(&it.pointer) != Some(&it.new));
         for rotation in overwrites.iter().filter(|it| !it.is_protected) {
-            if let Some(generated) = self.patches.provenance.generated.get_mut(&rotation.change) {
-                generated.is_rotated = true;
-            }
+            // `Provenance::replace` passes it on to the change that stores the new value.
+            self.patches.provenance.generated.entry(rotation.pointer.clone()).or_default().is_rotated = true;
         }
         overwrites.retain(|it| it.is_protected);
         overwrites

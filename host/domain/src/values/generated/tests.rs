@@ -139,3 +139,34 @@ fn values_that_were_stored_without_digests_stay_until_their_script_changes() {
     assert_eq!(attach(&restored(&patches), &[script("gen", "one")]).own()["mode"], "debug");
     assert_eq!(*attach(&restored(&patches), &[script("gen", "two")]).patches(), Patches::EMPTY);
 }
+
+/// The chart has no `db`, so the password is stored with its parent.
+fn nested() -> Values {
+    let mut values = restored(&Patches::EMPTY).apply_changes("h", &[set("/db/password", FIRST)]).unwrap();
+    values.mark_generated([&secret(FIRST)]);
+    values
+}
+
+#[test]
+fn a_nested_password_gives_way_only_to_its_own_setting() {
+    for (settings, expected) in [
+        (json!({"user": "ada"}), json!({"user": "ada", "password": FIRST})),
+        (json!({"password": "given"}), json!({"password": "given"})),
+        (json!("off"), json!("off")),
+    ] {
+        let before = nested();
+        let (after, _) = Values::restored(before.package, json!({"db": settings}), &before.patches, 10_000).unwrap();
+        assert_eq!(after.own()["db"], expected);
+    }
+}
+
+#[test]
+fn the_rotation_of_a_nested_password_is_noted_however_it_is_set() {
+    for change in [set("/db/password", "random-one"), set("/db", json!({"password": "random-one"}))] {
+        let changes = [change];
+        let mut values = nested();
+        values.judge_overwrites(values.overwrites("h", &changes), &[set("/db/password", "random-two")]);
+        let rotated = values.apply_changes("h", &changes).unwrap();
+        assert_eq!(rotated.patches().rotated_keys([&secret("random-one")], [&secret(FIRST)]).len(), 1, "{changes:?}");
+    }
+}
