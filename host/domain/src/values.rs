@@ -405,7 +405,8 @@ impl Values {
 
     /// The values of a package with what hooks set before: of an earlier process, or of an earlier version. That it was
     /// valid then says nothing, so what does not fit is left out: changes of settings one by one, and otherwise all that
-    /// a hook changed, because half of it may be worse than nothing. Also gives why, once for each hook that lost any.
+    /// a hook changed, because half of it may be worse than nothing. Its generated values stay if they fit by themselves.
+    /// Also gives why, once for each hook that lost any.
     ///
     /// # Errors
     /// As [`compute`] without any of it.
@@ -438,12 +439,16 @@ impl Values {
         }
         let mut fitting: BTreeSet<String> = BTreeSet::new();
         let mut best = None;
-        for hook in kept.hooks() {
+        for hook in patches.hooks() {
             fitting.insert(hook.to_owned());
             match with(kept.only_of(&fitting)) {
                 Ok(more) => best = Some(more),
                 Err(problems) => {
-                    fitting.remove(hook);
+                    kept = kept.with_only_generated_of(hook);
+                    match with(kept.only_of(&fitting)) {
+                        Ok(more) => best = Some(more),
+                        Err(_) => kept = kept.without(hook),
+                    }
                     unfit.retain(|one| one.hook != hook);
                     unfit.push(Unfit { hook: hook.to_owned(), problems });
                 }

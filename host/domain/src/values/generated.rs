@@ -120,6 +120,22 @@ impl Patches {
         next
     }
 
+    /// Carries over the generated changes of a hook, and drops its other ones.
+    pub(super) fn with_only_generated_of(&self, hook: &str) -> Self {
+        let mut next =
+            self.filtered(|it| it.hook != hook || self.provenance.generated.contains_key(&it.change.pointer));
+        next.set_carried_over(hook, true);
+        next
+    }
+
+    fn set_carried_over(&mut self, hook: &str, is_carried_over: bool) {
+        for entry in self.entries.iter().filter(|it| it.hook == hook) {
+            if let Some(generated) = self.provenance.generated.get_mut(&entry.change.pointer) {
+                generated.is_carried_over = is_carried_over;
+            }
+        }
+    }
+
     /// Internal. Takes these attachments for the authors of changes that were stored without a digest, as 0.1.2 did.
     pub fn attribute_to(&mut self, attachments: &[Resolved]) {
         if self.provenance.is_empty() && !self.entries.is_empty() {
@@ -217,12 +233,7 @@ impl Values {
     pub fn note_run(&mut self, hook: &str, trigger: &Trigger, operations: &[Operation]) {
         if *trigger == Trigger::Lifecycle(Stage::BeforeHelm) {
             // The hook has seen the values and left them alone. If it replaces one later, it means to.
-            let Patches { entries, provenance, .. } = &mut self.patches;
-            for entry in entries.iter().filter(|it| it.hook == hook) {
-                if let Some(generated) = provenance.generated.get_mut(&entry.change.pointer) {
-                    generated.is_carried_over = false;
-                }
-            }
+            self.patches.set_carried_over(hook, false);
         }
         self.patches.mark_written(operations);
     }

@@ -170,3 +170,14 @@ fn the_rotation_of_a_nested_password_is_noted_however_it_is_set() {
         assert_eq!(rotated.patches().rotated_keys([&secret("random-one")], [&secret(FIRST)]).len(), 1, "{changes:?}");
     }
 }
+
+#[test]
+fn a_password_stays_when_a_new_schema_refuses_another_value_of_its_hook() {
+    let schema = "{type: object, properties: {password: {type: string}, made: {type: integer}}}";
+    let source = PackageSource::new().with("package.yaml", "{name: a, version: 2.0.0, type: Application}");
+    let package = Package::load(source.with("openapi/values.yaml", schema)).unwrap();
+    let (mut values, unfit) = Values::restored(Arc::new(package), json!({}), installed().patches(), 10_000).unwrap();
+    assert_eq!(*values.own(), json!({"password": FIRST}));
+    assert_eq!(unfit[0].hook, "gen:make");
+    assert_eq!(password_after(&mut values, "gen:make", "random-one", "random-two"), FIRST);
+}
