@@ -18,7 +18,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-pub use self::overwrite::{Overwrite, keep_previous};
+pub use self::overwrite::{Overwrite, accept_deliberate, keep_previous, with_replacements};
 use self::search::SecretContents;
 pub use self::search::SecretKey;
 

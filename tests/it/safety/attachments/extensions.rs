@@ -159,3 +159,26 @@ async fn a_webhook_gets_a_certificate_that_survives_a_restart() {
     assert_eq!(env.object("v1", "Secret", "tls").await["data"], issued);
     env.delete("web").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_certificate_follows_the_name_of_its_service() {
+    let (env, _operator) = super::values::start(&json!([]), "").await;
+    let spec = |service: &str| {
+        let mut certificate = extension("webhook-certificate", json!({"service": service, "secretName": "tls"}));
+        certificate["permissions"] = json!([]);
+        json!({"extensions": [certificate], "settings": {"text": service}})
+    };
+    create(&env, spec("mistyped")).await;
+    env.ready("web").await;
+    let first = env.object("v1", "Secret", "tls").await["data"].take();
+    env.change("web", spec("corrected")).await;
+    env.shows("web", "word", "corrected".into()).await;
+    env.ready("web").await;
+
+    let second = env.object("v1", "Secret", "tls").await["data"].take();
+    let pem = String::from_utf8(BASE64_STANDARD.decode(second["tls.crt"].as_str().unwrap()).unwrap()).unwrap();
+    let der = BASE64_STANDARD.decode(String::from_iter(pem.lines().filter(|it| !it.starts_with('-')))).unwrap();
+    assert!(String::from_utf8_lossy(&der).contains(&format!("corrected.{}.svc", env.api.namespace())), "{pem}");
+    assert_ne!(second["tls.key"], first["tls.key"]);
+    assert_eq!(second["ca.crt"], first["ca.crt"]);
+}

@@ -3,6 +3,9 @@
 //! A hook that has lost its other values cannot tell that it has generated a password before, and generates another one.
 //! A hook that copies a rotated Secret replaces the value on purpose. A second run with other random numbers tells them
 //! apart: only the first hook gives another result.
+//!
+//! A random replacement can be on purpose too, as for a certificate whose names have changed. Such a hook has examined the value,
+//! so it leaves the replacement alone in a run that starts with it.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +14,7 @@ use serde_json::Value;
 use super::search::{PART_BYTES_MIN, leaves};
 use crate::attachment;
 use crate::operation::Action;
-use crate::run::{RunOutcome, ValuesChange};
+use crate::run::{RunEnd, RunOutcome, ValuesChange};
 use crate::values::{Patch, Values, changed};
 
 /// Values that are also replaced inside other texts of a run's output.
@@ -78,6 +81,30 @@ impl Values {
         }
         overwrites.retain(|it| it.is_protected);
         overwrites
+    }
+}
+
+/// The values that a run saw, with its replacements of protected values and none of its other changes. `None` if it saw no
+/// protected value that it replaced.
+#[must_use]
+pub fn with_replacements(visible: &Value, overwrites: &[Overwrite]) -> Option<Value> {
+    let mut replaced = visible.clone();
+    for overwrite in overwrites.iter().filter(|it| it.is_protected) {
+        if let Some(value) = replaced.pointer_mut(&overwrite.pointer).filter(|it| **it == overwrite.previous) {
+            value.clone_from(&overwrite.new);
+        }
+    }
+    (replaced != *visible).then_some(replaced)
+}
+
+/// Ends the protection of each value whose replacement this run has left alone. It started [`with_replacements`].
+pub fn accept_deliberate(overwrites: &mut [Overwrite], replaced: &Value, run: &RunOutcome) {
+    if run.end != RunEnd::Ok {
+        return;
+    }
+    let Ok(after) = changed(replaced, &run.values) else { return };
+    for overwrite in overwrites.iter_mut().filter(|it| after.pointer(&it.pointer) == Some(&it.new)) {
+        overwrite.is_protected = false;
     }
 }
 

@@ -181,3 +181,22 @@ fn a_password_stays_when_a_new_schema_refuses_another_value_of_its_hook() {
     assert_eq!(unfit[0].hook, "gen:make");
     assert_eq!(password_after(&mut values, "gen:make", "random-one", "random-two"), FIRST);
 }
+
+#[test]
+fn a_random_replacement_is_deliberate_only_if_the_hook_then_leaves_it_alone() {
+    let again = || vec![set("/password", "random-two")];
+    for (end, changes, is_undone) in [
+        (RunEnd::Ok, Vec::new(), false),
+        (RunEnd::Ok, again(), true),
+        (RunEnd::Cancelled { why: String::new() }, Vec::new(), true),
+    ] {
+        let mut values = attach(&installed(), &[script("gen", "two")]);
+        let mut overwrites = values.overwrites("gen:make", &[set("/password", "random-one"), set("/made", true)]);
+        assert_eq!(with_replacements(&json!({"password": "(redacted)"}), &overwrites), None);
+        let replaced = with_replacements(&values.own(), &overwrites).unwrap();
+        assert_eq!(replaced, json!({"password": "random-one"}));
+        let run = RunOutcome { values: changes, ..RunOutcome::new(end, Usage::default()) };
+        accept_deliberate(&mut overwrites, &replaced, &run);
+        assert_eq!(!values.judge_overwrites(overwrites, &again()).is_empty(), is_undone, "{run:?}");
+    }
+}

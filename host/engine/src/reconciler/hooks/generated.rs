@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use barbless_domain::external::Exchange;
 use barbless_domain::run::{RunInput, RunOutcome};
-use barbless_domain::values::generated::keep_previous;
+use barbless_domain::values::generated::{accept_deliberate, keep_previous, with_replacements};
 use barbless_sandbox::Recorded;
 
 use super::HookRunner;
@@ -14,7 +14,7 @@ use crate::reconciler::package::LinkedComponent;
 const CLOCK_OFFSET_MS: u64 = 1_001;
 
 /// The outcome that takes effect in place of this one, if any. A run that replaces a generated value is repeated with other
-/// random numbers. The second run gets the responses of the first, and has no effect.
+/// random numbers. A repetition gets the responses of the first, and has no effect.
 pub(super) async fn with_kept_values(
     runner: &HookRunner,
     component: &LinkedComponent,
@@ -23,7 +23,7 @@ pub(super) async fn with_kept_values(
     outcome: &RunOutcome,
 ) -> Option<RunOutcome> {
     let hook = &input.hook;
-    let overwrites = runner.packages.data().values.as_ref()?.overwrites(hook, outcome.effects(hook).values);
+    let mut overwrites = runner.packages.data().values.as_ref()?.overwrites(hook, outcome.effects(hook).values);
     if overwrites.is_empty() {
         return None;
     }
@@ -33,6 +33,11 @@ pub(super) async fn with_kept_values(
         ..input.clone()
     });
     let (second, _) = component.prepared.run_with(&second_input, &Recorded::from(exchanges.to_vec())).await;
+    if let Some(replaced) = with_replacements(&input.values, &overwrites) {
+        let third_input = Arc::new(RunInput { values: Arc::new(replaced), ..RunInput::clone(&second_input) });
+        let (third, _) = component.prepared.run_with(&third_input, &Recorded::from(exchanges.to_vec())).await;
+        accept_deliberate(&mut overwrites, &third_input.values, &third);
+    }
     let undone = runner.packages.data().values.as_mut()?.judge_overwrites(overwrites, second.effects(hook).values);
     if undone.is_empty() {
         return None;
