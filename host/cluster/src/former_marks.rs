@@ -91,7 +91,7 @@ impl Cluster {
     }
 
     /// Nothing for a kind that is cluster-scoped or cannot be listed.
-    async fn metadata_of(&self, gvk: &Gvk, namespace: &str) -> Result<Vec<Value>, Error> {
+    pub(crate) async fn metadata_of(&self, gvk: &Gvk, namespace: &str) -> Result<Vec<Value>, Error> {
         let resource = match self.resolve(gvk).await {
             Ok(resource) if resource.scope == Scope::Namespaced && resource.serves("list") => resource,
             Ok(_) | Err(Error::KindNotServed { .. }) => return Ok(Vec::new()),

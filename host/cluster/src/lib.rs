@@ -22,6 +22,7 @@ mod error;
 mod event;
 mod former_marks;
 mod gate;
+mod hook_secrets;
 mod hook_writer;
 mod input;
 mod inventory;

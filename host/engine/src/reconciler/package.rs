@@ -41,6 +41,7 @@ pub(crate) mod transition;
 pub(crate) mod unrecorded;
 pub(crate) mod values;
 pub(crate) mod watch_permissions;
+mod written_secrets;
 
 /// The active package, the one that may replace it, and the values.
 pub(crate) struct Packages {

@@ -121,6 +121,27 @@ async fn a_nested_password_survives_a_setting_beside_it() {
     assert_eq!(password(&env).await, first);
 }
 
+/// Like every write of 0.1.2, a JSON patch leaves the value without the mark of a generated one.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_only_a_live_secret_has_survives_an_edit() {
+    let body = r#"hook("make", { beforeHelm: 10 }, (ctx) => {
+      if (ctx.values.get("/own")) return;
+      const own = crypto.randomUUID();
+      ctx.values.set("/own", own);
+      ctx.patches.createIfNotExists({ apiVersion: "v1", kind: "Secret", metadata: { name: "own" } });
+      ctx.patches.jsonPatch({ apiVersion: "v1", kind: "Secret", name: "own" }, [{ op: "add", path: "/data", value: { own: btoa(own) } }]);
+    });"#;
+    let permissions = json!([permission("", "Secret", &["create", "patch", "watch"])]);
+    let spec = |body: &str| json!({"hooks": [{"name": "gen", "script": script(body), "permissions": permissions}]});
+    let (env, _operator) = start(&permissions, "").await;
+    create(&env, spec(body)).await;
+    env.ready("web").await;
+    let first = env.object("v1", "Secret", "own").await["data"].take();
+    assert!(first["own"].is_string(), "{first}");
+    change(&env, spec(&format!("{body} // edited")), "edited").await;
+    assert_eq!(env.object("v1", "Secret", "own").await["data"], first);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn other_values_start_empty_when_a_script_changes() {
     let (env, _operator) = start(&json!([]), "").await;

@@ -14,7 +14,7 @@ use super::link::link;
 use super::requirements::unmet_by;
 use super::unrecorded::{self, StoredState};
 use super::values::{over_helm_values, restored, tell, with_global};
-use super::{LoadedPackage, Packages, attachments, process_options, provisional, transition};
+use super::{LoadedPackage, Packages, attachments, process_options, provisional, transition, written_secrets};
 use crate::reconciler::gate::{approvals, policy};
 use crate::reconciler::records;
 
@@ -134,6 +134,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         hook_values = newer.or(of_former).unwrap_or(hook_values);
         packages.data().continues_renamed = !packages.env.release_access().former().is_empty();
     }
+    Box::pin(written_secrets::mark_generated(packages, &loaded, &mut hook_values)).await.map_err(transient)?;
     let mut data = packages.data();
     data.released_settings =
         history.iter().rfind(|it| it.is_authentic()).map(|record| record.settings.clone()).unwrap_or_default();
