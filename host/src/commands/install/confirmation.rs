@@ -3,7 +3,9 @@
 use barbless_domain::application::Confirmation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::PlanScope;
+use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use barbless_engine::report::Report;
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::preview::Preview;
@@ -17,7 +19,13 @@ pub(super) fn check_saved(request: &Request<'_>, preview: &Preview) -> Result<()
 
 /// The annotation that binds the operator to a plan. `application` is the object as it is about to be stored.
 pub(in crate::commands) fn for_operator(application: &Value, shown: &PlanScope) -> Result<Option<String>, Report> {
-    let annotation = Confirmation::annotation(&release::parse(application)?.input(), shown, jiff::Timestamp::now());
+    let seen = release::parse(application)?;
+    let mut input = seen.input();
+    // The operator compares the request with the version that an automatic update or rollback has selected.
+    if let Ok(status) = UpdateStatus::deserialize(&application["status"]["update"]) {
+        status.select(&UpdateSpec::from(&seen.application.spec), &mut input);
+    }
+    let annotation = Confirmation::annotation(&input, shown, jiff::Timestamp::now());
     if annotation.is_none() {
         output::tell("warning: the plan is too large for an annotation, so the operator is not bound to it");
     }
@@ -42,5 +50,32 @@ pub(super) async fn obtain(
     match preview {
         Some(shown) if !is_confirmed => Ok(shown.scope.covers(&Box::pin(plan_again).await?.scope)?),
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use barbless_domain::release::scope::{InputDigests, ReleaseOwner};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_confirmation_holds_for_the_version_that_an_update_has_selected() {
+        let mut application = release::skeleton("shop", "web");
+        application["spec"] = json!({"packageName": "web", "packageVersion": "1.0.0"});
+        let mut updated = release::parse(&application).unwrap().input();
+        updated.spec.package_version = "1.1.0".to_owned();
+        application["status"] = json!({"update": {"selected": {"version": "1.1.0", "packageVersion": "1.0.0"}}});
+        let shown = PlanScope {
+            release: "shop/web".to_owned(),
+            applied_by: ReleaseOwner::Operator,
+            base: None,
+            inputs: InputDigests::default(),
+            permissions: [].into(),
+            writes: [].into(),
+        };
+        let annotation = for_operator(&application, &shown).unwrap().unwrap();
+        assert_eq!(Confirmation::read(&annotation).unwrap().scope_for(&updated).map(|it| &**it), Some(&shown));
     }
 }
