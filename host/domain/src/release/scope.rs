@@ -237,6 +237,11 @@ impl PlanScope {
 const OTHER_PACKAGE: &str = "the files of the package differ";
 
 impl InputDigests {
+    /// Notes that the plan leaves out the Helm hooks. That is a flag of the command, and no part of an Application.
+    pub fn skip_helm_hooks(&mut self) {
+        self.options = super::digest([&json!([self.options, "noHooks"])]);
+    }
+
     fn differences(&self, current: &Self) -> Vec<&'static str> {
         let Self { package, attachments, values, options, secrets } = current;
         let mut found = Vec::new();
@@ -244,7 +249,8 @@ impl InputDigests {
         found.extend((*attachments != self.attachments).then_some("the attachments differ"));
         found.extend((*values != self.values).then_some("the values differ"));
         found.extend(
-            (*options != self.options).then_some("the annotations, the CRD policy or the history limit differ"),
+            (*options != self.options)
+                .then_some("--no-hooks, the annotations, the CRD policy or the history limit differ"),
         );
         if found.is_empty() && self.secrets.is_some() && *secrets != self.secrets {
             found.push(match secrets {

@@ -170,7 +170,10 @@ pub(super) async fn predict(
         permissions: if request.is_bare { prediction.run.granted.clone() } else { manifest.permissions.clone() },
         digest_key: setup.namespace_uid.as_deref(),
     };
-    let plan = subject.plan(&prediction);
+    let mut plan = subject.plan(&prediction);
+    if args.no_hooks {
+        plan.scope.inputs.skip_helm_hooks();
+    }
     Ok(Preview {
         manifest_digest: prediction.run.planned.map(|it| it.plan.digest.clone()),
         hooks: prediction.run.hooks,
