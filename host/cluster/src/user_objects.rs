@@ -7,11 +7,22 @@ use barbless_domain::operation::Propagation;
 use serde_json::{Value, json};
 
 use crate::application::USER_MANAGER;
+use crate::limits::CONFLICT_RETRIES;
 use crate::request::{Target, metadata};
 use crate::{Cluster, Error};
 
 fn target_of(object: &Value) -> Result<ObjectRef, Error> {
     ObjectRef::of(object).map_err(|error| Error::Malformed { object: "object".to_owned(), why: error.to_string() })
+}
+
+/// The JSON patch that adds annotations to this state of an object, and conflicts with any other state.
+fn annotating(current: &Value, added: &BTreeMap<String, String>) -> [Value; 2] {
+    let mut all = current["metadata"]["annotations"].as_object().cloned().unwrap_or_default();
+    all.extend(added.iter().map(|(name, value)| (name.clone(), value.as_str().into())));
+    [
+        json!({"op": "replace", "path": "/metadata/resourceVersion", "value": current["metadata"]["resourceVersion"]}),
+        json!({"op": "add", "path": "/metadata/annotations", "value": all}),
+    ]
 }
 
 #[doc(hidden)]
@@ -36,21 +47,25 @@ impl Cluster {
         spec: &Value,
         annotations: &BTreeMap<String, String>,
     ) -> Result<Value, Error> {
-        let (target, known) = (target_of(live)?, &live["metadata"]);
-        let mut operations = vec![
-            json!({"op": "test", "path": "/metadata/uid", "value": known["uid"]}),
-            json!({"op": "test", "path": "/metadata/generation", "value": known["generation"]}),
-            json!({"op": "replace", "path": "/spec", "value": spec}),
-        ];
-        if known["annotations"].is_null() && !annotations.is_empty() {
-            operations.push(json!({"op": "add", "path": "/metadata/annotations", "value": {}}));
-        }
-        operations.extend(annotations.iter().map(|(name, value)| {
-            let path = format!("/metadata/annotations/{}", name.replace('~', "~0").replace('/', "~1"));
-            json!({"op": "add", "path": path, "value": value})
-        }));
+        let target = target_of(live)?;
         let at = Target { resource: &self.resolve(&target.gvk).await?, object: &target };
-        self.json_patch_in(&at, USER_MANAGER, &operations.into()).await
+        for _ in 0..CONFLICT_RETRIES {
+            let mut operations = vec![
+                json!({"op": "test", "path": "/metadata/uid", "value": live["metadata"]["uid"]}),
+                json!({"op": "test", "path": "/metadata/generation", "value": live["metadata"]["generation"]}),
+                json!({"op": "replace", "path": "/spec", "value": spec}),
+            ];
+            if !annotations.is_empty() {
+                // Annotations change within a generation, so those of `live` may be outdated.
+                let current = self.get_in(&at).await?;
+                operations.extend(annotating(current.as_ref().unwrap_or(live), annotations));
+            }
+            match self.json_patch_in(&at, USER_MANAGER, &operations.into()).await {
+                Err(error) if error.is_lost_race() => {}
+                patched => return patched,
+            }
+        }
+        Err(Error::Contended { action: "patch", object: target.to_string(), attempts: CONFLICT_RETRIES })
     }
 
     /// Internal. Deletes `live`, but not a later object of the same name.

@@ -3,9 +3,10 @@
 use barbless_cluster::{Record, SeenApplication};
 use barbless_domain::application::Confirmation;
 use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
-use barbless_domain::request::CONFIRMED_PLAN;
+use barbless_domain::request::{CONFIRMED_PLAN, TAKE_OVER};
 use serde_json::{Value, json};
 
+use super::confirmation::Prompt;
 use super::parity::{operator_flags, with_operator};
 use super::standalone::run;
 
@@ -89,4 +90,21 @@ async fn an_uninstall_leaves_an_object_that_became_part_of_the_release_after_its
 
     run(&env, &format!("uninstall web --yes {namespace}"), 0).await;
     assert_eq!(env.config_map("web-config").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_annotation_that_is_set_during_a_prompt_is_neither_erased_nor_confirmed() {
+    let (env, _running) = with_operator(&[]).await;
+    let upgrade = |flags: &str| format!("upgrade web packages/web --install {flags} {}", operator_flags(&env));
+    run(&env, &upgrade("--yes"), 0).await;
+    for (annotation, flags, code) in [("example.com/reviewed", "--set a=1", 0), (TAKE_OVER, "--set a=2", 1)] {
+        env.wait_for_application("web", "the confirmation is used", |it| !is_confirmed(it)).await;
+        let prompt = Prompt::open(&env, &upgrade(flags)).await;
+        env.cluster.annotate_application(&env.id("web"), annotation, Some("true")).await.unwrap();
+        let output = prompt.confirm(code).await;
+        assert_eq!(output.contains("PlanOutdated"), code == 1, "{output}");
+        let application = env.ready("web").await;
+        assert_eq!(application["metadata"]["annotations"][annotation], "true");
+        assert_eq!(application["spec"]["settings"], json!({"a": 1}));
+    }
 }

@@ -278,6 +278,18 @@ pub fn options_digest(input: &ApplicationInput) -> String {
     })])
 }
 
+/// Checks that an Application still has the requests that a plan was made with. The operator itself removes that for a rollback.
+///
+/// # Errors
+/// `PlanOutdated`.
+pub fn check_requests(planned: &ApplicationInput, current: &ApplicationInput) -> Result<(), Failure> {
+    let has_new_rollback = current.rollback_to().is_some_and(|it| Some(it) != planned.rollback_to());
+    if has_new_rollback || options_digest(planned) != options_digest(current) {
+        return Err(outdated(&["somebody else has changed a request in the annotations".to_owned()]));
+    }
+    Ok(())
+}
+
 fn base_difference(planned: Option<&BaseRevision>, current: Option<&BaseRevision>) -> String {
     match (planned, current) {
         (_, None) => "the release was uninstalled".to_owned(),

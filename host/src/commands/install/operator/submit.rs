@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::commands::debug::Session;
 use crate::commands::install::application::Draft;
 use crate::commands::install::approvals::{self, Approvals};
-use crate::commands::install::release::Release;
+use crate::commands::install::release::{Release, parse};
 use crate::commands::install::{Request, ask, confirmation};
 
 /// Returns the Application as it was written. The operator has to stay within `confirmed`.
@@ -33,6 +33,7 @@ pub(super) async fn write(
         let dry_run = Cluster::new(harmless(session.cluster.client().clone()));
         let stored = send(session, &dry_run, release, &draft).await?;
         Box::pin(require_fields(session, request, &draft, &stored)).await?;
+        require_planned_requests(&draft, &stored)?;
         if let Some(annotation) = confirmed.map(|it| confirmation::for_operator(&stored, it)).transpose()?.flatten() {
             draft.annotate(CONFIRMED_PLAN, annotation);
         }
@@ -57,6 +58,14 @@ pub(super) async fn write(
         approvals::withdraw(session, &created).await;
     }
     Err(if is_changed && spec != draft.object["spec"] { scope::overtaken().into() } else { report })
+}
+
+/// Fails if somebody has changed a request in the annotations since the draft was made. That leaves the generation as it is.
+fn require_planned_requests(draft: &Draft, stored: &Value) -> Result<(), Report> {
+    let mut planned = stored.clone();
+    planned["metadata"]["annotations"] =
+        draft.object["metadata"]["annotations"].as_object().cloned().unwrap_or_default().into();
+    Ok(scope::check_requests(&parse(&planned)?.input(), &parse(stored)?.input())?)
 }
 
 /// What the preconditions of a write compare.
