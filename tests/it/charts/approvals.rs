@@ -57,8 +57,9 @@ async fn an_upgrade_approves_neither_a_pending_attachment_nor_what_was_revoked()
     assert_eq!(approvals(&env).await, []);
 
     // One approval would cover both releases.
-    let second = run(&env, &format!("install second packages/web --yes {}", operator_flags(&env)), 6).await;
-    assert!(second.contains("the installed ones have no approval"), "{second}");
+    let second =
+        run(&env, &format!("install second packages/web --attach own.yaml --yes {}", operator_flags(&env)), 6).await;
+    assert_eq!(second.matches("the installed ones have no approval").count(), 2, "{second}");
     assert_eq!(approvals(&env).await, []);
 }
 

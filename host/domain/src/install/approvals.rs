@@ -44,14 +44,26 @@ pub fn of_permissions(
 #[must_use]
 pub fn is_revoked_for_neighbour(request: &ApprovalRequest<'_>, neighbours: &[Value], approvals: &[Approval]) -> bool {
     let ApprovalRequest { application, repository, package, .. } = *request;
-    let is_installed = |neighbour: &Value| {
-        let spec = &neighbour["spec"];
-        let source = spec["packageRepositoryName"].as_str().filter(|it| !it.is_empty()).unwrap_or(LOCAL);
-        spec["packageName"] == package && source == repository && !neighbour["status"]["currentVersion"].is_null()
-    };
     let covers_package =
         |it: &Approval| it.attachments.is_empty() && it.is_about(repository, package, application.namespace());
-    neighbours.iter().any(is_installed) && !approvals.iter().any(covers_package)
+    neighbours.iter().any(|it| has_installed(it, repository, package)) && !approvals.iter().any(covers_package)
+}
+
+/// Whether another installed Application has the given attachments, so that their approval would cover it too.
+#[must_use]
+pub fn would_cover_neighbour(request: &AttachmentRequest<'_>, given: &AttachmentSpec, neighbours: &[Value]) -> bool {
+    let Ok(given) = given.parse() else { return false };
+    neighbours.iter().any(|it| {
+        it["metadata"]["name"] != request.application.name()
+            && has_installed(it, request.repository, request.package)
+            && AttachmentSpec::of(&it["spec"]).parse().is_ok_and(|attachments| attachments == given)
+    })
+}
+
+fn has_installed(application: &Value, repository: &str, package: &str) -> bool {
+    let spec = &application["spec"];
+    let source = spec["packageRepositoryName"].as_str().filter(|it| !it.is_empty()).unwrap_or(LOCAL);
+    spec["packageName"] == package && source == repository && !application["status"]["currentVersion"].is_null()
 }
 
 /// `given` are the attachments if they come from the command's flags. `installed` are those of the revision that the operator runs.
@@ -62,11 +74,13 @@ pub fn of_attachments(
     installed: &[Resolved],
     approvals: &[Approval],
 ) -> ApprovalAction {
+    let installed = AttachmentRequest { references: references(installed), ..*request };
+    let keeps_installed = installed.references.iter().any(|it| request.references.contains(it));
     if request.check(approvals).is_ok() {
         ApprovalAction::Keep
     } else if given.is_none_or(|it| !it.script_sources().is_empty()) {
         ApprovalAction::LeaveUnseen
-    } else if references(installed) == request.references {
+    } else if keeps_installed && installed.check(approvals).is_err() {
         ApprovalAction::LeaveRevoked
     } else {
         ApprovalAction::Create
@@ -132,5 +146,10 @@ mod tests {
             LeaveUnseen
         );
         assert_eq!(of_attachments(&request(&inline), None, &[], &[request(&inline).approval()]), Keep);
+
+        let more = [inline.clone(), hook("another", None)].concat();
+        let given = AttachmentSpec::of_resolved(&more);
+        assert_eq!(of_attachments(&request(&more), Some(&given), &inline, &[]), LeaveRevoked);
+        assert_eq!(of_attachments(&request(&more), Some(&given), &inline, &[request(&inline).approval()]), Create);
     }
 }

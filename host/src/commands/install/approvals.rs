@@ -4,7 +4,9 @@ use barbless_cluster::{Record, approval_object, attachment_approval_object};
 use barbless_domain::attachment::policy::AttachmentRequest;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::install::approvals::{ApprovalAction, is_revoked_for_neighbour, of_attachments, of_permissions};
+use barbless_domain::install::approvals::{
+    ApprovalAction, is_revoked_for_neighbour, of_attachments, of_permissions, would_cover_neighbour,
+};
 use barbless_domain::release::scope::ReleaseOwner;
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
 use barbless_engine::format::text_of;
@@ -65,6 +67,11 @@ impl<'a> Approvals<'a> {
             let given = request.attachments.as_ref();
             let installed = installed.map(|it| it.attachments.all).unwrap_or_default();
             decided.of_attachments = of_attachments(attachments, given, &installed, &existing);
+            if decided.of_attachments == ApprovalAction::Create
+                && given.is_some_and(|it| would_cover_neighbour(attachments, it, &release.neighbours))
+            {
+                decided.of_attachments = ApprovalAction::LeaveRevoked;
+            }
         }
         Ok(decided)
     }
