@@ -202,7 +202,11 @@ impl Cluster {
     #[must_use]
     pub fn for_dry_runs(&self) -> Self {
         // Around `self.client()`, each retry would be retried.
-        Self { record_key: self.record_key.clone(), ..Self::new(harmless(self.inner.plain.clone())) }
+        Self {
+            record_key: self.record_key.clone(),
+            host: self.host.as_ref().map(|it| Arc::new(it.for_dry_runs())),
+            ..Self::new(harmless(self.inner.plain.clone()))
+        }
     }
 
     /// What the cluster serves for a kind. Asks the API server only for what is not known yet.

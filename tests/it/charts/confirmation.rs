@@ -23,6 +23,10 @@ const CLAIM: (&str, &str) = (
     "{{ if .Values.disk }}{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: '{{ .Release.Name }}'}, \
      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}{{ end }}",
 );
+const STATEFUL_SET: &str = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {serviceName: db, replicas: 1, \
+    persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}, selector: {matchLabels: {a: b}}, \
+    template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: example.com/c}]}}, \
+    volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}";
 /// Runs its arguments on a terminal.
 const ON_TERMINAL: &str = "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))";
 
@@ -168,13 +172,9 @@ async fn of_overlapping_upgrades_each_one_that_succeeds_keeps_its_value() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_uninstall_names_the_claims_that_go_with_a_stateful_set() {
-    let set = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {serviceName: db, replicas: 1, \
-               persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}, selector: {matchLabels: {a: b}}, \
-               template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: example.com/c}]}}, \
-               volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}";
     let (env, own) = new_env().await;
     let _server = env.serve(env.api.router()).await;
-    chart(&env.path(""), "db", &[("templates/set.yaml", set)]);
+    chart(&env.path(""), "db", &[("templates/set.yaml", STATEFUL_SET)]);
     run(&env, &format!("install db db --yes {own}"), 0).await;
     let claim = async || env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
     eventually("the claim", async || claim().await.is_object().then_some(()).ok_or_else(String::new)).await;
@@ -247,4 +247,36 @@ async fn an_uninstall_says_that_a_release_stays_if_its_application_has_not_adopt
     let shown = run(&env, &format!("uninstall web --yes --operator-namespace {}", env.api.namespace()), 0).await;
     assert!(shown.contains("has not adopted the release, which stays") && !shown.contains("ConfigMap"), "{shown}");
     assert_eq!(note(&env, "web").await, "a");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hook_scales_away_no_claim_that_the_plan_has_not_shown() {
+    let (env, own) = new_env().await;
+    let _server = env.serve(env.api.router()).await;
+    chart(&env.path(""), "db", &[("templates/set.yaml", &STATEFUL_SET.replace("whenDeleted", "whenScaled"))]);
+    run(&env, &format!("install db db --yes {own}"), 0).await;
+    let claim = async || env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
+    eventually("the claim", async || claim().await.is_object().then_some(()).ok_or_else(String::new)).await;
+    // A preview always draws the same number, and the run another.
+    let attach = |condition: &str| {
+        let script = format!(
+            r#"import {{ hook }} from "barbless";
+hook("stop", {{ beforeHelm: 1 }}, (ctx) => {{
+  const drawn = crypto.randomUUID();
+  console.log("drawn=" + drawn);
+  if ({condition}) ctx.patches.mergePatch({{ apiVersion: "apps/v1", kind: "StatefulSet", name: "db" }}, {{ spec: {{ replicas: 0 }} }});
+}});"#
+        );
+        let permissions = json!([{"apiGroups": ["apps"], "kinds": ["StatefulSet"], "verbs": ["patch"]}]);
+        let hooks = json!({"hooks": [{"name": "stop", "script": script, "permissions": permissions}]});
+        write(&env.path("hooks.yaml"), hooks.to_string().as_bytes());
+    };
+    let upgrade = format!("upgrade db db --attach hooks.yaml --yes --allow-data-loss {own}");
+
+    attach("false");
+    let preview = run(&env, &format!("{upgrade} --dry-run"), 0).await;
+    attach(&format!("drawn !== {:?}", &preview.split_once("drawn=").unwrap().1[..36]));
+    let refused = run(&env, &upgrade, 1).await;
+    assert!(refused.contains("would also delete the data of PersistentVolumeClaim"), "{refused}");
+    assert_eq!(env.object("apps/v1", "StatefulSet", "db").await["spec"]["replicas"], 1);
 }

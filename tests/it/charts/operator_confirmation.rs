@@ -22,7 +22,21 @@ fn is_confirmed(application: &Value) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_that_becomes_due_after_the_confirmation_waits_for_a_new_one() {
-    let (env, _running) = with_operator(&[EXTRA]).await;
+    assert_eq!(extra_after_second_confirmation(EXTRA, "would also delete ConfigMap").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recreation_that_becomes_due_after_the_confirmation_waits_for_a_new_one() {
+    let immutable = r#"{apiVersion: v1, kind: ConfigMap, immutable: true,
+      metadata: {name: extra, annotations: {werf.io/delete-policy: before-creation-if-immutable}},
+      data: {unswitched: '{{ empty (lookup "v1" "ConfigMap" .Release.Namespace "switch") }}'}}"#;
+    let extra = extra_after_second_confirmation((EXTRA.0, immutable), "would also recreate ConfigMap").await;
+    assert_eq!(extra["data"]["unswitched"], "false");
+}
+
+/// Creates `switch` after an upgrade was confirmed, expects it to stop with this difference, and confirms it again.
+async fn extra_after_second_confirmation(template: (&str, &str), difference: &str) -> Value {
+    let (env, _running) = with_operator(&[template]).await;
     env.configure(
         &json!({}),
         &json!([{"packages": ["web"], "asApproved": true}, {"packages": ["db"], "asRequested": true}]),
@@ -30,6 +44,9 @@ async fn a_deletion_that_becomes_due_after_the_confirmation_waits_for_a_new_one(
     let upgrade = |flags: &str| format!("upgrade web packages/web --install --yes {flags} {}", operator_flags(&env));
     run(&env, &upgrade(""), 0).await;
     env.wait_for_application("web", "the confirmation is used", |it| !is_confirmed(it)).await;
+
+    let before = env.config_map("extra").await;
+    assert!(before.is_object());
 
     // The dependency holds the upgrade until the cluster has changed.
     let held = upgrade("--set a=1 --depends-on db");
@@ -40,12 +57,13 @@ async fn a_deletion_that_becomes_due_after_the_confirmation_waits_for_a_new_one(
         env.install("db", "db", json!({})).await;
     };
     let (stopped, ()) = tokio::join!(run(&env, &held, 1), meanwhile);
-    assert!(stopped.contains("PlanOutdated") && stopped.contains("would also delete ConfigMap"), "{stopped}");
-    assert_eq!(env.config_map("extra").await["metadata"]["name"], "extra");
+    assert!(stopped.contains("PlanOutdated") && stopped.contains(difference), "{stopped}");
+    assert_eq!(env.config_map("extra").await, before);
 
     run(&env, &held, 0).await;
-    assert_eq!(env.config_map("extra").await, Value::Null);
+    let after = env.config_map("extra").await;
     env.wait_for_application("web", "the confirmation is used", |it| !is_confirmed(it)).await;
+    after
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::forecast::{Foreseen, PlannedChange, Role};
 use super::history::RevisionObjects;
 use super::rendering::secret_data;
-use super::{Plan, ReleaseStatus};
+use super::{DeletePolicy, Directives, Plan, ReleaseAction, ReleaseObject, ReleaseStatus, volumes};
 use crate::application::ApplicationInput;
 use crate::event::Failure;
 use crate::hook::{Stage, Trigger};
@@ -199,6 +199,32 @@ impl PlanScope {
     pub fn allows_hook_deletion(&self, hook: &str, object: &ObjectRef) -> Result<(), Failure> {
         let write = GuardedWrite::HookDelete { hook: hook.to_owned(), object: object.clone() };
         if self.writes.contains(&write) { Ok(()) } else { Err(self.exceeded(&[format!("it would also {write}")])) }
+    }
+
+    /// The objects of a plan that are recreated if an immutable field changes, unless this plan has shown that. Only a dry run can
+    /// tell whether one changes.
+    #[must_use]
+    pub fn possible_recreations<'a>(&self, plan: &'a Plan) -> BTreeSet<&'a ObjectRef> {
+        let may_be_recreated = |it: &&ReleaseObject| {
+            let is_resizable = volumes::is_stateful_set(&it.target.gvk)
+                && (plan.action == ReleaseAction::Rollback || volumes::asks_for_resize(&it.object));
+            is_resizable
+                || (it.target.gvk.group == "batch" && it.target.gvk.kind == "Job")
+                || Directives::of(&it.object).delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable)
+        };
+        let is_shown = |it: &ObjectRef| self.allows(&[GuardedWrite::Recreate { object: it.clone() }].into()).is_ok();
+        plan.objects.iter().filter(may_be_recreated).map(|it| &it.target).filter(|it| !is_shown(it)).collect()
+    }
+
+    /// Checks the dry run of a plan for its [possible recreations](Self::possible_recreations).
+    ///
+    /// # Errors
+    /// `PlanOutdated`.
+    pub fn allows_recreations(&self, plan: &Plan, foreseen: &[Foreseen]) -> Result<(), Failure> {
+        let possible = self.possible_recreations(plan);
+        let objects = foreseen.iter().filter(|it| it.role == Role::Object && possible.contains(&it.target));
+        let recreated = objects.filter(|it| matches!(it.outlook, PlannedChange::Recreated(_)));
+        self.allows(&recreated.map(|it| GuardedWrite::Recreate { object: it.target.clone() }).collect())
     }
 
     /// Whether a new revision may delete the record of this one. What the plan has not shown is left to a later plan, except its

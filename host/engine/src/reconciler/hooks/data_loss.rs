@@ -79,9 +79,12 @@ pub(super) async fn admit(
     }
     let rule = rules.deletion;
     let deleted = match rule {
-        DeletionRule::Allowed => BTreeMap::new(),
+        DeletionRule::Allowed if rules.confirmed.is_none() => BTreeMap::new(),
         _ => writer.endangered_by(operations, &JqPatches::new(&runner.packages)).await,
     };
+    if let Some(confirmed) = &rules.confirmed {
+        confirmed.allows(&deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }).collect())?;
+    }
     decide(&runner.env, hook, rule, deleted).await
 }
 

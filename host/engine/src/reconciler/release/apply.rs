@@ -98,6 +98,7 @@ pub(super) async fn deploy(
     token: &CancellationToken,
 ) -> Result<(), Answer> {
     let plan = admitted.plan();
+    Box::pin(gate::check_recreations(&release.env, intent, plan, &content.rules, content.take_over)).await?;
     // Without `..`, so that a new field of `spec.release` does not compile until it is applied or ignored here.
     let ReleaseSpec { timeout, kept_revisions, name: _, skips_waiting: _, crds: _, skips_schema_validation: _ } =
         intent.input.release();
