@@ -120,6 +120,19 @@ pub fn reveal_empty(original: &Value, redacted: &mut Value) {
     }
 }
 
+/// Puts what a hook has set back into the redacted copy of the `current` value, as far as nothing has replaced it.
+pub fn reveal_own(own: &Value, current: &Value, redacted: &mut Value) {
+    if own == current {
+        redacted.clone_from(own);
+        return;
+    }
+    for (key, member) in own.as_object().into_iter().flatten() {
+        if let Some((current, redacted)) = current.get(key).zip(redacted.get_mut(key)) {
+            reveal_own(member, current, redacted);
+        }
+    }
+}
+
 /// Whether a value has something in place of a secret.
 #[must_use]
 pub fn has_placeholder(value: &Value) -> bool {

@@ -112,12 +112,14 @@ async fn a_nested_password_survives_a_setting_beside_it() {
     std::fs::write(env.path("web/templates/all.yaml"), SECRET.replace("dbPassword", "db.password")).unwrap();
     let body = r#"hook("make", { beforeHelm: 10 }, (ctx) => {
       if (!ctx.values.get("/db/password")) ctx.values.set("/db/password", crypto.randomUUID());
+      if (ctx.values.get("/db/password").length !== 36) throw new Error("its own password is hidden");
+      if (ctx.values.get("/db/rootPassword") === "made-up-root") throw new Error("the user's password is visible");
     });"#;
     std::fs::write(env.path("gen.js"), script(body)).unwrap();
     run(&env, "install web web --attach gen.js --no-operator --yes", 0).await;
     let first = password(&env).await;
     assert_eq!(first.len(), 36);
-    run(&env, "upgrade web web --set db.user=ada --no-operator --yes", 0).await;
+    run(&env, "upgrade web web --set db.rootPassword=made-up-root --no-operator --yes", 0).await;
     assert_eq!(password(&env).await, first);
 }
 

@@ -174,7 +174,8 @@ fn the_rotation_of_a_nested_password_is_noted_however_it_is_set() {
 #[test]
 fn a_password_stays_when_a_new_schema_refuses_another_value_of_its_hook() {
     let schema = "{type: object, properties: {password: {type: string}, made: {type: integer}}}";
-    let source = PackageSource::new().with("package.yaml", "{name: a, version: 2.0.0, type: Application}");
+    let manifest = "{name: a, version: 2.0.0, type: Application, stage: Preview, descriptions: {en: A}}";
+    let source = PackageSource::new().with("package.yaml", manifest);
     let package = Package::load(source.with("openapi/values.yaml", schema)).unwrap();
     let (mut values, unfit) = Values::restored(Arc::new(package), json!({}), installed().patches(), 10_000).unwrap();
     assert_eq!(*values.own(), json!({"password": FIRST}));

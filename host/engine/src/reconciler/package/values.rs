@@ -164,9 +164,10 @@ pub(crate) fn visible_to(packages: &Packages, package: &LoadedPackage, computed:
         let (mut masked, patches) = (mask(&values), packages.patches());
         let own = patches.entries().iter().filter(|it| attachment::owner(&it.hook) == Some(&attached.name));
         for ValuesChange { pointer, value } in own.map(|it| &it.change) {
-            let unchanged = values.pointer(pointer).filter(|it| Some(*it) == value.as_ref());
-            if let Some((place, value)) = masked.pointer_mut(pointer).zip(unchanged) {
-                place.clone_from(value);
+            if let (Some(own), Some(current), Some(place)) =
+                (value, values.pointer(pointer), masked.pointer_mut(pointer))
+            {
+                hidden::reveal_own(own, current, place);
             }
         }
         (settings, values) = (Arc::new(mask(&settings)), Arc::new(masked));
