@@ -1,8 +1,8 @@
 //! Gets the user's consent to a plan, and makes sure that the plan still holds when it is given.
 
-use barbless_domain::application::Confirmation;
+use barbless_domain::application::{ApplicationInput, Confirmation};
 use barbless_domain::reason::Code;
-use barbless_domain::release::scope::PlanScope;
+use barbless_domain::release::scope::{PlanScope, outdated};
 use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use barbless_engine::report::Report;
 use serde::Deserialize as _;
@@ -17,15 +17,31 @@ pub(super) fn check_saved(request: &Request<'_>, preview: &Preview) -> Result<()
     Ok(request.saved_plan.as_ref().map_or(Ok(()), |saved| saved.covers(&preview.scope))?)
 }
 
-/// The annotation that binds the operator to a plan. `application` is the object as it is about to be stored.
-pub(in crate::commands) fn for_operator(application: &Value, shown: &PlanScope) -> Result<Option<String>, Report> {
+/// The Application as the operator reads it: with the version that an automatic update or rollback has selected.
+fn operator_input(application: &Value) -> Result<ApplicationInput, Report> {
     let seen = release::parse(application)?;
     let mut input = seen.input();
-    // The operator compares the request with the version that an automatic update or rollback has selected.
     if let Ok(status) = UpdateStatus::deserialize(&application["status"]["update"]) {
         status.select(&UpdateSpec::from(&seen.application.spec), &mut input);
     }
-    let annotation = Confirmation::annotation(&input, shown, jiff::Timestamp::now());
+    Ok(input)
+}
+
+/// Fails if the operator would apply another version than a plan has. A local plan always has that of the given chart.
+pub(super) fn check_version(application: &Value, planned: &str) -> Result<(), Report> {
+    let input = operator_input(application)?;
+    let selected = input.version();
+    if selected == planned {
+        return Ok(());
+    }
+    let difference =
+        format!("it is for version {planned}, and an automatic update or rollback has selected {selected}");
+    Err(outdated(&[difference]).hint(format!("run the command again with version {selected} of the chart")).into())
+}
+
+/// The annotation that binds the operator to a plan. `application` is the object as it is about to be stored.
+pub(in crate::commands) fn for_operator(application: &Value, shown: &PlanScope) -> Result<Option<String>, Report> {
+    let annotation = Confirmation::annotation(&operator_input(application)?, shown, jiff::Timestamp::now());
     if annotation.is_none() {
         output::tell("warning: the plan is too large for an annotation, so the operator is not bound to it");
     }
@@ -77,5 +93,7 @@ mod tests {
         };
         let annotation = for_operator(&application, &shown).unwrap().unwrap();
         assert_eq!(Confirmation::read(&annotation).unwrap().scope_for(&updated).map(|it| &**it), Some(&shown));
+        assert!(check_version(&application, "1.1.0").is_ok());
+        assert_eq!(check_version(&application, "1.0.0").unwrap_err().code, "PlanOutdated");
     }
 }

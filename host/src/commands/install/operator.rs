@@ -114,8 +114,7 @@ pub(super) async fn apply(
 
     create_namespace(session, request.args, release).await?;
     Box::pin(repository.write(session, request)).await?;
-    let scope = preview.as_ref().map(|it| &it.scope);
-    let written = Box::pin(submit::write(session, request, release, draft, &approvals, scope)).await?;
+    let written = Box::pin(submit::write(session, request, release, draft, &approvals, preview.as_ref())).await?;
     let replaced = preview.as_ref().and_then(|it| replaced_in_same_generation(release, &written, it));
     let confirmed = preview.as_ref().and_then(|it| it.data_loss.as_ref()).map(|it| it.objects.clone());
     Box::pin(follow(session, release, &written, confirmed, replaced, request.timeout())).await?;

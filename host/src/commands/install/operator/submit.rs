@@ -5,7 +5,7 @@ use barbless_domain::attachment;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
-use barbless_domain::release::scope::{self, PlanScope};
+use barbless_domain::release::scope;
 use barbless_domain::request::{CONFIRMED_PLAN, RETRY};
 use barbless_engine::report::Report;
 use serde_json::Value;
@@ -13,6 +13,7 @@ use serde_json::Value;
 use crate::commands::debug::Session;
 use crate::commands::install::application::Draft;
 use crate::commands::install::approvals::{self, Approvals};
+use crate::commands::install::preview::Preview;
 use crate::commands::install::release::{Release, parse};
 use crate::commands::install::{Request, ask, confirmation};
 
@@ -23,7 +24,7 @@ pub(super) async fn write(
     release: &Release,
     mut draft: Draft,
     approvals: &Approvals<'_>,
-    confirmed: Option<&PlanScope>,
+    confirmed: Option<&Preview>,
 ) -> Result<Value, Report> {
     if release.application.as_ref().is_some_and(|it| Progress::of(it) != Progress::Applied) {
         draft.annotate(RETRY, jiff::Timestamp::now().to_string());
@@ -34,8 +35,11 @@ pub(super) async fn write(
         let stored = send(session, &dry_run, release, &draft).await?;
         Box::pin(require_fields(session, request, &draft, &stored)).await?;
         require_planned_requests(&draft, &stored)?;
-        if let Some(annotation) = confirmed.map(|it| confirmation::for_operator(&stored, it)).transpose()?.flatten() {
-            draft.annotate(CONFIRMED_PLAN, annotation);
+        if let Some(plan) = confirmed {
+            confirmation::check_version(&stored, &plan.review.document.version)?;
+            if let Some(annotation) = confirmation::for_operator(&stored, &plan.scope)? {
+                draft.annotate(CONFIRMED_PLAN, annotation);
+            }
         }
         approvals.create(session, &mut created).await?;
         send(session, &session.cluster, release, &draft).await
