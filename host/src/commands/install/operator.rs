@@ -30,6 +30,8 @@ mod submit;
 pub(super) const POLL: Duration = Duration::from_millis(250);
 /// How long a stalled status must stand. The operator may not have seen an approval or a retry yet.
 const SETTLED: Duration = Duration::from_secs(5);
+/// The same for the refusal of an earlier plan. It stands until the operator has rendered and checked the new one.
+const REPLANNED: Duration = Duration::from_secs(60);
 
 /// What the operator would do with the draft, as far as this process can tell.
 pub(super) async fn preview(session: &Session, request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
@@ -201,12 +203,15 @@ pub(super) async fn follow(
         if state != standing.0 {
             standing = (state, Instant::now());
         }
+        let is_of_earlier_plan =
+            progress == Progress::Stalled(Code::PlanOutdated.as_str()) && Progress::of(written) == progress;
+        let settled = if is_of_earlier_plan { REPLANNED } else { SETTLED };
         let pending = &status["pendingDeletion"];
         if progress != Progress::Working && confirmed.take_if(|it| json!(it) == pending["objects"]).is_some() {
             let id = pending["id"].as_str();
             ask(session, session.cluster.annotate_application(&release.id, APPROVE_DELETION, id)).await?;
         } else if let Progress::Stalled(reason) = progress
-            && standing.1.elapsed() >= SETTLED
+            && standing.1.elapsed() >= settled
         {
             let report = Report::from(Failure::new(reason, "the operator cannot go on"));
             break (live.clone(), report.hint(hint(reason)));
