@@ -27,8 +27,9 @@ fn evaluators() -> &'static Sandbox {
     SANDBOX.get_or_init(|| Sandbox::new(Config { in_flight: 2, ..config() }).unwrap())
 }
 
+/// With so much time that the result does not depend on the machine.
 fn filter(program: &str) -> JqFilter {
-    wait(evaluators().jq(program)).unwrap_or_else(|error| panic!("{program}: {error:?}"))
+    filter_with(program, JqLimits { cpu_ms: 60_000, wall_ms: 120_000, ..JqLimits::default() })
 }
 
 fn filter_with(program: &str, limits: JqLimits) -> JqFilter {

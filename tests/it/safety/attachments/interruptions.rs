@@ -147,6 +147,8 @@ async fn an_uninstall_deletes_the_pods_of_an_interrupted_resize() {
         let server = env.serve(env.api.router()).await;
         run(&env, "install web web --no-operator --yes", 0).await;
         drop(server);
+        eventually("the Pod", async || (running_pods(&env).await == ["db-0"]).then_some(()).ok_or_else(String::new))
+            .await;
         let mut stranger = set["spec"]["template"].take();
         stranger["metadata"] = json!({"name": "db-7"});
         env.send("POST", "api/v1", "pods", &stranger).await.unwrap();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use barbless_domain::limits::{JQ_WARM_INSTANCES, JqLimits};
 use barbless_sandbox::{Config, JqError, Sandbox};
 
-use super::{apply, config, filter, filter_with};
+use super::{apply, config, filter};
 use crate::host::wait;
 
 #[test]
@@ -42,7 +42,7 @@ fn an_evaluation_leaves_nothing_behind() {
 #[test]
 fn a_large_object_is_not_paid_for_later() {
     // Grows an instance far beyond what is kept; the next one is a new one, and the one after that a warm one.
-    let filter = filter_with("if . == 0 then [range(1000000)] | length else . end", JqLimits::default());
+    let filter = filter("if . == 0 then [range(1000000)] | length else . end");
     assert_eq!(apply(&filter, "0").unwrap(), ["1000000"]);
     assert_eq!(apply(&filter, "7").unwrap(), ["7"]);
     assert_eq!(apply(&filter, "8").unwrap(), ["8"]);

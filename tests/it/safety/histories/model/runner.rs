@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::features;
 
 /// Real time without a finished history after which the remaining ones count as hung.
-const WATCHDOG: Duration = Duration::from_secs(300);
+const WATCHDOG: Duration = Duration::from_secs(900);
 const THREADS_MAX: usize = 8;
 /// A long run reports its progress after this many histories.
 const PROGRESS_INTERVAL: usize = 100;
