@@ -161,8 +161,11 @@ impl Patches {
             match value {
                 Some(value) => {
                     let parent = way.iter().try_fold(&mut *document, |node, segment| {
-                        let made = || Value::Object(Map::new());
-                        Some(node.as_object_mut()?.entry(segment.clone()).or_insert_with(made))
+                        let member = node.as_object_mut()?.entry(segment.clone()).or_insert(Value::Null);
+                        if member.is_null() {
+                            *member = Value::Object(Map::new());
+                        }
+                        Some(member)
                     });
                     if let Some(Value::Object(parent)) = parent {
                         parent.insert(last, value.clone());
@@ -180,8 +183,8 @@ impl Patches {
     }
 
     /// Drops removals of what is not there without them: a hook that adds and removes a key per object would otherwise
-    /// leave a trace of each for ever.
-    fn compact(&mut self, base: &Value) {
+    /// leave a trace of each for ever. Returns the document that the changes make.
+    fn compact(&mut self, base: &Value) -> Value {
         let mut document = base.clone();
         self.entries.retain(|entry| {
             let one = Self { entries: vec![entry.clone()], ..Self::default() };
@@ -191,6 +194,18 @@ impl Patches {
             }
             needed
         });
+        document
+    }
+
+    /// Stores the objects that existed only for a member that these changes have removed. `values` still has them.
+    fn store_emptied_parents(&mut self, hook: &str, changes: &[ValuesChange], values: &Value, rebuilt: &Value) {
+        let empty = Value::Object(Map::new());
+        let removals = changes.iter().filter(|it| it.value.is_none());
+        for (parent, _) in removals.filter_map(|it| it.pointer.rsplit_once('/')) {
+            if values.pointer(parent) == Some(&empty) && rebuilt.pointer(parent) != Some(&empty) {
+                self.store(hook, &ValuesChange { pointer: parent.to_owned(), value: Some(empty.clone()) });
+            }
+        }
     }
 }
 
@@ -556,7 +571,8 @@ impl Values {
         }
         // The settings have been checked, and so have the layers below the changes.
         let base = base(&self.package, &self.settings, &self.own.settings)?;
-        patches.compact(&base);
+        let rebuilt = patches.compact(&base);
+        patches.store_emptied_parents(hook, changes, &values, &rebuilt);
         patches.forget_unused_digests();
         patches.check_outputs()?;
         if patches.entries.len() > CHANGES_MAX {
@@ -652,8 +668,8 @@ fn shortened(text: &str) -> String {
 /// error), and gives what has to be stored of it; nothing if it changes nothing.
 ///
 /// Stored changes must give the same document whenever they are put together again. So a change inside of a list is
-/// stored as the whole list (indices of several runs would not compose), and one that makes objects on its way as the
-/// uppermost of them.
+/// stored as the whole list (indices of several runs would not compose). Objects that it makes on its way are not stored,
+/// because they would hide the defaults that a later version has there.
 fn apply(values: &mut Value, change: &ValuesChange) -> Result<Option<ValuesChange>, Problem> {
     let at = |message: &str| Problem::new(Code::BadPath.as_str(), VALUES, &change.pointer, message);
     let path = segments(&change.pointer).unwrap_or_default();
@@ -668,10 +684,7 @@ fn apply(values: &mut Value, change: &ValuesChange) -> Result<Option<ValuesChang
             Value::Object(members) => match members.get(segment) {
                 Some(member) => member,
                 None if change.value.is_none() => return Ok(None),
-                None => {
-                    stored = depth + 1;
-                    break;
-                }
+                None => break,
             },
             Value::Array(_) => {
                 stored = depth;

@@ -71,6 +71,17 @@ mod tests {
     }
 
     #[test]
+    fn a_nested_value_keeps_the_defaults_that_a_later_version_adds_beside_it() {
+        let before = values(json!({})).apply_changes("h", &[change("/db/auth/password", Some("generated"))]).unwrap();
+        for defaults in ["db: {enabled: true, auth: {user: shop}}", "db: null"] {
+            let source = PackageSource::new().with("Chart.yaml", "name: a\nversion: 2").with("values.yaml", defaults);
+            let package = Arc::new(Package::load(source).unwrap());
+            let (after, _) = Values::restored(package, json!({}), before.patches(), 1000).unwrap();
+            assert_eq!(overrides(&after), json!({"db": {"auth": {"password": "generated"}}}), "{defaults}");
+        }
+    }
+
+    #[test]
     fn a_hook_sets_values_beside_a_setting_but_never_over_one() {
         let changes = [change("/auth/password", Some("generated")), change("/port", None)];
         let values = values(json!({"auth": {"user": "ada"}})).apply_changes("h", &changes).unwrap();

@@ -178,9 +178,10 @@ fn changes_follow_the_contract() {
     };
     let made = start.apply_changes("a", &[set("/internal/x/y/z", json!(1))]).unwrap();
     assert_eq!(made.computed().values["internal"]["x"], json!({"y": {"z": 1}}), "objects on the way are made");
-    assert_eq!(stored(&made), [("/internal/x".to_owned(), Some(json!({"y": {"z": 1}})))]);
+    assert_eq!(stored(&made), [("/internal/x/y/z".to_owned(), Some(json!(1)))]);
     let gone = made.apply_changes("a", &[remove("/internal/x/y/z")]).unwrap();
     assert_eq!(gone.computed().values["internal"]["x"], json!({"y": {}}), "they stay");
+    assert_eq!(stored(&gone), [("/internal/x/y".to_owned(), Some(json!({})))]);
     let nothing = start.apply_changes("a", &[remove("/internal/none"), remove("/internal/none/at/all")]).unwrap();
     assert_eq!(nothing.computed(), start.computed(), "removing nothing is no error");
     assert_eq!(stored(&nothing), []);

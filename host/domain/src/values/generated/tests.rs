@@ -140,9 +140,9 @@ fn values_that_were_stored_without_digests_stay_until_their_script_changes() {
     assert_eq!(*attach(&restored(&patches), &[script("gen", "two")]).patches(), Patches::EMPTY);
 }
 
-/// The chart has no `db`, so the password is stored with its parent.
+/// The password is stored with its parent.
 fn nested() -> Values {
-    let mut values = restored(&Patches::EMPTY).apply_changes("h", &[set("/db/password", FIRST)]).unwrap();
+    let mut values = restored(&Patches::EMPTY).apply_changes("h", &[set("/db", json!({"password": FIRST}))]).unwrap();
     values.mark_generated([&secret(FIRST)]);
     values
 }
