@@ -18,6 +18,7 @@ mod helm;
 pub mod integers;
 mod outputs;
 mod overrides;
+mod restore;
 #[doc(hidden)]
 pub mod unfinished;
 
@@ -116,7 +117,7 @@ impl Patches {
     /// Whether there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+        self.entries.is_empty() && !self.provenance.has_unused()
     }
 
     /// Without the changes of hooks that are not in the set: a new version of a package may have lost some.
@@ -418,61 +419,6 @@ impl Values {
         Ok(Self { of_chart: package.uses_helm_values(), package, settings, patches, own, whole: None, values_bytes })
     }
 
-    /// The values of a package with what hooks set before: of an earlier process, or of an earlier version. That it was
-    /// valid then says nothing, so what does not fit is left out: changes of settings one by one, and otherwise all that
-    /// a hook changed, because half of it may be worse than nothing. Its generated values stay if they fit by themselves.
-    /// Also gives why, once for each hook that lost any.
-    ///
-    /// # Errors
-    /// As [`compute`] without any of it.
-    pub fn restored(
-        package: Arc<Package>,
-        settings: Value,
-        patches: &Patches,
-        values_bytes: u64,
-    ) -> Result<(Self, Vec<Unfit>), Vec<Problem>> {
-        let mut values = Self::new(package, settings, Patches::default(), None, values_bytes)?;
-        let mut unfit: Vec<Unfit> = Vec::new();
-        let mut kept = Patches { entries: Vec::new(), ..patches.clone() };
-        for entry in patches.entries.iter().take(CHANGES_MAX) {
-            match values.refuse(&entry.change, patches.hidden_settings.contains_key(&entry.change.pointer)) {
-                None => kept.entries.push(entry.clone()),
-                Some(_) if values.merges_with_settings(&entry.change) => kept.entries.push(entry.clone()),
-                Some(_) if unfit.iter().any(|one| one.hook == entry.hook) => {}
-                Some(problem) => unfit.push(Unfit { hook: entry.hook.clone(), problems: vec![problem] }),
-            }
-        }
-        kept.provenance.retain(&kept.entries);
-        if kept.is_empty() {
-            return Ok((values, unfit));
-        }
-        let with = |patches: Patches| {
-            Self::new(Arc::clone(&values.package), values.settings.clone(), patches, None, values_bytes)
-        };
-        if let Ok(all) = with(kept.clone()) {
-            return Ok((all, unfit));
-        }
-        let mut fitting: BTreeSet<String> = BTreeSet::new();
-        let mut best = None;
-        for hook in patches.hooks() {
-            fitting.insert(hook.to_owned());
-            match with(kept.only_of(&fitting)) {
-                Ok(more) => best = Some(more),
-                Err(problems) => {
-                    kept = kept.with_only_generated_of(hook);
-                    match with(kept.only_of(&fitting)) {
-                        Ok(more) => best = Some(more),
-                        Err(_) => kept = kept.without(hook),
-                    }
-                    unfit.retain(|one| one.hook != hook);
-                    unfit.push(Unfit { hook: hook.to_owned(), problems });
-                }
-            }
-        }
-        values = best.unwrap_or(values);
-        Ok((values, unfit))
-    }
-
     /// The documents.
     #[must_use]
     pub fn computed(&self) -> &Computed {
@@ -602,13 +548,6 @@ impl Values {
         let declared = self.package.settings_schema.as_ref().is_some_and(|schema| schema.properties().contains(root));
         declared
             || (self.own.settings.get(root).is_some() && (!self.of_chart || helm::is_set(&self.own.settings, path)))
-    }
-
-    /// Whether a stored object has become the parent of a chart's setting. Its other members still apply.
-    fn merges_with_settings(&self, change: &ValuesChange) -> bool {
-        self.of_chart
-            && change.value.as_ref().is_some_and(Value::is_object)
-            && self.own.settings.pointer(&change.pointer).is_some_and(Value::is_object)
     }
 
     /// Why a change cannot be made whatever the document is.

@@ -17,10 +17,12 @@ mod overwrite;
 mod search;
 #[cfg(test)]
 mod tests;
+mod unused;
 
 pub use self::overwrite::{Overwrite, accept_deliberate, keep_previous, with_replacements};
 use self::search::SecretContents;
 pub use self::search::SecretKey;
+use self::unused::UnusedValue;
 
 /// What is known about the stored changes, beside the hooks that made them.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -30,6 +32,9 @@ pub(super) struct Provenance {
     attachments: BTreeMap<String, String>,
     /// By the pointer of the change.
     generated: BTreeMap<String, GeneratedChange>,
+    /// Oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unused: Vec<UnusedValue>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
@@ -42,7 +47,8 @@ struct GeneratedChange {
 }
 
 impl Provenance {
-    pub(super) const EMPTY: Self = Self { attachments: BTreeMap::new(), generated: BTreeMap::new() };
+    pub(super) const EMPTY: Self =
+        Self { attachments: BTreeMap::new(), generated: BTreeMap::new(), unused: Vec::new() };
 
     pub(super) fn is_empty(&self) -> bool {
         *self == Self::EMPTY
@@ -53,7 +59,8 @@ impl Provenance {
         if self.is_empty() {
             return;
         }
-        let owners = BTreeSet::from_iter(entries.iter().filter_map(|it| attachment::owner(&it.hook)));
+        let stored = entries.iter().chain(self.unused.iter().map(|it| &it.entry));
+        let owners = BTreeSet::from_iter(stored.filter_map(|it| attachment::owner(&it.hook)));
         self.attachments.retain(|name, _| owners.contains(name.as_str()));
         let set = entries.iter().filter(|it| it.change.value.is_some());
         let pointers = BTreeSet::from_iter(set.map(|it| &it.change.pointer));
@@ -62,6 +69,7 @@ impl Provenance {
 
     /// A change that replaces a generated one is generated too.
     pub(super) fn replace(&mut self, pointer: &str, value: Option<&Value>) {
+        self.unused.retain(|it| !it.is_within(pointer));
         let mut replacement: Option<GeneratedChange> = None;
         self.generated.retain(|old, change| {
             let Some(rest) = old.strip_prefix(pointer).filter(|it| it.is_empty() || it.starts_with('/')) else {
@@ -120,18 +128,10 @@ impl Patches {
         next
     }
 
-    /// Carries over the generated changes of a hook, and drops its other ones.
-    pub(super) fn with_only_generated_of(&self, hook: &str) -> Self {
-        let mut next =
-            self.filtered(|it| it.hook != hook || self.provenance.generated.contains_key(&it.change.pointer));
-        next.set_carried_over(hook, true);
-        next
-    }
-
-    fn set_carried_over(&mut self, hook: &str, is_carried_over: bool) {
+    fn end_carry_over(&mut self, hook: &str) {
         for entry in self.entries.iter().filter(|it| it.hook == hook) {
             if let Some(generated) = self.provenance.generated.get_mut(&entry.change.pointer) {
-                generated.is_carried_over = is_carried_over;
+                generated.is_carried_over = false;
             }
         }
     }
@@ -233,7 +233,7 @@ impl Values {
     pub fn note_run(&mut self, hook: &str, trigger: &Trigger, operations: &[Operation]) {
         if *trigger == Trigger::Lifecycle(Stage::BeforeHelm) {
             // The hook has seen the values and left them alone. If it replaces one later, it means to.
-            self.patches.set_carried_over(hook, false);
+            self.patches.end_carry_over(hook);
         }
         self.patches.mark_written(operations);
     }

@@ -85,6 +85,7 @@ impl Redactor {
         self.add_revision(&record.settings, record.objects.iter().map(|it| &it.object).chain(hooks));
         let hook_values = Vec::from_iter(record.patches.entries().iter().map(|it| nested(&it.change)));
         self.add_found(&Secrets::of([], &hook_values));
+        self.add_texts(record.patches.unused_secrets());
         self.add(|known| &mut known.contents, record.copied_secrets());
     }
 }

@@ -105,6 +105,45 @@ async fn a_password_survives_other_scripts_without_an_operator() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn passwords_survive_a_version_whose_schema_lacks_one_of_them() {
+    let env = OperatorEnv::new().await;
+    for (version, keys) in [("1.0.0", &["password"][..]), ("2.0.0", &["password", "token"])] {
+        let properties = Value::from_iter(keys.iter().map(|key| (*key, json!({"type": "string"}))));
+        let internal = json!({"type": "object", "default": {}, "properties": properties});
+        let schema =
+            json!({"x-extend": {"schema": "settings.yaml"}, "type": "object", "properties": {"internal": internal}});
+        let body = r#"hook("make", { beforeHelm: 10 }, (ctx) => {
+          for (const key of KEYS) {
+            if (!ctx.values.get(`/internal/${key}`)) ctx.values.set(`/internal/${key}`, crypto.randomUUID());
+          }
+        });"#;
+        let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {{ toJson .Values.internal }} }";
+        let package = plain("shop", version, "")
+            .with("openapi/values.yaml", &schema.to_string())
+            .with("hooks/make.js", &script(&body.replace("KEYS", &json!(keys).to_string())))
+            .with("templates/secret.yaml", secret);
+        env.publish(&package);
+    }
+    let mut operator = env.operator(&[]).await;
+    create(&env, json!({})).await;
+    env.ready("web").await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    env.shows("web", "version", "2.0.0".into()).await;
+    env.ready("web").await;
+    let first = env.object("v1", "Secret", "db").await["data"].clone();
+    assert!(first["token"].is_string(), "{first}");
+    for version in ["1.0.0", "2.0.0"] {
+        env.change("web", json!({"packageVersion": version})).await;
+        env.shows("web", "version", version.into()).await;
+        env.ready("web").await;
+        assert_eq!(env.object("v1", "Secret", "db").await["data"]["password"], first["password"], "{version}");
+        operator = restart(&env, operator).await;
+    }
+    assert_eq!(env.object("v1", "Secret", "db").await["data"], first);
+    operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_nested_password_survives_a_setting_beside_it() {
     let env = OperatorEnv::new().await;
     let _server = env.serve(env.api.router()).await;

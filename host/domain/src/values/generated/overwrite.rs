@@ -7,6 +7,8 @@
 //! A random replacement can be on purpose too, as for a certificate whose names have changed. Such a hook has examined the value,
 //! so it leaves the replacement alone in a run that starts with it.
 
+use std::collections::BTreeMap;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
@@ -37,7 +39,8 @@ impl Values {
     #[doc(hidden)]
     #[must_use]
     pub fn overwrites(&self, hook: &str, changes: &[ValuesChange]) -> Vec<Overwrite> {
-        if changes.is_empty() || self.patches.provenance.generated.is_empty() {
+        let provenance = &self.patches.provenance;
+        if changes.is_empty() || (provenance.generated.is_empty() && !provenance.has_unused()) {
             return Vec::new();
         }
         let before = &*self.own.values;
@@ -54,6 +57,22 @@ impl Values {
                 let is_current = before.pointer(&pointer) == Some(previous);
                 let Some(new) = after.pointer(&pointer).filter(|it| is_current && *it != previous) else { continue };
                 overwrites.push(Overwrite { pointer, previous: previous.clone(), new: new.clone(), is_protected });
+            }
+        }
+        let mut incomplete = Vec::new();
+        for Patch { change, .. } in provenance.incomplete().filter(|it| self.may_inherit(hook, it)) {
+            change.value.iter().for_each(|it| leaves(&change.pointer, it, &mut incomplete));
+        }
+        // Of two values for one pointer, the later one counts.
+        for (pointer, previous) in BTreeMap::from_iter(incomplete) {
+            let Some(new) = after.pointer(&pointer) else { continue };
+            if new != previous && before.pointer(&pointer) != Some(new) && !self.patches.sets(&pointer) {
+                overwrites.push(Overwrite {
+                    pointer,
+                    previous: previous.clone(),
+                    new: new.clone(),
+                    is_protected: true,
+                });
             }
         }
         overwrites

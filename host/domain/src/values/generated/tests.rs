@@ -171,33 +171,67 @@ fn the_rotation_of_a_nested_password_is_noted_however_it_is_set() {
     }
 }
 
+/// The stored values in a version whose values schema has these properties.
+fn with_schema(values: &Values, properties: &str) -> Values {
+    let manifest = "{name: a, version: 2.0.0, type: Application, stage: Preview, descriptions: {en: A}}";
+    let schema = format!("{{type: object, properties: {{{properties}}}}}");
+    let source = PackageSource::new().with("package.yaml", manifest).with("openapi/values.yaml", &schema);
+    let stored: Patches = serde_json::from_value(json!(values.patches())).unwrap();
+    Values::restored(Arc::new(Package::load(source).unwrap()), json!({}), &stored, 10_000).unwrap().0
+}
+
+fn generated(changes: &[ValuesChange]) -> Values {
+    let mut values = restored(&Patches::EMPTY).apply_changes("h", changes).unwrap();
+    values.mark_generated([&secret(FIRST), &secret("second-password")]);
+    values
+}
+
 #[test]
 fn a_password_stays_when_a_new_schema_refuses_another_value_of_its_hook() {
-    let schema = "{type: object, properties: {password: {type: string}, made: {type: integer}}}";
-    let manifest = "{name: a, version: 2.0.0, type: Application, stage: Preview, descriptions: {en: A}}";
-    let source = PackageSource::new().with("package.yaml", manifest);
-    let package = Package::load(source.with("openapi/values.yaml", schema)).unwrap();
-    let (mut values, unfit) = Values::restored(Arc::new(package), json!({}), installed().patches(), 10_000).unwrap();
+    let mut values = with_schema(&installed(), "password: {type: string}, made: {type: integer}");
     assert_eq!(*values.own(), json!({"password": FIRST}));
-    assert_eq!(unfit[0].hook, "gen:make");
     assert_eq!(password_after(&mut values, "gen:make", "random-one", "random-two"), FIRST);
 }
 
 #[test]
-fn a_random_replacement_is_deliberate_only_if_the_hook_then_leaves_it_alone() {
-    let again = || vec![set("/password", "random-two")];
-    for (end, changes, is_undone) in [
-        (RunEnd::Ok, Vec::new(), false),
-        (RunEnd::Ok, again(), true),
-        (RunEnd::Cancelled { why: String::new() }, Vec::new(), true),
+fn a_password_that_a_schema_refuses_leaves_the_others_alone_and_returns() {
+    let schema =
+        "db: {type: object, properties: {password: {type: string}, tokens: {type: array, items: {type: integer}}}}";
+    for changes in [
+        vec![set("/db/password", FIRST), set("/db/token", "second-password")],
+        vec![set("/db/password", FIRST), set("/cache/auth/token", "second-password")],
+        vec![set("/db", json!({"password": FIRST, "token": "second-password"}))],
+        vec![set("/db", json!({"password": FIRST, "token": "outdated"})), set("/db/token", "second-password")],
+        vec![set("/db", json!({"password": FIRST, "tokens": ["second-password"]}))],
     ] {
-        let mut values = attach(&installed(), &[script("gen", "two")]);
-        let mut overwrites = values.overwrites("gen:make", &[set("/password", "random-one"), set("/made", true)]);
-        assert_eq!(with_replacements(&json!({"password": "(redacted)"}), &overwrites), None);
-        let replaced = with_replacements(&values.own(), &overwrites).unwrap();
-        assert_eq!(replaced, json!({"password": "random-one"}));
-        let run = RunOutcome { values: changes, ..RunOutcome::new(end, Usage::default()) };
-        accept_deliberate(&mut overwrites, &replaced, &run);
-        assert_eq!(!values.judge_overwrites(overwrites, &again()).is_empty(), is_undone, "{run:?}");
+        let before = generated(&changes);
+        let older = with_schema(&before, schema);
+        assert_eq!(*older.own(), json!({"db": {"password": FIRST}}), "{changes:?}");
+        assert!(older.patches().unused_secrets().contains(&"second-password".to_owned()));
+        let restarted = with_schema(&older, schema);
+        assert_eq!(restarted.patches(), older.patches());
+        assert_eq!(restored(restarted.patches()).own(), before.own());
     }
+}
+
+#[test]
+fn a_password_stays_when_a_schema_requires_another_key_beside_it() {
+    let schema = "db: {type: object, required: [user], properties: {user: {type: string}, password: {type: string}}}";
+    for change in [set("/db/password", FIRST), set("/db", json!({"password": FIRST}))] {
+        let mut values = with_schema(&generated(&[change]), schema);
+        assert!(!values.patches().is_empty());
+        let run = |password: &str| vec![set("/db", json!({"user": "shop", "password": password}))];
+        let outcome = RunOutcome { values: run("random-one"), ..RunOutcome::new(RunEnd::Ok, Usage::default()) };
+        let undone = values.judge_overwrites(values.overwrites("h", &outcome.values), &run("random-two"));
+        let after = values.apply_changes("h", &keep_previous(&outcome, &undone, &values.own()).values).unwrap();
+        assert_eq!(after.own()["db"], json!({"user": "shop", "password": FIRST}));
+        assert!(after.patches().unused_secrets().is_empty());
+    }
+}
+
+#[test]
+fn a_hook_replaces_a_password_that_is_invalid_itself() {
+    let mut values = with_schema(&installed(), "password: {type: string, maxLength: 10}");
+    assert_eq!(password_after(&mut values, "gen:make", "random-one", "random-two"), "random-one");
+    assert_eq!(restored(values.patches()).own()["password"], "random-one");
 }

@@ -200,7 +200,9 @@ pub(crate) fn tell(env: &Environment, unfit: &[Unfit]) {
         let why: Vec<String> = problems.iter().map(ToString::to_string).collect();
         let why = why.join("; ");
         tracing::warn!(application = %env.id, hook, why, "values set by the hook are dropped");
-        env.caution(format!("the values set by hook '{hook}' are no longer valid and are dropped: {why}"));
+        env.caution(format!(
+            "the values set by hook '{hook}' are no longer valid and are dropped, except generated ones that fit: {why}"
+        ));
     }
 }
 
