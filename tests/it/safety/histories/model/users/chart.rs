@@ -29,13 +29,13 @@ pub(super) const CANARY: &str = "Canary";
 pub(super) const HISTORY_LIMIT: u32 = 5;
 pub(super) const RESTART_ANNOTATION: &str = "packages.deckhouse.io/restart-on-change";
 
-/// The name of its value does not say that it is a secret.
+/// The name of its value does not say that it is a secret. Only version 2 and some settings have that value's parent.
 pub(super) const PASSWORD_SCRIPT: &str = r#"import { hook } from "barbless";
 hook("generate", { beforeHelm: 10 }, (ctx) => {
   if (ctx.values.get("/isGenerated")) return;
   const password = crypto.randomUUID();
   console.log(`generated ${password}`);
-  ctx.values.set("/login", password);
+  ctx.values.set("/account/login", password);
   ctx.values.set("/isGenerated", true);
 });"#;
 
@@ -47,8 +47,8 @@ hook("clean", { beforeDeleteHelm: 10 }, (ctx) => {
   ctx.patches.delete({ apiVersion: "v1", kind: "ConfigMap", name: "scratch" });
 });"#;
 
-const NOTES: &str = "Log in with {{ .Values.login }} or {{ .Values.apiKey }}.";
-const VALUES: &str = "{word: none, login: unset, apiKey: none, mode: normal, dsn: none, region: none, shared: true}";
+const NOTES: &str = "Log in with {{ (.Values.account).login }} or {{ .Values.apiKey }}.";
+const VALUES: &str = "word: none, apiKey: none, mode: normal, dsn: none, region: none, shared: true";
 const TEMPLATE: &str = r#"
 apiVersion: v1
 kind: ConfigMap
@@ -60,13 +60,14 @@ data:
   mode: {{ .Values.mode | quote }}
   dsn: {{ .Values.dsn | quote }}
   region: {{ .Values.region | quote }}
+  realm: {{ (.Values.account).realm | default "none" | quote }}
   note: rendered
 ---
 apiVersion: v1
 kind: Secret
 metadata: {name: login}
 data:
-  value: {{ .Values.login | b64enc | quote }}
+  value: {{ (.Values.account).login | default "unset" | b64enc | quote }}
 ---
 apiVersion: v1
 kind: Secret
@@ -153,7 +154,8 @@ pub(super) fn publish() -> tempfile::TempDir {
         std::fs::create_dir_all(folder.join("templates")).unwrap();
         let write = |path: &str, text: &str| std::fs::write(folder.join(path), text).unwrap();
         write("Chart.yaml", &format!("apiVersion: v2\nname: shop\nversion: {version}.0.0\n"));
-        write("values.yaml", VALUES);
+        let account = if version == 2 { ", account: {realm: main}" } else { "" };
+        write("values.yaml", &format!("{{{VALUES}{account}}}"));
         write("crds/gadgets.yaml", &crd(version).to_string());
         write("templates/all.yaml", TEMPLATE);
         write("templates/NOTES.txt", NOTES);
@@ -290,7 +292,11 @@ impl Desired {
     pub(super) fn values(&self) -> Value {
         let is_invalid = self.skips_validation || self.mistake == Some(Mistake::InvalidValue);
         let tier = if is_invalid { json!(true) } else { json!("first") };
-        json!({"word": format!("word-{}", self.word), "apiKey": self.api_key(), "shared": !self.omits_shared, "tier": tier})
+        let mut values = json!({"word": format!("word-{}", self.word), "apiKey": self.api_key(), "shared": !self.omits_shared, "tier": tier});
+        if self.mode_script.is_some() {
+            values["account"] = json!({"owner": "sales"});
+        }
+        values
     }
 
     /// The content of a file for `--attach`.
@@ -369,6 +375,7 @@ impl Desired {
             "mode": if self.mode_script == Some(ModeScript::SetsMode) { "debug" } else { "normal" },
             "dsn": if self.has(Extension::ValuesFromObject) { self.source_data()["dsn"].clone() } else { "none".into() },
             "region": if self.has_settings_from { "north" } else { "none" },
+            "realm": if self.version == 2 { "main" } else { "none" },
             "note": if self.has_edited_note { "edited" } else { "rendered" },
             "reviewed": self.has_patch.then_some("text"),
             "unreviewed": null,
