@@ -234,7 +234,8 @@ fn hint(reason: &str) -> &'static str {
         }
         Some(Code::PlanOutdated) => "run the command again, and review its plan",
         Some(Code::RolledBack) => {
-            "the rollback holds until the templates render something else; change the version or the values"
+            "the Application has the new spec, but the rollback holds until the templates render something else; \
+             change the version or the values"
         }
         _ => "the Application stays, and the operator retries by itself",
     }
