@@ -152,7 +152,7 @@ impl Patches {
     }
 
     /// Applies all of them to the layers below. What cannot be applied any more, because something that is no object
-    /// stands in its way, is left out.
+    /// stands in its way, is left out unless it is a generated value.
     fn apply(&self, document: &mut Value) {
         for entry in self.entries.iter().filter(|it| outputs::name(&it.change).is_none()) {
             let ValuesChange { pointer, value } = &entry.change;
@@ -163,7 +163,7 @@ impl Patches {
                 Some(value) => {
                     let parent = way.iter().try_fold(&mut *document, |node, segment| {
                         let member = node.as_object_mut()?.entry(segment.clone()).or_insert(Value::Null);
-                        if member.is_null() {
+                        if member.is_null() || (!member.is_object() && self.provenance.is_generated(pointer)) {
                             *member = Value::Object(Map::new());
                         }
                         Some(member)
@@ -196,17 +196,6 @@ impl Patches {
             needed
         });
         document
-    }
-
-    /// Stores the objects that existed only for a member that these changes have removed. `values` still has them.
-    fn store_emptied_parents(&mut self, hook: &str, changes: &[ValuesChange], values: &Value, rebuilt: &Value) {
-        let empty = Value::Object(Map::new());
-        let removals = changes.iter().filter(|it| it.value.is_none());
-        for (parent, _) in removals.filter_map(|it| it.pointer.rsplit_once('/')) {
-            if values.pointer(parent) == Some(&empty) && rebuilt.pointer(parent) != Some(&empty) {
-                self.store(hook, &ValuesChange { pointer: parent.to_owned(), value: Some(empty.clone()) });
-            }
-        }
     }
 }
 
@@ -496,18 +485,19 @@ impl Values {
         }
         let mut values = Value::clone(&self.own.values);
         let mut patches = self.patches.clone();
+        let store = |patches: &mut Patches, stored: &ValuesChange| {
+            patches.store(hook, stored);
+            if may_hide_settings && segments(&stored.pointer).is_some_and(|path| self.is_setting(&path)) {
+                patches.note_hidden(&stored.pointer, &self.own.settings);
+            }
+        };
         for change in changes {
             if outputs::name(change).is_some() {
                 patches.store_output(hook, change);
                 continue;
             }
             match apply(&mut values, change) {
-                Ok(Some(stored)) => {
-                    patches.store(hook, &stored);
-                    if may_hide_settings && segments(&stored.pointer).is_some_and(|path| self.is_setting(&path)) {
-                        patches.note_hidden(&stored.pointer, &self.own.settings);
-                    }
-                }
+                Ok(Some(stored)) => store(&mut patches, &stored),
                 Ok(None) => {}
                 Err(problem) => problems.push(problem),
             }
@@ -518,7 +508,9 @@ impl Values {
         // The settings have been checked, and so have the layers below the changes.
         let base = base(&self.package, &self.settings, &self.own.settings)?;
         let rebuilt = patches.compact(&base);
-        patches.store_emptied_parents(hook, changes, &values, &rebuilt);
+        for parent in emptied_parents(changes, &values, &rebuilt) {
+            store(&mut patches, &parent);
+        }
         patches.forget_unused_digests();
         patches.check_outputs()?;
         if patches.entries.len() > CHANGES_MAX {
@@ -659,6 +651,18 @@ fn apply(values: &mut Value, change: &ValuesChange) -> Result<Option<ValuesChang
     }
     let value = values.pointer(&pointer).cloned();
     Ok(Some(ValuesChange { pointer, value }))
+}
+
+/// The objects that existed only for a member that these changes have removed. `values` still has them, and the document that
+/// was `rebuilt` from the stored changes does not.
+fn emptied_parents(changes: &[ValuesChange], values: &Value, rebuilt: &Value) -> Vec<ValuesChange> {
+    let empty = Value::Object(Map::new());
+    let removals = changes.iter().filter(|it| it.value.is_none());
+    removals
+        .filter_map(|it| Some(it.pointer.rsplit_once('/')?.0))
+        .filter(|parent| values.pointer(parent) == Some(&empty) && rebuilt.pointer(parent) != Some(&empty))
+        .map(|parent| ValuesChange { pointer: parent.to_owned(), value: Some(empty.clone()) })
+        .collect()
 }
 
 /// The place of a path; objects on the way are made, and `-` or the index after the last appends to a list.

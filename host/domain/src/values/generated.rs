@@ -54,6 +54,10 @@ impl Provenance {
         *self == Self::EMPTY
     }
 
+    pub(super) fn is_generated(&self, pointer: &str) -> bool {
+        self.generated.contains_key(pointer)
+    }
+
     /// Forgets what is not about one of these changes.
     pub(super) fn retain(&mut self, entries: &[Patch]) {
         if self.is_empty() {
@@ -69,7 +73,7 @@ impl Provenance {
 
     /// A change that replaces a generated one is generated too.
     pub(super) fn replace(&mut self, pointer: &str, value: Option<&Value>) {
-        self.unused.retain(|it| !it.is_within(pointer));
+        self.unused.retain(|it| !it.is_replaced_by(pointer, value));
         let mut replacement: Option<GeneratedChange> = None;
         self.generated.retain(|old, change| {
             let Some(rest) = old.strip_prefix(pointer).filter(|it| it.is_empty() || it.starts_with('/')) else {
@@ -99,6 +103,15 @@ fn code_digests(attachments: &[Resolved]) -> BTreeMap<String, String> {
     attachments.iter().map(|it| (it.attachment.name.clone(), code_digest(it))).collect()
 }
 
+/// Gives a change to the new attachment that has the code of its removed one. The maps are [`code_digests`].
+fn follow_rename(entry: &mut Patch, before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) {
+    let removed = attachment::owner(&entry.hook).filter(|it| !now.contains_key(*it));
+    let Some(code) = removed.and_then(|it| before.get(it)) else { return };
+    if let Some((name, _)) = now.iter().find(|(other, same)| *same == code && !before.contains_key(*other)) {
+        entry.hook = attachment::qualified(name, attachment::declared_name(&entry.hook));
+    }
+}
+
 #[doc(hidden)]
 impl Patches {
     /// Internal. What stays when a package with these hooks and attachments is activated.
@@ -107,16 +120,13 @@ impl Patches {
         let before = &self.provenance.attachments;
         let now = code_digests(attachments);
         let mut next = Self { entries: Vec::new(), ..self.clone() };
+        for unused in &mut next.provenance.unused {
+            follow_rename(&mut unused.entry, before, &now);
+        }
         for mut entry in self.entries.iter().cloned() {
-            let mut is_changed = false;
-            if let Some((name, code)) = attachment::owner(&entry.hook).and_then(|it| before.get_key_value(it)) {
-                let renamed = || now.iter().find(|(other, same)| *same == code && !before.contains_key(*other));
-                if let Some(current) = now.get(name) {
-                    is_changed = current != code;
-                } else if let Some((new_name, _)) = renamed() {
-                    entry.hook = attachment::qualified(new_name, attachment::declared_name(&entry.hook));
-                }
-            }
+            let codes = attachment::owner(&entry.hook).and_then(|it| before.get(it).zip(now.get(it)));
+            let is_changed = codes.is_some_and(|(earlier, current)| earlier != current);
+            follow_rename(&mut entry, before, &now);
             if is_changed || !hooks.contains(&entry.hook) {
                 let Some(generated) = next.provenance.generated.get_mut(&entry.change.pointer) else { continue };
                 generated.is_carried_over = true;

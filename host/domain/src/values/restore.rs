@@ -32,7 +32,7 @@ impl Values {
                 kept.entries.push(entry.clone());
                 continue;
             };
-            kept.set_aside(entry, false);
+            kept.set_aside(entry);
             if !unfit.iter().any(|one| one.hook == entry.hook) {
                 unfit.push(Unfit { hook: entry.hook.clone(), problems: vec![problem] });
             }

@@ -7,22 +7,26 @@
 //! A random replacement can be on purpose too, as for a certificate whose names have changed. Such a hook has examined the value,
 //! so it leaves the replacement alone in a run that starts with it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
 use super::search::{PART_BYTES_MIN, leaves};
+use super::unused::covers;
 use crate::attachment;
 use crate::operation::Action;
+use crate::package::document::join;
 use crate::run::{RunEnd, RunOutcome, ValuesChange};
-use crate::values::{Patch, Values, changed};
+use crate::values::{Patch, Values, changed, check};
 
 /// Values that are also replaced inside other texts of a run's output.
 const SUBSTITUTIONS_MAX: usize = 100;
 /// Factor by which that may lengthen a text.
 const GROWTH_MAX: usize = 8;
+/// How a key or certificate starts, as it is and in base64.
+const PEM_STARTS: [&str; 2] = ["-----BEGIN ", "LS0tLS1CRUdJTi"];
 
 /// A string or number of a generated value that a run replaces. It has no `Debug`, because both values are secret.
 pub struct Overwrite {
@@ -59,22 +63,33 @@ impl Values {
                 overwrites.push(Overwrite { pointer, previous: previous.clone(), new: new.clone(), is_protected });
             }
         }
+        overwrites.extend(self.overwrites_of_incomplete(hook, &after));
+        accept_new_certificates(&mut overwrites, before, &after);
+        overwrites
+    }
+
+    /// The same for the values that were unused because their object lacked a required key.
+    fn overwrites_of_incomplete(&self, hook: &str, after: &Value) -> Vec<Overwrite> {
         let mut incomplete = Vec::new();
-        for Patch { change, .. } in provenance.incomplete().filter(|it| self.may_inherit(hook, it)) {
+        for Patch { change, .. } in self.patches.provenance.incomplete().filter(|it| self.may_inherit(hook, it)) {
             change.value.iter().for_each(|it| leaves(&change.pointer, it, &mut incomplete));
         }
+        if incomplete.is_empty() {
+            return Vec::new();
+        }
+        let mut overwrites = Vec::new();
+        let mut kept = after.clone();
         // Of two values for one pointer, the later one counts.
         for (pointer, previous) in BTreeMap::from_iter(incomplete) {
-            let Some(new) = after.pointer(&pointer) else { continue };
-            if new != previous && before.pointer(&pointer) != Some(new) && !self.patches.sets(&pointer) {
-                overwrites.push(Overwrite {
-                    pointer,
-                    previous: previous.clone(),
-                    new: new.clone(),
-                    is_protected: true,
-                });
+            let Some(place) = kept.pointer_mut(&pointer) else { continue };
+            if *place != *previous && self.own.values.pointer(&pointer) != Some(&*place) {
+                let new = std::mem::replace(place, previous.clone());
+                overwrites.push(Overwrite { pointer, previous: previous.clone(), new, is_protected: true });
             }
         }
+        // The rules of a schema are checked only once no key is missing.
+        let problems = check(&self.package, &kept, None, self.values_bytes).err().unwrap_or_default();
+        overwrites.retain(|it| !problems.iter().any(|problem| covers(problem, &it.pointer)));
         overwrites
     }
 
@@ -100,6 +115,21 @@ impl Values {
         }
         overwrites.retain(|it| it.is_protected);
         overwrites
+    }
+}
+
+/// Ends the protection of keys and certificates beside which a run puts one that replaces none. They would not match it.
+fn accept_new_certificates(overwrites: &mut [Overwrite], before: &Value, after: &Value) {
+    let is_pem = |value: &Value| value.as_str().is_some_and(|text| PEM_STARTS.iter().any(|it| text.starts_with(it)));
+    let replaced = BTreeSet::from_iter(overwrites.iter().map(|it| it.pointer.clone()));
+    for overwrite in overwrites.iter_mut().filter(|it| is_pem(&it.previous)).take(SUBSTITUTIONS_MAX) {
+        let Some((parent, _)) = overwrite.pointer.rsplit_once('/') else { continue };
+        let siblings = after.pointer(parent).and_then(Value::as_object).into_iter().flatten();
+        let has_new_sibling = siblings.filter(|(_, it)| is_pem(it)).take(SUBSTITUTIONS_MAX).any(|(key, value)| {
+            let pointer = join(parent, key);
+            before.pointer(&pointer) != Some(value) && !replaced.contains(&pointer)
+        });
+        overwrite.is_protected &= !has_new_sibling;
     }
 }
 

@@ -186,6 +186,53 @@ fn generated(changes: &[ValuesChange]) -> Values {
     values
 }
 
+/// `run` gives the changes of the hook `h` for a random text.
+fn after_random_run(mut values: Values, run: impl Fn(&str) -> Vec<ValuesChange>) -> Values {
+    let outcome = RunOutcome { values: run("random-one"), ..RunOutcome::new(RunEnd::Ok, Usage::default()) };
+    let undone = values.judge_overwrites(values.overwrites("h", &outcome.values), &run("random-two"));
+    values.apply_changes("h", &keep_previous(&outcome, &undone, &values.own()).values).unwrap()
+}
+
+#[test]
+fn a_password_stays_when_its_hook_generates_it_again_with_a_refused_one() {
+    let before = generated(&[set("/password", FIRST), set("/token", "second-password")]);
+    let values = with_schema(&before, "password: {type: string}, token: {type: string, maxLength: 10}");
+    let after = after_random_run(values, |it| vec![set("/password", format!("{it}-long")), set("/token", it)]);
+    assert_eq!(*after.own(), json!({"password": FIRST, "token": "random-one"}));
+}
+
+#[test]
+fn a_kept_password_that_breaks_a_rule_does_not_block_its_hook() {
+    let schema = "db: {type: object, required: [user], properties: {user: {type: string}, password: {type: string, \
+                  x-deckhouse-validations: [{expression: 'size(self) <= 10', message: long}]}}}";
+    let values = with_schema(&generated(&[set("/db", json!({"password": FIRST}))]), schema);
+    let after = after_random_run(values, |it| vec![set("/db/user", "shop"), set("/db/password", it)]);
+    assert_eq!(after.own()["db"]["password"], "random-one");
+    assert!(after.patches().unused_secrets().is_empty());
+}
+
+#[test]
+fn a_kept_key_is_not_paired_with_a_new_certificate() {
+    let pem = |kind: &str, text: &str| format!("-----BEGIN {kind}-----\n{text}");
+    let before =
+        generated(&[set("/tls", json!({"password": FIRST, "key": pem("KEY", "old"), "cert": pem("CERT", "old")}))]);
+    let schema =
+        "tls: {type: object, properties: {password: {type: string}, key: {type: string}, crt: {type: string}}}";
+    let run = |it: &str| json!({"password": format!("{it}-password"), "key": pem("KEY", it), "crt": pem("CERT", it)});
+    let after = after_random_run(with_schema(&before, schema), |it| vec![set("/tls", run(it))]);
+    let expected = json!({"password": FIRST, "key": pem("KEY", "random-one"), "crt": pem("CERT", "random-one")});
+    assert_eq!(after.own()["tls"], expected);
+}
+
+#[test]
+fn an_unused_password_follows_its_renamed_script() {
+    let renamed = attach(&with_schema(&installed(), "made: {type: boolean}"), &[script("renamed", "one")]);
+    assert_eq!(
+        renamed.patches().entries(),
+        [Patch { hook: "renamed:make".to_owned(), change: set("/password", FIRST) }]
+    );
+}
+
 #[test]
 fn a_password_stays_when_a_new_schema_refuses_another_value_of_its_hook() {
     let mut values = with_schema(&installed(), "password: {type: string}, made: {type: integer}");
@@ -211,6 +258,8 @@ fn a_password_that_a_schema_refuses_leaves_the_others_alone_and_returns() {
         let restarted = with_schema(&older, schema);
         assert_eq!(restarted.patches(), older.patches());
         assert_eq!(restored(restarted.patches()).own(), before.own());
+        let set_again = restarted.apply_changes("h", &[set("/db", json!({"password": FIRST}))]).unwrap();
+        assert_eq!(restored(set_again.patches()).own(), before.own());
     }
 }
 
@@ -218,12 +267,10 @@ fn a_password_that_a_schema_refuses_leaves_the_others_alone_and_returns() {
 fn a_password_stays_when_a_schema_requires_another_key_beside_it() {
     let schema = "db: {type: object, required: [user], properties: {user: {type: string}, password: {type: string}}}";
     for change in [set("/db/password", FIRST), set("/db", json!({"password": FIRST}))] {
-        let mut values = with_schema(&generated(&[change]), schema);
+        let values = with_schema(&generated(&[change]), schema);
         assert!(!values.patches().is_empty());
         let run = |password: &str| vec![set("/db", json!({"user": "shop", "password": password}))];
-        let outcome = RunOutcome { values: run("random-one"), ..RunOutcome::new(RunEnd::Ok, Usage::default()) };
-        let undone = values.judge_overwrites(values.overwrites("h", &outcome.values), &run("random-two"));
-        let after = values.apply_changes("h", &keep_previous(&outcome, &undone, &values.own()).values).unwrap();
+        let after = after_random_run(values, run);
         assert_eq!(after.own()["db"], json!({"user": "shop", "password": FIRST}));
         assert!(after.patches().unused_secrets().is_empty());
     }
@@ -234,4 +281,23 @@ fn a_hook_replaces_a_password_that_is_invalid_itself() {
     let mut values = with_schema(&installed(), "password: {type: string, maxLength: 10}");
     assert_eq!(password_after(&mut values, "gen:make", "random-one", "random-two"), "random-one");
     assert_eq!(restored(values.patches()).own()["password"], "random-one");
+}
+
+#[test]
+fn a_random_replacement_is_deliberate_only_if_the_hook_then_leaves_it_alone() {
+    let again = || vec![set("/password", "random-two")];
+    for (end, changes, is_undone) in [
+        (RunEnd::Ok, Vec::new(), false),
+        (RunEnd::Ok, again(), true),
+        (RunEnd::Cancelled { why: String::new() }, Vec::new(), true),
+    ] {
+        let mut values = attach(&installed(), &[script("gen", "two")]);
+        let mut overwrites = values.overwrites("gen:make", &[set("/password", "random-one"), set("/made", true)]);
+        assert_eq!(with_replacements(&json!({"password": "(redacted)"}), &overwrites), None);
+        let replaced = with_replacements(&values.own(), &overwrites).unwrap();
+        assert_eq!(replaced, json!({"password": "random-one"}));
+        let run = RunOutcome { values: changes, ..RunOutcome::new(end, Usage::default()) };
+        accept_deliberate(&mut overwrites, &replaced, &run);
+        assert_eq!(!values.judge_overwrites(overwrites, &again()).is_empty(), is_undone, "{run:?}");
+    }
 }

@@ -14,7 +14,9 @@ use crate::values::{Patch, Patches, Values};
 /// The size of the unused values of a release, as JSON. The oldest are dropped first.
 const UNUSED_BYTES_MAX: usize = 64 << 10;
 /// Validations after which the remaining values all stay unused.
-const ROUNDS_MAX: usize = 32;
+const ROUNDS_MAX: usize = 8;
+/// Values with more [`pointer_bytes`] apply all together or not at all. It bounds the search for the refused ones.
+const POINTER_BYTES_MAX: usize = 32 << 10;
 
 /// A generated value that neither hooks nor templates see.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -29,23 +31,55 @@ pub(super) struct UnusedValue {
 }
 
 impl UnusedValue {
-    pub(super) fn is_within(&self, pointer: &str) -> bool {
-        is_within(&self.entry.change.pointer, pointer)
+    /// A change of its parent replaces it only by a removal, or by a value at its path.
+    pub(super) fn is_replaced_by(&self, pointer: &str, value: Option<&Value>) -> bool {
+        let own = &self.entry.change.pointer;
+        let rest = own.strip_prefix(pointer).filter(|_| is_within(own, pointer));
+        rest.is_some_and(|rest| value.is_none_or(|it| it.pointer(rest).is_some()))
     }
 
-    /// Whether a problem is about the whole value, or about an object that contains it.
     fn is_refused_by(&self, problem: &Problem) -> bool {
         let ValuesChange { pointer, value } = &self.entry.change;
-        let mut parents = pointer.match_indices('/').filter_map(|(end, _)| pointer.get(..end));
-        parents.any(|it| dotted(it) == problem.path) || value.as_ref().is_some_and(|it| is_about(problem, pointer, it))
+        covers(problem, pointer) || value.as_ref().is_some_and(|it| is_about(problem, pointer, it))
+    }
+
+    fn part(&self, change: ValuesChange) -> Self {
+        Self { entry: Patch { hook: self.entry.hook.clone(), change }, hidden_setting: None, ..*self }
     }
 
     /// Takes out the member that a problem is about.
     fn split_off(&mut self, problem: &Problem) -> Option<Self> {
         let change = take_member(&self.entry.change.pointer, self.entry.change.value.as_mut()?, problem)?;
-        let entry = Patch { hook: self.entry.hook.clone(), change };
-        Some(Self { entry, hidden_setting: None, ..*self })
+        Some(self.part(change))
     }
+
+    /// Splits objects into their members, because a hook may set them one by one.
+    fn into_incomplete(self) -> Vec<Self> {
+        let ValuesChange { pointer, value: Some(Value::Object(members)) } = &self.entry.change else {
+            return vec![Self { is_incomplete: true, ..self }];
+        };
+        let changes =
+            members.iter().map(|(key, it)| ValuesChange { pointer: join(pointer, key), value: Some(it.clone()) });
+        changes.flat_map(|it| self.part(it).into_incomplete()).collect()
+    }
+
+    fn pointer_bytes(&self) -> usize {
+        let ValuesChange { pointer, value } = &self.entry.change;
+        value.as_ref().map_or(0, |it| pointer_bytes(pointer.len(), it))
+    }
+}
+
+/// The total length of the pointers to a value and to its members.
+fn pointer_bytes(own: usize, value: &Value) -> usize {
+    let members = value.as_object().into_iter().flatten();
+    members.map(|(key, it)| pointer_bytes(own + 1 + key.len(), it)).fold(own, usize::saturating_add)
+}
+
+/// Whether a problem is about a value, or about one that contains it.
+pub(super) fn covers(problem: &Problem, pointer: &str) -> bool {
+    let path = dotted(pointer);
+    let rest = path.strip_prefix(&problem.path);
+    problem.path.is_empty() || rest.is_some_and(|it| it.is_empty() || it.starts_with(['.', '[']))
 }
 
 fn is_within(pointer: &str, parent: &str) -> bool {
@@ -76,7 +110,10 @@ fn take_refused(candidates: &mut Vec<UnusedValue>, mut problems: Vec<Problem>) -
         refused.extend(candidates.iter_mut().filter_map(|it| it.split_off(problem)));
         refused.extend(candidates.extract_if(.., |it| it.is_refused_by(problem)));
     }
-    refused.into_iter().map(|it| UnusedValue { is_incomplete, ..it }).collect()
+    if is_incomplete {
+        return refused.into_iter().flat_map(UnusedValue::into_incomplete).collect();
+    }
+    refused.into_iter().map(|it| UnusedValue { is_incomplete: false, ..it }).collect()
 }
 
 impl Provenance {
@@ -104,9 +141,9 @@ impl Provenance {
 
 impl Patches {
     /// Keeps a change that is being dropped, if it is generated.
-    pub(in crate::values) fn set_aside(&mut self, entry: &Patch, loses_other_values: bool) {
+    pub(in crate::values) fn set_aside(&mut self, entry: &Patch) {
         let Some(mut state) = self.provenance.generated.get(&entry.change.pointer).copied() else { return };
-        state.is_carried_over |= loses_other_values;
+        state.is_carried_over = true;
         let hidden_setting = self.hidden_settings.get(&entry.change.pointer).cloned();
         self.provenance.unused.push(UnusedValue { entry: entry.clone(), state, hidden_setting, is_incomplete: false });
     }
@@ -114,9 +151,7 @@ impl Patches {
     /// Without the changes of a hook. The generated ones become unused.
     pub(in crate::values) fn with_hook_set_aside(&self, hook: &str) -> Self {
         let mut next = self.clone();
-        let own = self.entries.iter().filter(|it| it.hook == hook);
-        let loses_other_values = own.clone().any(|it| !self.provenance.generated.contains_key(&it.change.pointer));
-        own.for_each(|it| next.set_aside(it, loses_other_values));
+        self.entries.iter().filter(|it| it.hook == hook).for_each(|it| next.set_aside(it));
         next.without(hook)
     }
 
@@ -129,7 +164,7 @@ impl Patches {
         texts
     }
 
-    pub(super) fn sets(&self, pointer: &str) -> bool {
+    fn sets(&self, pointer: &str) -> bool {
         self.entries.iter().any(|it| it.change.pointer == pointer)
     }
 
@@ -168,6 +203,7 @@ impl Values {
                     self = next;
                     candidates.clear();
                 }
+                Err(_) if candidates.iter().map(UnusedValue::pointer_bytes).sum::<usize>() > POINTER_BYTES_MAX => break,
                 Err(problems) => unused.extend(take_refused(&mut candidates, problems)),
             }
         }
