@@ -38,6 +38,7 @@ mod probes;
 mod record_key;
 mod scope;
 mod shards;
+mod start_queue;
 mod supervisor;
 mod surroundings;
 mod updates;

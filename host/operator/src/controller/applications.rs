@@ -9,11 +9,12 @@ use barbless_domain::shard::Shard;
 use barbless_engine::reconciler::Services;
 use futures::StreamExt as _;
 use futures::future::{OptionFuture, join};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::supervisor::{STARTING, Supervisor};
+use super::start_queue::StartQueue;
+use super::supervisor::Supervisor;
 use super::{platform, record_key, shards};
 use crate::fleet::{Key, Namespace, ObservedApplication, forget_if_gone};
 use crate::shared::Shared;
@@ -131,7 +132,8 @@ pub(super) async fn supervise(shared: &Arc<Shared>, assignment: &Arc<Assignment>
     if let Some(modules) = shared.modules() {
         stop.run_until_cancelled(Box::pin(super::waiting::wait_for_modules(shared, assignment, modules))).await;
     }
-    let (supervisors, starting) = (TaskTracker::new(), Arc::new(Semaphore::new(STARTING)));
+    let supervisors = TaskTracker::new();
+    let starting = StartQueue::spawn();
     let mut arrivals = fleet.arrivals.subscribe();
     arrivals.mark_changed();
     while stop.run_until_cancelled(arrivals.changed()).await.is_some() {
@@ -146,7 +148,7 @@ pub(super) async fn supervise(shared: &Arc<Shared>, assignment: &Arc<Assignment>
                     sightings: member.sighting.subscribe(),
                     platform: platform.subscribe(),
                     absent_modules: absent_modules.subscribe(),
-                    starting: Arc::clone(&starting),
+                    starting: starting.clone(),
                     stop: stop.clone(),
                 };
                 supervisors.spawn(attend((namespace.clone(), name.clone()), supervisor));

@@ -14,18 +14,17 @@ use barbless_domain::reason::Code;
 use barbless_domain::requirement::{AbsentModules, Platform};
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::{self, Handle, Services, SpecObserver};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::applications::Assignment;
+use super::start_queue::StartQueue;
 use super::updates::Updater;
 use crate::fleet::{ObservedApplication, trust};
 use crate::instance::{launch, uses_approvals};
 use crate::shared::Shared;
 
-/// Applications that start at once. All of them at once would end no sooner, and take the memory of all their renderings.
-pub(super) const STARTING: usize = 16;
-/// How long an application counts among those without making a step: one that waits or hangs gives way. One that is only slow
+/// How long an application counts as starting without making a step: one that waits or hangs gives way. One that is only slow
 /// does not, so an API server that is overloaded is not given more to do.
 const STANDSTILL: Duration = Duration::from_secs(2);
 /// How long it counts at most, whatever its hooks keep doing.
@@ -39,7 +38,7 @@ pub(super) struct Supervisor {
     pub(super) sightings: watch::Receiver<ObservedApplication>,
     pub(super) platform: watch::Receiver<Platform>,
     pub(super) absent_modules: watch::Receiver<AbsentModules>,
-    pub(super) starting: Arc<Semaphore>,
+    pub(super) starting: StartQueue,
     pub(super) stop: CancellationToken,
 }
 
@@ -87,7 +86,7 @@ impl Supervisor {
             }
             ObservedApplication::Valid(seen) => {
                 super::record_key::wait(&self.assignment.being_signed, |ids| ids.contains(&seen.id)).await;
-                let turn = Turn::of(Arc::clone(&self.starting).acquire_owned().await.ok()?);
+                let turn = Turn::of(self.starting.enter(seen.id.namespace()).await?);
                 match Box::pin(self.claim(&seen)).await {
                     Ok(Some(seen)) => return Some((seen, turn)),
                     Ok(None) => true,
