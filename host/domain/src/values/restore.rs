@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::{CHANGES_MAX, Patch, Patches, Unfit, Values};
 use crate::package::{Package, Problem};
+use crate::reason::Code;
 use crate::run::ValuesChange;
 
 impl Values {
@@ -28,7 +29,10 @@ impl Values {
         let mut kept = Patches { entries: Vec::new(), ..patches.clone() };
         for entry in patches.entries.iter().take(CHANGES_MAX) {
             let may_hide_settings = patches.hidden_settings.contains_key(&entry.change.pointer);
-            let Some(problem) = values.refuse_stored(entry, may_hide_settings) else {
+            // A chart's settings go on top of the stored changes, so a generated value can stay beneath one.
+            let stays = values.of_chart && patches.provenance.is_generated(&entry.change.pointer);
+            let problem = values.refuse_stored(entry, may_hide_settings);
+            let Some(problem) = problem.filter(|it| !(stays && it.reason == Code::SettingOverridden)) else {
                 kept.entries.push(entry.clone());
                 continue;
             };

@@ -162,6 +162,21 @@ async fn a_nested_password_survives_a_setting_beside_it() {
     assert_eq!(password(&env).await, first);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_returns_when_the_setting_over_it_is_removed() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    write_chart(&env, "");
+    std::fs::write(env.path("gen.js"), script(GENERATE)).unwrap();
+    run(&env, "install web web --attach gen.js --no-operator --yes", 0).await;
+    let first = password(&env).await;
+    run(&env, "upgrade web web --set dbPassword=made-up-mistake --no-operator --yes", 0).await;
+    assert_eq!(password(&env).await, "made-up-mistake");
+    let shown = run(&env, "upgrade web web --reset-values --no-operator --yes", 0).await;
+    assert!(!shown.contains(&first), "{shown}");
+    assert_eq!(password(&env).await, first);
+}
+
 /// Like every write of 0.1.2, a JSON patch leaves the value without the mark of a generated one.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_that_only_a_live_secret_has_survives_an_edit() {

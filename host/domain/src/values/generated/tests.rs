@@ -301,3 +301,16 @@ fn a_random_replacement_is_deliberate_only_if_the_hook_then_leaves_it_alone() {
         assert_eq!(!values.judge_overwrites(overwrites, &again()).is_empty(), is_undone, "{run:?}");
     }
 }
+
+#[test]
+fn a_password_returns_when_its_setting_is_removed_with_or_without_a_restart() {
+    let before = installed();
+    let settings = json!({"password": "given"});
+    let running = before.with_settings(settings.clone()).unwrap();
+    let (restarted, _) = Values::restored(Arc::clone(&before.package), settings, &before.patches, 10_000).unwrap();
+    for overridden in [running, restarted] {
+        assert_eq!(overridden.own()["password"], "given");
+        assert_eq!(overridden.with_settings(json!({})).unwrap().own(), before.own());
+        assert_eq!(restored(overridden.patches()).own(), before.own());
+    }
+}

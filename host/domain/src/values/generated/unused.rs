@@ -1,4 +1,4 @@
-//! Keeps the generated values that a version's schemas refuse, for a version that accepts them.
+//! Keeps the generated values that a schema refuses or a setting overrides, until they can apply again.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -192,8 +192,6 @@ impl Values {
         let mut candidates = std::mem::take(&mut self.patches.provenance.unused);
         let is_setting = |it: &mut UnusedValue| self.refuse_stored(&it.entry, it.hidden_setting.is_some()).is_some();
         let mut unused = Vec::from_iter(candidates.extract_if(.., is_setting));
-        // A user's own value replaces a generated one for good.
-        unused.retain(|it| self.settings.pointer(&it.entry.change.pointer).is_none());
         for _ in 0..ROUNDS_MAX {
             if candidates.is_empty() {
                 break;
