@@ -48,6 +48,8 @@ const OTHER_WORDS: &[&str] = &[
     "Group Schedule Synchronization",
     // An action and an operation of lifecycle hooks.
     "Install NotYet",
+    // The start of a PEM block, in base64.
+    "LS0tLS1CRUdJTi",
 ];
 
 /// Released codes for conditions that are no errors any more.
