@@ -112,7 +112,8 @@ impl App {
             let why = format!("the {} is in maintenance: its objects are not reconciled", self.id.noun());
             return Some(Code::InMaintenance.failure(why).hint(again));
         }
-        if self.is_suspending() || !self.unmet().is_empty() {
+        // A new process knows the stored step before it has checked the requirements.
+        if self.suspension.is_some() || self.is_suspending() || !self.unmet().is_empty() {
             return Some(Code::Suspended.failure("the requirements of the package are not met").hint(again));
         }
         if let Some(why) = self.frozen() {

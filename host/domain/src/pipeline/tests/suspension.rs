@@ -48,6 +48,16 @@ fn a_new_process_finishes_a_suspension_before_it_installs_again() {
 }
 
 #[test]
+fn a_new_process_refuses_a_rollback_during_a_suspension() {
+    let mut world = World::new();
+    let recorded = crate::event::Recorded { suspension_step: Some(DeletionStep::Uninstall), ..Default::default() };
+    world.send(Event::Observed(Desired { recorded, rollback_to: Some(1), ..desired("1.0.0") }));
+    world.settle();
+    assert!(!world.log.iter().any(|it| it.to_lowercase().contains("rollback")), "{:?}", world.log);
+    assert_eq!(world.app.facts().refused_rollback.as_ref().unwrap().reason, "Suspended");
+}
+
+#[test]
 fn a_version_that_never_existed_delays_no_deletion_and_one_that_appears_is_fetched_at_once() {
     let mut world = World::new();
     world.send(Event::Observed(desired("9.9.9")));

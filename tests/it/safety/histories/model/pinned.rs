@@ -7,7 +7,7 @@ use super::runner::Log;
 use super::steps::{Action, Disruption, Pruning};
 use super::with_paused_clock;
 
-/// The last step must have a plan that is compared with the operator's writes, with this result.
+/// The last case that the checks see must be this one.
 fn play(origin: Origin, steps: &[(Action, Disruption)], last_case: &str) {
     let packages = package::publish();
     let start = Start { origin, has_narrow_approval: false };
@@ -81,4 +81,20 @@ fn the_plan_refuses_a_release_of_the_command_line_without_a_take_over() {
     let volumes = [true, false, true];
     let create = Action::Create { version: 1, volumes, drift: "Correct", auto_rollback: false, take_over: false };
     play(Origin::CommandLine, &[(create, Disruption::None)], "plan with a problem");
+}
+
+#[test]
+fn a_restart_does_not_start_a_refused_rollback_during_a_suspension() {
+    let volumes = [true, false, false];
+    let create = Action::Create { version: 1, volumes, drift: "Disabled", auto_rollback: false, take_over: false };
+    let steps = [
+        (create, Disruption::None),
+        (Action::Setting, Disruption::None),
+        (Action::Suspend(true), Disruption::None),
+        (Action::Rollback(Some(1)), Disruption::None),
+        (Action::ApproveDeletion, Disruption::Killed(6)),
+        (Action::Rollback(None), Disruption::None),
+        (Action::Suspend(false), Disruption::None),
+    ];
+    play(Origin::Empty, &steps, "plan with changes");
 }
