@@ -12,7 +12,7 @@ use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_domain::release::{
-    PlanInput, ReleaseAction, ReleaseStatus, Rendered, conflict, data_loss, history, rendering, scope,
+    PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history, rendering, scope,
 };
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
@@ -201,6 +201,13 @@ pub(crate) async fn restoration(
     })
 }
 
+/// A rollback completes an adoption that has failed. It renders nothing, so it keeps what the last attempt found out about
+/// Helm's release, such as its integers and pinned annotations.
+fn inherited_identity(history: &[Record]) -> Option<ReleaseIdentity> {
+    let attempt = history.last().filter(|it| !it.written_by_helm && Record::awaiting_adoption(history).is_some());
+    attempt.and_then(Record::identity).or_else(|| Record::identity_of(history))
+}
+
 /// Makes the objects those of an earlier revision again. Nothing is rendered.
 async fn apply_rollback(
     release: &Release,
@@ -224,7 +231,7 @@ async fn apply_rollback(
         &restoring_rules,
         last.status == ReleaseStatus::Deployed && last.digest == plan.digest,
     )?;
-    let mut identity = Record::identity_of(history);
+    let mut identity = inherited_identity(history);
     if let Some(identity) = &mut identity {
         identity.requested_permissions = Some(proposal.origin.requested.clone());
         let target_work = target.identity().and_then(|it| it.uninstall_work);
