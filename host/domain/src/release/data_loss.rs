@@ -6,7 +6,8 @@ use std::ops::Range;
 use serde_json::Value;
 
 use super::{
-    DeletePolicy, Directives, Ownership, Plan, ReleaseObject, ResourcePolicy, Work, is_kept, is_permanent, order,
+    DeletePolicy, Directives, Ownership, Plan, ReleaseObject, ResourcePolicy, Work, helm_marks, is_kept, is_permanent,
+    order,
 };
 use crate::grant::INSTANCE_LABEL;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
@@ -156,6 +157,7 @@ pub fn is_claim_of(
     // Operators copy this label from a custom resource to the PVCs that they create for it.
     let release = &labels["app.kubernetes.io/instance"];
     labels[INSTANCE_LABEL] == *application.label()
+        || helm_marks::of(application).into_iter().all(|(member, key, value)| claim["metadata"][member][key] == value)
         || name
             .rsplit_once('-')
             .is_some_and(|(prefix, ordinal)| templates.contains(prefix) && ordinal.parse::<u64>().is_ok())

@@ -106,3 +106,11 @@ fn a_rollback_after_a_failed_adoption_keeps_the_integers_of_helm() {
     let steps = [adopt, Action::Rollback(Some(2)), Action::Version(4)];
     play(Origin::Helm(Some(HelmNumber::FromSetFlag)), &steps.map(|it| (it, Disruption::None)), "plan with changes");
 }
+
+#[test]
+fn a_claim_that_helm_left_keeps_the_values_of_a_deleted_application() {
+    let volumes = [false; 3];
+    let create = |take_over| Action::Create { version: 1, volumes, drift: "Disabled", auto_rollback: false, take_over };
+    let steps = [create(true), Action::TakeOver { allow_changes: true }, Action::Prune(Pruning::Delete), create(false)];
+    play(Origin::Helm(None), &steps.map(|it| (it, Disruption::None)), "plan with changes");
+}
