@@ -3,6 +3,8 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use crate::Cluster;
 
 /// A small installation and the wait for its health take about as long as this many writes.
@@ -12,20 +14,43 @@ const SAMPLES: usize = 5;
 
 /// How long the last writes of an Application or Module took.
 #[derive(Default)]
-pub(crate) struct WriteLatency(Mutex<[Duration; SAMPLES]>);
+pub(crate) struct WriteLatency(Mutex<Samples>);
+
+#[derive(Default)]
+struct Samples {
+    last: [Duration; SAMPLES],
+    /// The longest recent delay, and when it was measured.
+    peak: Option<(Duration, Instant)>,
+}
+
+impl Samples {
+    /// It follows the median, so single slow or fast writes do not count.
+    fn current_delay(&self) -> Duration {
+        let mut last = self.last;
+        last.sort_unstable();
+        last[SAMPLES / 2].saturating_mul(DELAY_IN_WRITES).min(DELAY_MAX)
+    }
+
+    /// A delay holds for its own length, because a busy server also answers some series of writes quickly.
+    fn held_delay(&self) -> Duration {
+        self.peak.filter(|(delay, at)| at.elapsed() < *delay).map(|(delay, _)| delay).unwrap_or_default()
+    }
+}
 
 impl WriteLatency {
     pub(crate) fn record(&self, latency: Duration) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        last.rotate_right(1);
-        last[0] = latency;
+        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        samples.last.rotate_right(1);
+        samples.last[0] = latency;
+        let delay = samples.current_delay();
+        if delay >= samples.held_delay() {
+            samples.peak = Some((delay, Instant::now()));
+        }
     }
 
-    /// It follows the median, so single slow or fast writes do not count.
     fn delay(&self) -> Duration {
-        let mut last = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        last.sort_unstable();
-        last[SAMPLES / 2].saturating_mul(DELAY_IN_WRITES).min(DELAY_MAX)
+        let samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        samples.current_delay().max(samples.held_delay())
     }
 }
 
@@ -50,5 +75,17 @@ mod tests {
             latency.delay().as_millis()
         });
         assert_eq!(delays, [0, 0, 320, 320, 320, 4_800, 4_800, 4_800, 8_000]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_delay_outlasts_a_series_of_fast_writes() {
+        let latency = WriteLatency::default();
+        for millis in [50, 50, 50, 4, 4, 4] {
+            latency.record(Duration::from_millis(millis));
+        }
+        tokio::time::advance(Duration::from_secs(3)).await;
+        assert_eq!(latency.delay(), Duration::from_secs(4));
+        tokio::time::advance(Duration::from_secs(1)).await;
+        assert_eq!(latency.delay(), Duration::from_millis(320));
     }
 }
