@@ -39,7 +39,7 @@ pub enum DebugCommand {
     Approve(Approve),
     /// List the revisions of an application or module, or show what one of them changed.
     History(History),
-    /// Restore the objects of an earlier revision, until the settings or the version change.
+    /// Restore the objects of an earlier revision, until the rendered objects change.
     Rollback(Rollback),
 }
 

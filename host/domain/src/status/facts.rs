@@ -16,7 +16,7 @@ use crate::reason::Code;
 use crate::release::tracking::Tracking;
 
 pub(super) const WAIT_FOR_READINESS: &str = Code::WaitForReadiness.as_str();
-const ROLLED_BACK: &str = "an administrator rolled the objects back to an earlier revision; they stay until the settings or the version \
+const ROLLED_BACK: &str = "an administrator rolled the objects back to an earlier revision; they stay until the rendered objects \
      change";
 
 /// A hook whose last run failed.

@@ -62,7 +62,7 @@ export function RollbackDialog({ subject, revision, onClose }: Props) {
       done={`Requested a rollback of ${name}`}
       onClose={onClose}
     >
-      <p>The objects of that revision are restored, and stay until the settings or the version change.</p>
+      <p>The objects of that revision are restored, and stay until the rendered objects change.</p>
       <Loaded resource={resource} what="the plan">
         {() => plan && <Plan plan={plan} />}
       </Loaded>
