@@ -96,6 +96,8 @@ pub(super) struct Model {
     pub(super) pruning: Option<Pruning>,
     /// The UIDs of the PVCs that the approved deletion request named.
     pub(super) approved_claims: BTreeSet<String>,
+    /// The PVC of `db` is from before an `eject`, and no revision since has that StatefulSet. Nothing ties it to the release.
+    pub(super) has_untied_claim: bool,
     pub(super) password: GeneratedValue,
     pub(super) token: GeneratedValue,
 }
@@ -114,6 +116,7 @@ impl Model {
             self.belongs_to_helm = false;
             coverage.push("release adopted");
         }
+        self.has_untied_claim &= !step.after.objects.contains_key("db");
         self.check_claims(step, coverage)?;
         self.check_authority(step, coverage)?;
         self.check_values(step, coverage)?;
@@ -199,7 +202,7 @@ impl Model {
             if is_gone && !self.belongs_to_helm {
                 self.helm_number = None;
             }
-            if is_gone && step.after.claims().next().is_none() {
+            if is_gone && step.after.claims().all(|(name, _)| self.has_untied_claim && name == "state-db-0") {
                 (self.password, self.token) = Default::default();
             }
         } else {

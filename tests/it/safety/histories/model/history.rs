@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::checks::{EDITED, GrantRule, Model, Outcome};
 use super::cluster::{APPLICATIONS, APPROVALS, ModelCluster, Snapshot, path_of};
 use super::package::{self, HelmNumber, VOLUMES};
-use super::plan::Prediction;
+use super::plan::{Prediction, selected_version};
 use super::process::{ModelOperator, RESTORATION_MAX, Write};
 use super::revisions::{HISTORY_LIMIT, NewRevisions, PATCHED};
 use super::runner::{Log, Violation};
@@ -181,7 +181,10 @@ impl<'a> History<'a> {
         }
         Box::pin(self.take(orphan, Disruption::None)).await?;
         let id = ApplicationId::new("default", "app").unwrap();
-        Box::pin(Cluster::new(self.cluster.client()).eject_release(&id)).await.unwrap();
+        let cluster = Cluster::new(self.cluster.client());
+        let records = cluster.release_history(&id).await.unwrap();
+        self.model.has_untied_claim = records.iter().flat_map(|it| &it.objects).all(|it| it.target.name != "db");
+        Box::pin(cluster.eject_release(&id)).await.unwrap();
         self.log.lines.push("eject".to_owned());
         let before = std::mem::replace(&mut self.now, self.cluster.snapshot().await);
         let content = |it: &Value| json!([it["metadata"]["uid"], it["data"], it["spec"], it["rules"]]);
@@ -262,7 +265,11 @@ impl<'a> History<'a> {
         self.log.coverage.extend(["step"].into_iter().chain(rolled_back.then_some("rollback")));
         let outcome = Outcome { before: &self.now, after: &after, writes: &writes, rolled_back };
         self.model.check(&outcome, &mut self.log.coverage)?;
-        if let Some(prediction) = prediction.filter(|_| !after.has_dependency()) {
+        // The operator has no reason to reconcile if an update overrides the spec's version as it did before.
+        let is_overridden = matches!(action, Action::Version(_))
+            && selected_version(&after).is_some_and(|it| Some(it) == selected_version(&self.now))
+            && after.last_revision() == self.now.last_revision();
+        if let Some(prediction) = prediction.filter(|_| !after.has_dependency() && !is_overridden) {
             prediction.check(&outcome, &mut self.log.coverage)?;
         }
         self.now = after;

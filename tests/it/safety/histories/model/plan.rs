@@ -36,11 +36,14 @@ pub(super) struct Prediction {
     plan: Result<Review, Report>,
 }
 
+/// The version that an automatic update or rollback has chosen.
+pub(super) fn selected_version(snapshot: &Snapshot) -> Option<u8> {
+    package::version_number(&snapshot.application["status"]["update"]["selected"]["version"])
+}
+
 /// The version that the operator is to run.
 fn wanted_version(snapshot: &Snapshot) -> Option<u8> {
-    let application = &snapshot.application;
-    package::version_number(&application["status"]["update"]["selected"]["version"])
-        .or_else(|| package::version_number(&application["spec"]["packageVersion"]))
+    selected_version(snapshot).or_else(|| package::version_number(&snapshot.application["spec"]["packageVersion"]))
 }
 
 /// The parts of an object that an apply can change.

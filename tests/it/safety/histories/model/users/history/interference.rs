@@ -18,7 +18,7 @@ impl History<'_> {
     }
 
     pub(super) async fn confirm_stale_uninstall(&mut self) -> Result<(), Violation> {
-        self.confirm_after_upgrade(self.env.command("uninstall", "")).await
+        self.confirm_after_upgrade(self.uninstall_command("")).await
     }
 
     async fn confirm_after_upgrade(&mut self, arguments: Vec<String>) -> Result<(), Violation> {

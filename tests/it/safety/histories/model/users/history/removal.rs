@@ -15,14 +15,20 @@ impl History<'_> {
         self.env.check_writes(&[], None)
     }
 
+    /// The arguments of an `uninstall` that runs the delete hooks.
+    pub(super) fn uninstall_command(&self, flags: &str) -> Vec<String> {
+        let mut arguments = self.env.command("uninstall", flags);
+        if self.owner == Owner::CommandLine && self.desired.has_delete_hook {
+            let package = chart::folder(self.env.packages, self.desired.version);
+            arguments.push(format!("--package={}", package.display()));
+        }
+        arguments
+    }
+
     pub(super) async fn uninstall(&mut self, runs_hook: bool) -> Result<(), Violation> {
         let mut arguments = self.env.command("uninstall", "--yes");
         match self.owner {
-            Owner::CommandLine if runs_hook && self.desired.has_delete_hook => {
-                let package = chart::folder(self.env.packages, self.desired.version);
-                arguments.push(format!("--package={}", package.display()));
-            }
-            _ if runs_hook => {}
+            _ if runs_hook => arguments = self.uninstall_command("--yes"),
             Owner::CommandLine => arguments.push("--no-hooks".to_owned()),
             Owner::Operator => drop(self.env.succeed(self.env.command("skip", "--delete-hooks")).await?),
         }
