@@ -30,8 +30,12 @@ pub(super) const HISTORY_LIMIT: u32 = 5;
 pub(super) const RESTART_ANNOTATION: &str = "packages.deckhouse.io/restart-on-change";
 
 /// The name of its value does not say that it is a secret. Only version 2 and some settings have that value's parent.
+/// Version 2 gets a second password, which the values schema of version 1 refuses.
 pub(super) const PASSWORD_SCRIPT: &str = r#"import { hook } from "barbless";
 hook("generate", { beforeHelm: 10 }, (ctx) => {
+  if (ctx.values.get("/account/realm") && !ctx.values.get("/account/spare")) {
+    ctx.values.set("/account/spare", crypto.randomUUID());
+  }
   if (ctx.values.get("/isGenerated")) return;
   const password = crypto.randomUUID();
   console.log(`generated ${password}`);
@@ -49,6 +53,14 @@ hook("clean", { beforeDeleteHelm: 10 }, (ctx) => {
 
 const NOTES: &str = "Log in with {{ (.Values.account).login }} or {{ .Values.apiKey }}.";
 const VALUES: &str = "word: none, apiKey: none, mode: normal, dsn: none, region: none, shared: true";
+const FIRST_VALUES_SCHEMA: &str = "
+type: object
+additionalProperties: true
+properties:
+  account: {type: object, additionalProperties: false, properties: {login: {type: string}, owner: {type: string}}}
+";
+/// The setting that overrides the script's password.
+const GIVEN_LOGIN: &str = "given";
 const TEMPLATE: &str = r#"
 apiVersion: v1
 kind: ConfigMap
@@ -68,6 +80,12 @@ kind: Secret
 metadata: {name: login}
 data:
   value: {{ (.Values.account).login | default "unset" | b64enc | quote }}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: spare}
+data:
+  value: {{ (.Values.account).spare | default "unset" | b64enc | quote }}
 ---
 apiVersion: v1
 kind: Secret
@@ -160,6 +178,10 @@ pub(super) fn publish() -> tempfile::TempDir {
         write("templates/all.yaml", TEMPLATE);
         write("templates/NOTES.txt", NOTES);
         write("values.schema.json", &json!({"properties": {"tier": {"type": "string"}}}).to_string());
+        if version == 1 {
+            std::fs::create_dir_all(folder.join("openapi")).unwrap();
+            write("openapi/values.yaml", FIRST_VALUES_SCHEMA);
+        }
         let mut database = stateful_set("db");
         if version == DELETING_VERSION {
             database["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenDeleted": "Delete"});
@@ -250,6 +272,8 @@ pub(super) struct Desired {
     pub(super) word: usize,
     /// The name of the inline hook that generates the password.
     pub(super) password_script: Option<&'static str>,
+    /// Whether a setting overrides that password.
+    pub(super) has_given_login: bool,
     pub(super) mode_script: Option<ModeScript>,
     pub(super) has_delete_hook: bool,
     pub(super) has_patch: bool,
@@ -295,6 +319,9 @@ impl Desired {
         let mut values = json!({"word": format!("word-{}", self.word), "apiKey": self.api_key(), "shared": !self.omits_shared, "tier": tier});
         if self.mode_script.is_some() {
             values["account"] = json!({"owner": "sales"});
+        }
+        if self.has_given_login {
+            values["account"]["login"] = GIVEN_LOGIN.into();
         }
         values
     }
@@ -386,9 +413,12 @@ impl Desired {
             "restartsOnChange": self.has(Extension::RestartOnChange),
         });
         let generated = json!({"isGenerated": true});
+        let of_script = if self.password_script.is_some() { generated.clone() } else { json!({}) };
+        let given = |text: &str| json!({"value": BASE64_STANDARD.encode(text)});
         let mut objects = vec![
             ("config", config),
-            ("login", if self.password_script.is_some() { generated.clone() } else { json!({}) }),
+            ("login", if self.has_given_login { given(GIVEN_LOGIN) } else { of_script.clone() }),
+            ("spare", if self.version == 2 { of_script } else { given("unset") }),
             ("token", generated.clone()),
             ("api", json!({"key": BASE64_STANDARD.encode(self.api_key())})),
             (CRD, json!({"description": format!("version {}", self.kept_crd.unwrap_or(self.version))})),
@@ -409,7 +439,8 @@ impl Desired {
 /// The data of a Secret, unless it is the chart's default or a user's value.
 pub(super) fn generated_data(object: &Value) -> Option<&Value> {
     let data = &object["data"];
-    let is_given = data["value"] == BASE64_STANDARD.encode("unset") || data["key"].is_string();
+    let is_given =
+        ["unset", GIVEN_LOGIN].iter().any(|it| data["value"] == BASE64_STANDARD.encode(it)) || data["key"].is_string();
     (object["kind"] == "Secret" && !is_given).then_some(data)
 }
 
@@ -424,7 +455,11 @@ pub(super) fn fields(object: &Value) -> Value {
     let image = &spec["template"]["spec"]["containers"][0]["image"];
     let size = |claim: &Value| claim["spec"]["resources"]["requests"]["storage"].clone();
     match object["kind"].as_str().unwrap() {
-        "Secret" => json!({"isGenerated": generated_data(object).is_some(), "key": object["data"]["key"]}),
+        "Secret" => json!({
+            "isGenerated": generated_data(object).is_some(),
+            "key": object["data"]["key"],
+            "value": object["data"]["value"],
+        }),
         "CustomResourceDefinition" => spec["versions"][0]["schema"]["openAPIV3Schema"].clone(),
         "PersistentVolumeClaim" => json!({"size": size(object)}),
         "StatefulSet" => {

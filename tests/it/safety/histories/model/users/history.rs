@@ -156,6 +156,8 @@ impl<'a> History<'a> {
                 next.skips_validation = true;
                 route = self.route_without_prompt();
             }
+            Step::OverridePassword => return Box::pin(self.override_password()).await,
+            Step::RefusePassword => return Box::pin(self.refuse_password(route)).await,
             Step::EditObject => return Box::pin(self.edit_object()).await,
             Step::StalePlan => return Box::pin(self.apply_stale_plan()).await,
             Step::Resize => return Box::pin(self.resize(route)).await,

@@ -18,6 +18,10 @@ pub(super) enum Step {
     Channel,
     /// Attaches the script that generates the password under this name, or removes it.
     Password(Option<&'static str>),
+    /// Puts a setting over the password, restarts the operator if there is one, and removes the setting.
+    OverridePassword,
+    /// Goes from version 2 to the version whose schema refuses one of its passwords, and back.
+    RefusePassword,
     Mode(ModeScript),
     Attach(Extension),
     Detach(Extension),
@@ -72,7 +76,15 @@ const SEQUENCES: &[&[Step]] = {
     use Extension::*;
     use Step::*;
     &[
-        &[Password(Some("first")), Password(Some("second")), Password(None), Password(Some("first")), Rollback],
+        &[
+            Password(Some("first")),
+            Password(Some("second")),
+            Password(None),
+            Password(Some("first")),
+            Rollback,
+            OverridePassword,
+            RefusePassword,
+        ],
         &[Mode(ModeScript::SetsMode), Mode(ModeScript::SetsNothing)],
         &[
             Attach(ValuesFromObject),

@@ -26,6 +26,28 @@ impl History<'_> {
         self.change(next, route).await
     }
 
+    pub(super) async fn override_password(&mut self) -> Result<(), Violation> {
+        let next = Desired { has_given_login: true, ..self.next() };
+        self.change(next, Route::Command).await?;
+        if self.owner == Owner::Operator {
+            self.env.stop_operator().await;
+            self.env.start_operator().await;
+            self.change_word(Route::Git).await?;
+        }
+        let next = Desired { has_given_login: false, ..self.next() };
+        self.change(next, Route::Command).await
+    }
+
+    pub(super) async fn refuse_password(&mut self, route: Route) -> Result<(), Violation> {
+        for version in [2, 1, 2] {
+            if version != self.desired.version {
+                let next = Desired { version, ..self.next() };
+                self.change(next, route).await?;
+            }
+        }
+        Ok(())
+    }
+
     pub(super) async fn edit_object(&mut self) -> Result<(), Violation> {
         self.change_word(Route::Git).await?;
         let path = format!("{}/config", collection("ConfigMap"));
