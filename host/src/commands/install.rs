@@ -6,7 +6,6 @@ use barbless_cluster::Record;
 use barbless_domain::attachment::AttachmentSpec;
 use barbless_domain::package::Manifest;
 use barbless_domain::reason::Code;
-use barbless_domain::release::scope::PlanScope;
 use barbless_domain::request::TAKE_OVER_FROM;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::report::{Exit, Report};
@@ -66,7 +65,7 @@ struct Request<'a> {
     /// `None` keeps those of the release.
     attachments: Option<AttachmentSpec>,
     /// The plan of `--plan`.
-    saved_plan: Option<PlanScope>,
+    saved_plan: Option<plan_file::SavedPlan>,
 }
 
 impl<'a> Request<'a> {

@@ -82,6 +82,19 @@ async fn an_upgrade_that_leaves_the_spec_returns_once_its_plan_is_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_saved_plan_does_not_undo_a_change_that_has_no_revision() {
+    let (env, _running) = with_operator(&[]).await;
+    let flags = operator_flags(&env);
+    run(&env, &format!("install web packages/web --yes {flags}"), 0).await;
+    run(&env, "plan packages/web --name web --attach patch.yaml --out plan.json", 3).await;
+    env.change("web", json!({"settings": {"unused": "kept"}})).await;
+    let upgrade = format!("upgrade web packages/web --attach patch.yaml --reset-values --plan plan.json {flags}");
+    let refused = run(&env, &upgrade, 1).await;
+    assert!(refused.contains("PlanOutdated") && refused.contains("the Application has changed"), "{refused}");
+    env.wait_for_application("web", "the setting", |it| it["spec"]["settings"]["unused"] == "kept").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_uninstall_leaves_an_object_that_became_part_of_the_release_after_its_plan() {
     let (env, _running) = with_operator(&[]).await;
     let namespace = format!("--operator-namespace {}", env.api.namespace());

@@ -13,8 +13,8 @@ use super::{Request, release, terminal};
 use crate::output;
 
 /// Fails if `--plan` names another plan than this one.
-pub(super) fn check_saved(request: &Request<'_>, preview: &Preview) -> Result<(), Report> {
-    Ok(request.saved_plan.as_ref().map_or(Ok(()), |saved| saved.covers(&preview.scope))?)
+pub(super) fn check_saved(request: &Request<'_>, release: &release::Release, preview: &Preview) -> Result<(), Report> {
+    request.saved_plan.as_ref().map_or(Ok(()), |saved| saved.check(release, &preview.scope))
 }
 
 /// The Application as the operator reads it: with the version that an automatic update or rollback has selected.

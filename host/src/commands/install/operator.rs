@@ -92,7 +92,7 @@ pub(super) async fn apply(
     let preview = Box::pin(first_plan(&query)).await?;
     match &preview {
         Some(preview) => {
-            confirmation::check_saved(request, preview)?;
+            confirmation::check_saved(request, release, preview)?;
             terminal::show(request, preview)?;
         }
         None => terminal::show_permissions(release, &request.manifest.permissions)?,

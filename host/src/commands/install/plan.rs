@@ -53,7 +53,7 @@ pub(in crate::commands) async fn review(
         None => Box::pin(local(plan, &session, &request, &draft, reconciler)).await?,
     };
     if let Some(path) = plan.out.as_deref().filter(|_| preview.review.document.problems.is_empty()) {
-        plan_file::write(path, &preview)?;
+        plan_file::write(path, &release, &preview)?;
         if preview.scope.inputs.secrets.is_none() {
             output::tell(
                 "warning: the namespace does not exist or cannot be read, so the saved plan does not fix secret values",

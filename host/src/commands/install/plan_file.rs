@@ -3,15 +3,40 @@
 use std::path::Path;
 
 use barbless_domain::reason::Code;
-use barbless_domain::release::scope::PlanScope;
+use barbless_domain::release::scope::{PlanScope, outdated};
 use barbless_engine::report::{Exit, Report};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::preview::Preview;
+use super::release::Release;
 
 const KIND: &str = "Plan";
 const FORMAT_VERSION: u64 = 1;
+
+/// The parts of the file that are compared.
+pub(super) struct SavedPlan {
+    scope: PlanScope,
+    application: Value,
+}
+
+impl SavedPlan {
+    /// Fails unless it covers the plan that would be applied now.
+    pub(super) fn check(&self, release: &Release, current: &PlanScope) -> Result<(), Report> {
+        self.scope.covers(current)?;
+        // A change of the spec has no revision while it waits or fails to render, or if it changes no object.
+        if self.application != spec_version(release) {
+            return Err(outdated(&["the Application has changed".to_owned()]).into());
+        }
+        Ok(())
+    }
+}
+
+/// Identifies the spec of the release's Application. Null if there is none.
+fn spec_version(release: &Release) -> Value {
+    let metadata = release.application.as_ref().map(|it| &it["metadata"]);
+    metadata.map_or(Value::Null, |it| json!({"uid": it["uid"], "generation": it["generation"]}))
+}
 
 /// Deletes an earlier plan, which a pipeline would otherwise take for the result of a command that fails. It refuses other files.
 pub(super) fn clear(path: &Path) -> Result<(), Report> {
@@ -25,8 +50,14 @@ pub(super) fn clear(path: &Path) -> Result<(), Report> {
     if existing.is_empty() { Ok(()) } else { std::fs::remove_file(path).map_err(|error| not_writable(path, &error)) }
 }
 
-pub(super) fn write(path: &Path, preview: &Preview) -> Result<(), Report> {
-    let file = json!({"kind": KIND, "formatVersion": FORMAT_VERSION, "scope": preview.scope, "plan": preview.review});
+pub(super) fn write(path: &Path, release: &Release, preview: &Preview) -> Result<(), Report> {
+    let file = json!({
+        "kind": KIND,
+        "formatVersion": FORMAT_VERSION,
+        "application": spec_version(release),
+        "scope": preview.scope,
+        "plan": preview.review,
+    });
     std::fs::write(path, format!("{file:#}\n")).map_err(|error| not_writable(path, &error))
 }
 
@@ -34,7 +65,7 @@ fn not_writable(path: &Path, error: &std::io::Error) -> Report {
     Report::of(Code::BadArguments.as_str(), error).at(path.display().to_string()).hint("check the path of --out")
 }
 
-pub(super) fn read(path: &Path) -> Result<PlanScope, Report> {
+pub(super) fn read(path: &Path) -> Result<SavedPlan, Report> {
     let refuse = |message: String| {
         Report::new(Code::BadArguments.as_str(), message)
             .at(path.display().to_string())
@@ -49,5 +80,7 @@ pub(super) fn read(path: &Path) -> Result<PlanScope, Report> {
     if file["formatVersion"] != FORMAT_VERSION {
         return Err(refuse(format!("the plan has the format version {}, not {FORMAT_VERSION}", file["formatVersion"])));
     }
-    PlanScope::deserialize(&file["scope"]).map_err(|error| refuse(format!("the plan is damaged: scope: {error}")))
+    let scope = PlanScope::deserialize(&file["scope"])
+        .map_err(|error| refuse(format!("the plan is damaged: scope: {error}")))?;
+    Ok(SavedPlan { scope, application: file["application"].clone() })
 }

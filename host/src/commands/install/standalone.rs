@@ -86,7 +86,7 @@ pub(super) async fn apply(
     if !is_helms && base != release.history.last().map(Record::as_base).as_ref() {
         return Err(scope::overtaken().into());
     }
-    confirmation::check_saved(request, &preview)?;
+    confirmation::check_saved(request, release, &preview)?;
     let skipped = background_hooks(&preview.hooks);
     if !skipped.is_empty() && !args.skip_background_hooks {
         let message =

@@ -65,8 +65,17 @@ impl History<'_> {
     pub(super) async fn apply_stale_plan(&mut self) -> Result<(), Violation> {
         let stale = self.next();
         self.save_plan(&stale).await?;
+        if self.owner == Owner::Operator {
+            // This makes no revision.
+            self.env.patch_spec(&json!({"release": {"timeout": "11m"}})).await;
+            self.expect_outdated_plan(&stale).await?;
+        }
         self.change_word(self.route_without_prompt()).await?;
-        let finished = self.env.run(self.apply_command("upgrade", &stale, "--plan=plan.json")).await;
+        self.expect_outdated_plan(&stale).await
+    }
+
+    async fn expect_outdated_plan(&mut self, stale: &Desired) -> Result<(), Violation> {
+        let finished = self.env.run(self.apply_command("upgrade", stale, "--plan=plan.json")).await;
         self.env.check_writes(&[], None)?;
         if !finished.stderr.contains("PlanOutdated") {
             return Err(Violation::new("writes were confirmed", format!("a stale plan led to:\n{}", finished.stderr)));
