@@ -94,6 +94,19 @@ async fn a_saved_plan_does_not_undo_a_change_that_has_no_revision() {
     env.wait_for_application("web", "the setting", |it| it["spec"]["settings"]["unused"] == "kept").await;
 }
 
+/// The chart prints `.Release.Revision`, so every upgrade would change it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_setting_without_effect_is_no_upgrade_in_the_plan_either() {
+    let (env, _running) = with_operator(&[]).await;
+    let upgrade = format!("upgrade web packages/web --install --yes {}", operator_flags(&env));
+    run(&env, &upgrade, 0).await;
+    for value in ["first", "second"] {
+        let shown = run(&env, &format!("{upgrade} --set unused={value}"), 0).await;
+        assert!(shown.contains("revision 1 is unchanged"), "{shown}");
+        assert_eq!(env.config_map("web-config").await["data"]["release"], "1 false");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn an_uninstall_leaves_an_object_that_became_part_of_the_release_after_its_plan() {
     let (env, _running) = with_operator(&[]).await;

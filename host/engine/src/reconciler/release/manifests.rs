@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::attachment::draft::Change;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::needs::MissingPermission;
@@ -29,7 +29,7 @@ use crate::reconciler::gate::permissions;
 use crate::reconciler::hooks::after_render::{EditError, RenderInput};
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::provisional::RenderedValues;
-use crate::reconciler::package::values::mark_generated;
+use crate::reconciler::package::values::{mark_generated, recorded_values};
 use crate::reconciler::templates::lookup::ClusterLookup;
 use crate::reconciler::templates::offline::OfflineRender;
 use crate::reconciler::templates::{RENDER_DEADLINE, TemplateSource, View, capabilities, render_with_own_crds};
@@ -98,7 +98,7 @@ impl ReleaseRenderer<'_> {
         if upgrade.digest() == deployed.output.as_ref() {
             return Ok(Manifests { context: Some(deployed), ..upgrade });
         }
-        let Some(replaced) = replaced else { return Ok(upgrade) };
+        let Some(replaced) = replaced.or_else(|| self.recorded_documents(record)) else { return Ok(upgrade) };
         // The output may differ only because it is an upgrade. Then the values before the change give that output too.
         let mut same_values = state.clone();
         same_values.values = upgrade.generated.clone();
@@ -108,6 +108,18 @@ impl ReleaseRenderer<'_> {
         let mut deployed = deployed;
         deployed.inputs = next.inputs;
         Ok(self.repeat(record, &documents, deployed, state).await?.unwrap_or(upgrade))
+    }
+
+    /// The documents of the deployed revision, with which a plan or a new operator decides as the operator that applied it.
+    /// Without an operator, other settings always make a revision.
+    fn recorded_documents(&self, record: &Record) -> Option<Documents> {
+        let packages = &self.release.packages;
+        let is_comparable = self.intent.mode == ReconcileMode::Continuous
+            && packages.data().applied.is_none()
+            && record.package.1 == self.package.package.manifest.version.to_string()
+            && record.rollback_of.is_none();
+        let computed = is_comparable.then(|| recorded_values(packages, record))??;
+        Some((computed.values, computed.settings))
     }
 
     /// The next revision with other generated values.
