@@ -6,6 +6,7 @@
 use barbless_cluster::{NewRevision, Record};
 use barbless_domain::package::Package;
 use barbless_domain::run::ValuesChange;
+use barbless_domain::values::Patches;
 use barbless_template::GeneratedValues;
 use serde_json::{Map, Value};
 
@@ -87,6 +88,14 @@ impl Redactor {
         self.add_found(&Secrets::of([], &hook_values));
         self.add_texts(record.patches.unused_secrets());
         self.add(|known| &mut known.contents, record.copied_secrets());
+        self.add_hook_paths(&record.patches);
+    }
+
+    /// Notes where hooks have set a known secret. A setting that overrides it is then secret before it is rendered.
+    pub(crate) fn add_hook_paths(&self, patches: &Patches) {
+        for entry in patches.entries() {
+            self.add_revision(&nested(&entry.change), []);
+        }
     }
 }
 

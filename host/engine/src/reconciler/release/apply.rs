@@ -127,6 +127,7 @@ pub(super) async fn deploy(
     }
     redactor.add_settings(revision.settings, None);
     redactor.add_revision(revision.settings, plan.objects().map(|it| &it.object));
+    redactor.add_hook_paths(revision.patches);
     if let Some(identity) = &mut identity {
         identity.copied_secrets = copied_secrets(&revision, &redactor.secrets());
     }

@@ -36,6 +36,7 @@ hook("generate", { beforeHelm: 10 }, (ctx) => {
   if (ctx.values.get("/account/realm") && !ctx.values.get("/account/spare")) {
     ctx.values.set("/account/spare", crypto.randomUUID());
   }
+  console.log(`found ${ctx.values.get("/account/login")}`);
   if (ctx.values.get("/isGenerated")) return;
   const password = crypto.randomUUID();
   console.log(`generated ${password}`);
@@ -59,8 +60,8 @@ additionalProperties: true
 properties:
   account: {type: object, additionalProperties: false, properties: {login: {type: string}, owner: {type: string}}}
 ";
-/// The setting that overrides the script's password.
-const GIVEN_LOGIN: &str = "given";
+/// The setting that overrides the script's password. It starts with [`CANARY`].
+const GIVEN_LOGIN: &str = "Canary-login";
 const TEMPLATE: &str = r#"
 apiVersion: v1
 kind: ConfigMap
