@@ -569,7 +569,8 @@ impl Values {
         }
         // The templates of a chart get the settings on top of what hooks have set.
         if self.is_setting(&path) && (self.of_chart || !may_hide_settings) {
-            let message = format!("'{root}' is a user setting, which a hook cannot change");
+            let setting = if self.of_chart { shortened(&path.join(".")) } else { root.clone() };
+            let message = format!("'{setting}' is a user setting, which a hook cannot change");
             return Some(at(Code::SettingOverridden.as_str(), message).hint(format!(
                 "set a value of your own, for example /internal/{root}, declare it in openapi/values.yaml, and let \
                  templates choose"

@@ -48,8 +48,8 @@ pub fn failure(keys: &BTreeSet<SecretKey>, claims: &[&str]) -> Failure {
         entries.join(", ")
     );
     Failure::new(VALUES_LOST, message).hint(format!(
-        "restore the Secrets sh.helm.release.v1.*, or pass the old values in the settings; or delete the PVCs; or accept \
-         new values with the annotation {ROTATE_SECRETS}: \"{}\"",
+        "restore the Secrets sh.helm.release.v1.*, or pass the old values in the settings and keep them there; or \
+         delete the PVCs; or accept new values with the annotation {ROTATE_SECRETS}: \"{}\"",
         Vec::from_iter(secrets).join(",")
     ))
 }

@@ -288,7 +288,8 @@ pub(crate) fn template_failure(package: &Package, error: &template::Error) -> Fa
         message: format!("package '{}': {error}", package.manifest.name),
         hint: match error.kind {
             template::Kind::Schema => Some(
-                "change the settings to match values.schema.json, or set spec.release.skipSchemaValidation".to_owned(),
+                "change the settings to match values.schema.json, or set spec.release.skipSchemaValidation; a value that a \
+                 hook has generated stays until a hook removes it".to_owned(),
             ),
             _ => error.hint().map(str::to_owned),
         },

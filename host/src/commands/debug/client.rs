@@ -45,7 +45,7 @@ fn unreachable(error: &dyn std::error::Error) -> Report {
 fn no_operator(namespace: &str, message: &str) -> Report {
     Report::new(Code::OperatorNotFound.as_str(), message)
         .at(format!("namespace {namespace}"))
-        .hint("this command needs a running operator with --secure-listen; name its namespace with --operator-namespace. The runs of barbless dev are read with --data-dir")
+        .hint("this command needs a running operator with --secure-listen; name its namespace with --operator-namespace or BARBLESS_OPERATOR_NAMESPACE. The runs of barbless dev are read with --data-dir")
 }
 
 /// A request to the inspect API.
