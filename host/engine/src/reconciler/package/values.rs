@@ -79,13 +79,14 @@ pub(super) fn over_helm_values(
     (layered, merged)
 }
 
-/// The values of a revision, if the active package accepts them.
+/// The values of an application's revision, if the active package accepts them.
 pub(crate) fn recorded_values(packages: &Packages, record: &Record) -> Option<Computed> {
     let package = packages.current().ok()?;
     let helm_values = packages.data().helm_values.clone();
-    let (layered, settings) = over_helm_values(&package.package, record.settings.clone(), &helm_values);
-    let values = values_of(layered, settings, record.patches.clone(), None).ok()?;
-    Some(with_global(&packages.env, values).computed().clone())
+    // The recorded settings already include Helm's.
+    let (layered, _) = with_helm_values(&package.package, record.settings.clone(), &helm_values);
+    let values = values_of(layered, record.settings.clone(), record.patches.clone(), None).ok()?;
+    Some(values.computed().clone())
 }
 
 async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<String, Value>) -> Result<(), Failure> {

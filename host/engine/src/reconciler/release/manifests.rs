@@ -98,27 +98,38 @@ impl ReleaseRenderer<'_> {
         if upgrade.digest() == deployed.output.as_ref() {
             return Ok(Manifests { context: Some(deployed), ..upgrade });
         }
+        let is_from_record = replaced.is_none();
         let Some(replaced) = replaced.or_else(|| self.recorded_documents(record)) else { return Ok(upgrade) };
         // The output may differ only because it is an upgrade. Then the values before the change give that output too.
-        let mut same_values = state.clone();
-        same_values.values = upgrade.generated.clone();
-        if !self.render(&replaced, &next, &same_values).await?.is_ok_and(|before| before.digest() == upgrade.digest()) {
-            return Ok(upgrade);
+        let unchanged = async {
+            let mut deployed = deployed;
+            deployed.inputs.clone_from(&next.inputs);
+            let Some(repeated) = self.repeat(record, &documents, deployed, state).await? else { return Ok(None) };
+            let mut same_values = state.clone();
+            same_values.values = upgrade.generated.clone();
+            let before = self.render(&replaced, &next, &same_values).await?;
+            Ok::<_, Failure>(before.is_ok_and(|it| it.digest() == upgrade.digest()).then_some(repeated))
+        };
+        match unchanged.await {
+            // The recorded settings may need a lookup that no longer works, and the new ones are the remedy.
+            Err(_) if is_from_record => Ok(upgrade),
+            unchanged => Ok(unchanged?.unwrap_or(upgrade)),
         }
-        let mut deployed = deployed;
-        deployed.inputs = next.inputs;
-        Ok(self.repeat(record, &documents, deployed, state).await?.unwrap_or(upgrade))
     }
 
-    /// The documents of the deployed revision, with which a plan or a new operator decides as the operator that applied it.
-    /// Without an operator, other settings always make a revision.
-    fn recorded_documents(&self, record: &Record) -> Option<Documents> {
-        let packages = &self.release.packages;
+    /// The documents of the last render that was deployed. With them, a plan or a new operator decides as the operator that
+    /// applied it. Without an operator, other settings always make a revision. A module's record does not tell its settings
+    /// from their defaults.
+    fn recorded_documents(&self, deployed: &Record) -> Option<Documents> {
+        let record = match &deployed.set_aside {
+            Some(digest) => self.history.iter().rfind(|it| it.digest == *digest)?,
+            None => deployed,
+        };
         let is_comparable = self.intent.mode == ReconcileMode::Continuous
-            && packages.data().applied.is_none()
+            && !self.release.env.id.is_module()
             && record.package.1 == self.package.package.manifest.version.to_string()
             && record.rollback_of.is_none();
-        let computed = is_comparable.then(|| recorded_values(packages, record))??;
+        let computed = is_comparable.then(|| recorded_values(&self.release.packages, record))??;
         Some((computed.values, computed.settings))
     }
 
