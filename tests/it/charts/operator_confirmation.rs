@@ -16,6 +16,12 @@ const EXTRA: (&str, &str) = (
     r#"{{ if not (lookup "v1" "ConfigMap" .Release.Namespace "switch") }}{apiVersion: v1, kind: ConfigMap, metadata: {name: extra}}{{ end }}"#,
 );
 
+/// It reads no value, and differs in every upgrade.
+const PER_REVISION: (&str, &str) = (
+    "templates/config.yaml",
+    "{apiVersion: v1, kind: ConfigMap, metadata: {name: web-config}, data: {revision: '{{ .Release.Revision }}'}}",
+);
+
 fn is_confirmed(application: &Value) -> bool {
     application["metadata"]["annotations"][CONFIRMED_PLAN].is_string()
 }
@@ -83,7 +89,7 @@ async fn an_upgrade_that_leaves_the_spec_returns_once_its_plan_is_applied() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_saved_plan_does_not_undo_a_change_that_has_no_revision() {
-    let (env, _running) = with_operator(&[]).await;
+    let (env, _running) = with_operator(&[PER_REVISION]).await;
     let flags = operator_flags(&env);
     run(&env, &format!("install web packages/web --yes {flags}"), 0).await;
     run(&env, "plan packages/web --name web --attach patch.yaml --out plan.json", 3).await;
@@ -94,16 +100,15 @@ async fn a_saved_plan_does_not_undo_a_change_that_has_no_revision() {
     env.wait_for_application("web", "the setting", |it| it["spec"]["settings"]["unused"] == "kept").await;
 }
 
-/// The chart prints `.Release.Revision`, so every upgrade would change it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_setting_without_effect_is_no_upgrade_in_the_plan_either() {
-    let (env, _running) = with_operator(&[]).await;
+    let (env, _running) = with_operator(&[PER_REVISION]).await;
     let upgrade = format!("upgrade web packages/web --install --yes {}", operator_flags(&env));
     run(&env, &upgrade, 0).await;
     for value in ["first", "second"] {
         let shown = run(&env, &format!("{upgrade} --set unused={value}"), 0).await;
         assert!(shown.contains("revision 1 is unchanged"), "{shown}");
-        assert_eq!(env.config_map("web-config").await["data"]["release"], "1 false");
+        assert_eq!(env.config_map("web-config").await["data"]["revision"], "1");
     }
 }
 
