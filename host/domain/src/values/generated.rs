@@ -12,6 +12,7 @@ use super::{Patch, Patches, Values, digest};
 use crate::attachment::{self, Content, Resolved};
 use crate::hook::{Stage, Trigger};
 use crate::operation::{Action, Operation};
+use crate::run::ValuesChange;
 
 mod overwrite;
 mod search;
@@ -123,7 +124,7 @@ impl Patches {
         for unused in &mut next.provenance.unused {
             follow_rename(&mut unused.entry, before, &now);
         }
-        for mut entry in self.entries.iter().cloned() {
+        for mut entry in self.entries_after_removals() {
             let codes = attachment::owner(&entry.hook).and_then(|it| before.get(it).zip(now.get(it)));
             let is_changed = codes.is_some_and(|(earlier, current)| earlier != current);
             follow_rename(&mut entry, before, &now);
@@ -136,6 +137,24 @@ impl Patches {
         next.provenance.attachments = now;
         next.forget_unused_digests();
         next
+    }
+
+    /// The changes, without the members that later ones have removed from generated objects. Such a member must not return
+    /// when the change that removed it is dropped.
+    fn entries_after_removals(&self) -> Vec<Patch> {
+        let mut entries = self.entries.clone();
+        for (index, removal) in self.entries.iter().enumerate().filter(|(_, it)| it.change.value.is_none()) {
+            for ValuesChange { pointer, value } in entries.iter_mut().take(index).map(|it| &mut it.change) {
+                let member = removal.change.pointer.strip_prefix(pointer.as_str()).filter(|it| it.starts_with('/'));
+                if let (Some(member), Some(value)) = (member, value)
+                    && self.provenance.is_generated(pointer)
+                {
+                    // It fails only if the value has no such member.
+                    let _ = super::apply(value, &ValuesChange { pointer: member.to_owned(), value: None });
+                }
+            }
+        }
+        entries
     }
 
     fn end_carry_over(&mut self, hook: &str) {

@@ -314,3 +314,15 @@ fn a_password_returns_when_its_setting_is_removed_with_or_without_a_restart() {
         assert_eq!(restored(overridden.patches()).own(), before.own());
     }
 }
+
+#[test]
+fn a_member_of_a_generated_object_stays_removed_without_the_hook_that_removed_it() {
+    let both = set("/auth", json!({"one": FIRST, "two": "second-password"}));
+    let mut values = restored(&Patches::EMPTY).apply_changes("gen:make", &[both]).unwrap();
+    values.mark_generated([&secret(FIRST)]);
+    let removal = ValuesChange { pointer: "/auth/two".to_owned(), value: None };
+    let values = values.apply_changes("clean:make", &[removal]).unwrap();
+    for scripts in [vec![script("gen", "one")], vec![]] {
+        assert_eq!(*attach(&values, &scripts).own(), json!({"auth": {"one": FIRST}}), "{scripts:?}");
+    }
+}
