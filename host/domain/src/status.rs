@@ -552,9 +552,9 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
                 "Ready",
                 format!("rolled back to the objects of version {version}"),
                 Some(if app.id().is_module() {
-                    "change spec.settings of its ModuleConfig to resume reconciliation"
+                    "to resume reconciliation, change spec.settings of its ModuleConfig so that other objects are rendered"
                 } else {
-                    "change spec.settings or spec.packageVersion to resume reconciliation"
+                    "to resume reconciliation, change spec.settings or spec.packageVersion so that other objects are rendered"
                 }),
             ),
             None => make("Ready", String::new(), None),

@@ -60,6 +60,9 @@ pub(super) fn with_flag(report: Report) -> Report {
         Some(Code::FieldConflict | Code::AdoptionBlocked | Code::GeneratedValuesLost) => {
             report.hint(format!("{known}pass annotations with --annotation KEY=VALUE, and settings with -f or --set"))
         }
+        Some(Code::ValuesInvalid) => {
+            report.hint(format!("{known}without an operator, --skip-schema-validation skips the check"))
+        }
         _ => report,
     }
 }
