@@ -23,18 +23,6 @@ pub mod external {
     wit_bindgen::generate!({ path: "wit", world: "external", additional_derives: [PartialEq, Eq], generate_all });
 }
 
-/// The queues and failure policies of single bindings.
-pub mod binding_options {
-    wit_bindgen::generate!({
-        path: "wit",
-        world: "with-binding-options",
-        pub_export_macro: true,
-        export_macro_name: "export_binding_options",
-        default_bindings_module: "barbless_sdk::bindings::binding_options",
-        additional_derives: [PartialEq, Eq],
-    });
-}
-
 /// The world of a component that judges settings.
 pub mod settings_checker {
     wit_bindgen::generate!({
@@ -45,8 +33,8 @@ pub mod settings_checker {
         default_bindings_module: "barbless_sdk::bindings::settings_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.1.2": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.1.2": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.2.0": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.2.0": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -61,8 +49,8 @@ pub mod enabled_checker {
         default_bindings_module: "barbless_sdk::bindings::enabled_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.1.2": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.1.2": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.2.0": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.2.0": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -76,7 +64,7 @@ pub mod object_filter {
         export_macro_name: "export_object_filter",
         default_bindings_module: "barbless_sdk::bindings::object_filter",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.1.2": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.2.0": crate::bindings::hooks::barbless::hooks::log },
     });
 }
 
@@ -89,6 +77,6 @@ pub mod health_assessor {
         export_macro_name: "export_health_assessor",
         default_bindings_module: "barbless_sdk::bindings::health_assessor",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.1.2": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.2.0": crate::bindings::hooks::barbless::hooks::log },
     });
 }

@@ -10,10 +10,10 @@ use crate::patches::Patches;
 use crate::random::Random;
 use crate::snapshot::Snapshot;
 use crate::values::{Settings, Values};
-use crate::{Error, Release, Result, host, object};
+use crate::{ActionCall, Cause, Error, Plan, Release, Result, RevisionFailure, Trigger, host, object};
 
 pub use crate::bindings::hooks::barbless::hooks::instance::Identity;
-pub use wit::{Change, Trigger, WatchEventType};
+pub use wit::{Change, WatchEventType};
 
 /// Everything that a hook can read and request.
 ///
@@ -24,21 +24,104 @@ pub struct Context {
     collector: host::Collector,
     /// Asked for once, because it does not change.
     instance: std::cell::OnceCell<Identity>,
+    trigger: std::cell::OnceCell<Trigger>,
 }
 
 impl Context {
-    /// The name of the snapshot behind [`Context::rendered`].
+    /// The snapshot that gives a test [`Context::rendered`].
     pub const RENDERED: &'static str = "barbless:rendered";
-    /// The name of the snapshot behind [`Context::release`].
+    /// The snapshot that gives a test [`Context::release`].
     pub const RELEASE: &'static str = "barbless:release";
 
     pub(crate) fn new(run: wit::Context, collector: host::Collector) -> Self {
-        Self { run, collector, instance: std::cell::OnceCell::new() }
+        Self { run, collector, instance: std::cell::OnceCell::new(), trigger: std::cell::OnceCell::new() }
     }
 
-    /// What triggered the run.
-    pub fn trigger(&self) -> &Trigger {
+    /// What triggered the run. Give a `match` on it a wildcard arm, because it gains variants.
+    pub fn cause(&self) -> &Cause {
         &self.run.trigger
+    }
+
+    /// What triggered the run, in the terms of contract 0.1.
+    #[deprecated(since = "0.1.3", note = "use `cause`: this reports newer bindings as schedules")]
+    pub fn trigger(&self) -> &Trigger {
+        self.trigger.get_or_init(|| Trigger::of(self.cause().clone()))
+    }
+
+    /// The request, in the run of an action.
+    ///
+    /// # Errors
+    /// `WrongStage` in any other run.
+    pub fn action(&self) -> Result<&ActionCall> {
+        match self.cause() {
+            Cause::Action(call) => Ok(call),
+            _ => Err(Error::new("WrongStage", "this is not the run of an action")),
+        }
+    }
+
+    /// The parameters of the action, with the defaults of its schema.
+    ///
+    /// # Errors
+    /// As [`Context::action`]; `JsonInvalid` if they do not deserialize as `T`.
+    ///
+    /// ```
+    /// use barbless_sdk::prelude::*;
+    ///
+    /// #[hook(action(name = "greet", parameters = "{type: object, properties: {name: {type: string}}}"))]
+    /// fn greet(ctx: &mut Context) -> Result<()> {
+    ///     ctx.set_output("greeted", ctx.parameters::<Value>()?["name"].as_str())
+    /// }
+    ///
+    /// let outcome = TestContext::builder().action("greet", &json!({"name": "Ada"})).run(greet);
+    /// assert_eq!(outcome.output("greeted"), Some("Ada"));
+    /// ```
+    pub fn parameters<T: DeserializeOwned>(&self) -> Result<T> {
+        serde_json::from_str(&self.action()?.parameters).map_err(|error| Error::from(error).context("parameters"))
+    }
+
+    /// The revision that is about to be made, in a `before_apply` run.
+    ///
+    /// # Errors
+    /// `WrongStage` in any other run.
+    ///
+    /// ```
+    /// use barbless_sdk::prelude::*;
+    ///
+    /// #[hook(before_apply)]
+    /// fn guard(ctx: &mut Context) -> Result<()> {
+    ///     match ctx.plan()?.changes.iter().find(|it| it.change == ChangeType::Delete) {
+    ///         Some(object) => Err(Error::new("DeletionRefused", format!("{} would be deleted", object.name))),
+    ///         None => Ok(()),
+    ///     }
+    /// }
+    ///
+    /// let changes = [(ChangeType::Delete, ObjectRef::new("v1", "Service", "web"))];
+    /// let outcome = TestContext::builder().plan(ReleaseAction::Upgrade, &changes).run(guard);
+    /// assert_eq!(outcome.expect_error().message(), "web would be deleted");
+    /// ```
+    pub fn plan(&self) -> Result<Plan> {
+        host::plan().ok_or_else(|| Error::new("WrongStage", "only a before_apply run has a plan"))
+    }
+
+    /// The revision that has failed, in an `on_failure` run.
+    ///
+    /// # Errors
+    /// `WrongStage` in any other run.
+    ///
+    /// ```
+    /// use barbless_sdk::prelude::*;
+    ///
+    /// #[hook(on_failure)]
+    /// fn report(ctx: &mut Context) -> Result<()> {
+    ///     log::warn!("{}", ctx.failure()?.message);
+    ///     Ok(())
+    /// }
+    ///
+    /// let outcome = TestContext::builder().failure("ImmutableField", "the selector has changed").run(report);
+    /// assert_eq!(outcome.logs()[0].message, "the selector has changed");
+    /// ```
+    pub fn failure(&self) -> Result<RevisionFailure> {
+        host::failure().ok_or_else(|| Error::new("WrongStage", "only an on_failure run has a failure"))
     }
 
     /// 1 for the first attempt, 2 for the first retry, …
@@ -111,7 +194,8 @@ impl Context {
         self.snapshot(binding)?.to_vec()
     }
 
-    /// The rendered objects, Helm hooks included, in an `after_render` run. The operations of such a run edit them.
+    /// The rendered objects, Helm hooks included, in an `after_render` or `before_apply` run. The operations of an
+    /// `after_render` run edit them.
     ///
     /// # Errors
     /// `SnapshotUnknown` in any other run; `JsonInvalid` if an object does not deserialize as `T`.
@@ -133,11 +217,11 @@ impl Context {
     /// assert_eq!(outcome.operations().len(), 1);
     /// ```
     pub fn rendered<T: DeserializeOwned>(&self) -> Result<Vec<T>> {
-        self.snapshots(Self::RENDERED)
+        Snapshot::rendered()?.to_vec()
     }
 
-    /// Whether this is an installation, an upgrade or a rollback, in an `on_startup`, `before_helm` or `after_helm` run of an
-    /// application.
+    /// Whether this is an installation, an upgrade or a rollback, in an `on_startup`, `before_helm`, `before_apply` or
+    /// `after_helm` run of an application.
     ///
     /// # Errors
     /// `SnapshotUnknown` in any other run.
@@ -149,23 +233,23 @@ impl Context {
     ///     ctx.set_output("upgradedFrom", ctx.release()?.previous_version.as_deref())
     /// }
     ///
-    /// let release = json!({"action": "Upgrade", "previousVersion": "1.0.0"});
-    /// let outcome = TestContext::builder().snapshot(Context::RELEASE, vec![release]).run(announce);
-    /// assert_eq!(outcome.values()["barbless:output:upgradedFrom"], "1.0.0");
+    /// let outcome = TestContext::builder().release(ReleaseAction::Upgrade, Some("1.0.0")).run(announce);
+    /// assert_eq!(outcome.output("upgradedFrom"), Some("1.0.0"));
+    /// assert_eq!(TestContext::builder().run(announce).expect_ok().output("upgradedFrom"), None);
     /// ```
     pub fn release(&self) -> Result<Release> {
-        self.snapshots(Self::RELEASE)?.pop().ok_or_else(|| Error::new("SnapshotUnknown", "this run has no release"))
+        host::release()?.ok_or_else(|| Error::new("SnapshotUnknown", "this run has no release"))
     }
 
     /// Sets or removes an entry of the application's `status.outputs`. It appears when the release has been applied.
     ///
     /// # Errors
-    /// As [`Values::set`].
+    /// Only in a test. The host checks outputs after the run.
     pub fn set_output(&self, name: &str, value: Option<&str>) -> Result<()> {
-        self.values().set(&format!("/barbless:output:{name}"), &value)
+        host::set_output(name, value)
     }
 
-    /// The objects whose changes triggered this run, one for each of [`Trigger::Events`] and in the same order: their
+    /// The objects whose changes triggered this run, one for each of [`Cause::Events`] and in the same order: their
     /// current state or, if deleted, their last known state. Empty for other triggers.
     ///
     /// A run may receive fewer changes than there were, and an interruption of the watch hides some: decide by the

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use crate::bindings::hooks::barbless::hooks::{snapshots, types, values};
 
+pub(crate) const NOT_YET: &str = "HookNotYet";
+
 /// What a hook and most calls of this crate return.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Why a hook failed. Shown to users verbatim.
 ///
 /// There is deliberately no conversion from every error type: each error has a code that can be searched for, and a
-/// blanket conversion would hide it.
+/// blanket conversion would hide it. Use [`ResultExt::code`].
 ///
 /// ```
 /// use std::time::Duration;
@@ -40,7 +42,7 @@ impl Error {
     /// Answers "not yet": the hook runs again after the delay. Its operations are applied, and its values are not. In a
     /// lifecycle run of an application that is progress, until `spec.release.timeout` has passed.
     pub fn not_yet(reason: impl Into<String>, delay: Duration) -> Self {
-        Self::new("HookNotYet", reason).retry_after(delay)
+        Self::new(NOT_YET, reason).retry_after(delay)
     }
 
     /// Adds what a user can do about it.
@@ -89,6 +91,28 @@ impl Error {
     /// The requested retry delay.
     pub fn retry_after_duration(&self) -> Option<Duration> {
         self.retry_after
+    }
+}
+
+/// Converts other errors for `?`.
+pub trait ResultExt<T> {
+    /// Gives the error a stable code in CamelCase, and keeps its message.
+    ///
+    /// # Errors
+    /// If `self` is one.
+    ///
+    /// ```
+    /// use barbless_sdk::prelude::*;
+    ///
+    /// let error = "soon".parse::<u32>().code("BadExpiry").unwrap_err();
+    /// assert_eq!((error.code(), error.message()), ("BadExpiry", "invalid digit found in string"));
+    /// ```
+    fn code(self, code: &str) -> Result<T>;
+}
+
+impl<T, E: fmt::Display> ResultExt<T> for Result<T, E> {
+    fn code(self, code: &str) -> Result<T> {
+        self.map_err(|error| Error::new(code, error.to_string()))
     }
 }
 

@@ -98,6 +98,7 @@ mod release;
 pub mod snapshot;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod testing;
+mod trigger;
 pub mod values;
 pub mod webhook;
 
@@ -111,10 +112,11 @@ pub mod bindings;
 mod host;
 
 pub use barbless_sdk_macros::{assess_health, check_enabled, check_settings, filter, hook};
-pub use context::{Change, Context, Identity, Trigger, WatchEventType};
+pub use context::{Change, Context, Identity, WatchEventType};
 pub use declaration::Hook;
-pub use error::{Error, Result};
-pub use release::{Release, ReleaseAction};
+pub use error::{Error, Result, ResultExt};
+pub use release::{ChangeType, ObjectChange, Plan, Release, ReleaseAction, RevisionFailure};
+pub use trigger::{ActionCall, Cause, Trigger};
 
 pub use serde;
 pub use serde_json;
@@ -127,7 +129,10 @@ pub mod prelude {
     #[cfg(not(target_arch = "wasm32"))]
     pub use crate::testing::TestContext;
     pub use crate::webhook::Admission;
-    pub use crate::{Change, Context, Error, Result, Trigger, WatchEventType, log};
+    pub use crate::{
+        Cause, Change, ChangeType, Context, Error, Identity, ReleaseAction, Result, ResultExt as _, Trigger,
+        WatchEventType, log, object_ref,
+    };
     pub use crate::{assess_health, check_enabled, check_settings, filter, hook};
     pub use serde::{Deserialize, Serialize};
     pub use serde_json::{Value, json};
@@ -142,7 +147,6 @@ macro_rules! component {
         const _: () = {
             use $crate::__private::Component;
     $crate::bindings::hooks::export_hooks!(Component with_types_in $crate::bindings::hooks);
-    $crate::bindings::binding_options::export_binding_options!(Component with_types_in $crate::bindings::binding_options);
         };
     };
 }

@@ -40,6 +40,33 @@ impl ObjectRef {
     }
 }
 
+/// An [`ObjectRef`] with the API version and kind of a k8s-openapi type. The hook's crate must depend on k8s-openapi.
+///
+/// ```
+/// use barbless_sdk::prelude::*;
+/// use k8s_openapi::api::apps::v1::Deployment;
+///
+/// #[hook(kubernetes(name = "workloads", resource = Deployment))]
+/// fn stop(ctx: &mut Context) -> Result<()> {
+///     ctx.patches().merge_patch(&object_ref!(Deployment, "web"), &json!({"spec": {"replicas": 0}}))
+/// }
+///
+/// let outcome = TestContext::builder().run_hook::<stop>();
+/// assert_eq!(outcome.operations()[0].target(), ObjectRef::new("apps/v1", "Deployment", "web"));
+/// let binding = barbless_sdk::declaration::KubernetesBinding::new("workloads", "apps/v1", "Deployment");
+/// assert_eq!(<stop as Hook>::declaration().bindings, [binding.into()]);
+/// ```
+#[macro_export]
+macro_rules! object_ref {
+    ($resource:ty, $name:expr) => {
+        $crate::patches::ObjectRef::new(
+            <$resource as ::k8s_openapi::Resource>::API_VERSION,
+            <$resource as ::k8s_openapi::Resource>::KIND,
+            $name,
+        )
+    };
+}
+
 impl std::fmt::Display for ObjectRef {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {} ", self.wit.api_version, self.wit.kind)?;

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::declaration::Binding;
 use crate::optional::{Decision, Health, Selection, Verdict};
 
 /// Answers `check-settings`: settings that do not fit the type are rejected.
@@ -11,6 +12,17 @@ pub fn check_settings<T: DeserializeOwned>(settings: &str, check: impl FnOnce(T)
         Ok(settings) => check(settings),
         Err(error) => Verdict::reject(error.to_string()),
     }
+}
+
+/// Calls the function of `from_settings`.
+///
+/// # Errors
+/// The settings do not fit the type, or the function rejects them.
+pub fn bindings_for<T: DeserializeOwned>(
+    settings: &str,
+    bindings: impl FnOnce(T, &crate::Identity) -> crate::Result<Vec<Binding>>,
+) -> crate::Result<Vec<Binding>> {
+    bindings(serde_json::from_str(settings)?, &crate::host::instance())
 }
 
 /// Answers `check-enabled`.
@@ -58,16 +70,18 @@ mod guest {
     use std::ptr;
     use std::sync::atomic::{AtomicPtr, Ordering};
 
-    use crate::bindings::binding_options::exports::barbless::hooks::binding_options;
     use crate::bindings::hooks::barbless::hooks::{log, patch_collector, types};
     use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
+    use crate::declaration::{BindingKind, BindingOptions, FailurePolicy};
+    use crate::error::NOT_YET;
     use crate::{Context, Hook, Result, host};
 
     /// A hook of this component, in a list that constructors build before the first call.
     pub struct Registration {
         name: &'static str,
         declaration: fn() -> wit::HookDeclaration,
-        binding_options: fn() -> Vec<binding_options::Options>,
+        binding_options: fn() -> Vec<BindingOptions>,
+        bindings_for: fn(&str) -> Result<Vec<wit::Binding>>,
         run: fn(&mut Context) -> Result<()>,
         next: AtomicPtr<Registration>,
     }
@@ -80,6 +94,7 @@ mod guest {
                 name: H::NAME,
                 declaration: H::declaration,
                 binding_options: H::binding_options,
+                bindings_for: H::bindings_for,
                 run: H::run,
                 next: AtomicPtr::new(ptr::null_mut()),
             }
@@ -110,32 +125,59 @@ mod guest {
     /// What is exported.
     pub struct Component;
 
-    impl binding_options::Guest for Component {
-        fn describe() -> Vec<binding_options::Options> {
-            registrations().flat_map(|hook| (hook.binding_options)()).collect()
-        }
+    fn find(hook: &str) -> Result<&'static Registration> {
+        let unknown = || crate::Error::new("HookUnknown", format!("this component has no hook `{hook}`"));
+        registrations().find(|registration| registration.name == hook).ok_or_else(unknown)
+    }
+
+    fn declaration(registration: &Registration) -> wit::HookDeclaration {
+        let declaration = (registration.declaration)();
+        let options = (registration.binding_options)();
+        let bindings = declaration.bindings.into_iter().map(|binding| options.iter().fold(binding, with_options));
+        wit::HookDeclaration { bindings: bindings.collect(), ..declaration }
+    }
+
+    fn with_options(binding: wit::Binding, options: &BindingOptions) -> wit::Binding {
+        let binding = match (binding, options.kind) {
+            (wit::Binding::Schedule(it), BindingKind::Schedule) if it.name == options.binding => {
+                wit::BackgroundBinding::Schedule(it)
+            }
+            (wit::Binding::Kubernetes(it), BindingKind::Kubernetes) if it.name == options.binding => {
+                wit::BackgroundBinding::Kubernetes(it)
+            }
+            (other, _) => return other,
+        };
+        let allow_failure = options.on_failure == FailurePolicy::Ignore;
+        wit::Binding::Queued(wit::QueuedBinding { binding, queue: options.queue.clone(), allow_failure })
     }
 
     impl wit::Guest for Component {
-        fn describe() -> Vec<wit::HookDeclaration> {
+        fn describe() -> Result<Vec<wit::HookDeclaration>, String> {
             prepare();
-            let mut declarations: Vec<_> = registrations().map(|hook| (hook.declaration)()).collect();
+            let mut declarations: Vec<_> = registrations().map(declaration).collect();
             declarations.sort_by(|a, b| a.name.cmp(&b.name));
-            declarations
+            Ok(declarations)
         }
 
-        fn run(
-            hook: String,
-            context: wit::Context,
-            patches: &patch_collector::PatchCollector,
-        ) -> std::result::Result<(), types::HookError> {
+        fn bindings_for(hook: String, settings: String) -> Result<Vec<wit::Binding>, String> {
             prepare();
-            let Some(registration) = registrations().find(|registration| registration.name == hook) else {
-                let error = crate::Error::new("HookUnknown", format!("this component has no hook `{hook}`"));
-                return Err(error.into());
-            };
+            find(&hook)
+                .and_then(|it| (it.bindings_for)(&settings))
+                .map_err(|error| format!("{}: {error}", error.code()))
+        }
+
+        fn run(hook: String, context: wit::Context, patches: &patch_collector::PatchCollector) -> wit::Outcome {
+            prepare();
             let mut ctx = Context::new(context, host::Collector::new(patches));
-            (registration.run)(&mut ctx).map_err(Into::into)
+            match find(&hook).and_then(|it| (it.run)(&mut ctx)).map_err(types::HookError::from) {
+                Ok(()) => wit::Outcome::Done,
+                Err(error) if error.code == NOT_YET => wit::Outcome::NotYet(wit::Wait {
+                    reason: error.message,
+                    delay_ms: error.retry_after_ms,
+                    hint: error.hint,
+                }),
+                Err(error) => wit::Outcome::Failed(error),
+            }
         }
     }
 }

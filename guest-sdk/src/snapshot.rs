@@ -39,6 +39,12 @@ impl Snapshot {
         }
     }
 
+    pub(crate) fn rendered() -> Result<Self> {
+        let handle =
+            host::rendered().ok_or_else(|| Error::new("SnapshotUnknown", "this run has no rendered objects"))?;
+        Ok(Self { handle, binding: "of the rendered objects".to_owned() })
+    }
+
     pub(crate) fn of_changes(handle: host::SnapshotHandle) -> Self {
         Self { handle, binding: "of the changes".to_owned() }
     }

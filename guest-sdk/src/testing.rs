@@ -34,13 +34,14 @@ use std::rc::Rc;
 use serde_json::{Value, json};
 
 use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
-use crate::context::{Change, Identity, Trigger, WatchEventType};
-use crate::declaration::{Binding, Hook, KubernetesBinding, Projection};
+use crate::context::{Change, Identity, WatchEventType};
+use crate::declaration::{BackgroundBinding, Binding, Hook, KubernetesBinding, Projection, QueuedBinding};
 use crate::patches::{ObjectRef, Propagation, Subresource};
-use crate::{Context, Result, host, log};
+use crate::{Cause, Context, Result, Trigger, host, log};
 
 mod document;
 mod external;
+pub(crate) mod lifecycle;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;
@@ -52,7 +53,7 @@ use state::{Contents, State};
 #[derive(Debug, Clone)]
 pub struct TestContext {
     state: State,
-    trigger: Trigger,
+    trigger: Cause,
     attempt: u32,
     dry_run: bool,
     snapshots: Vec<(String, Given)>,
@@ -69,13 +70,7 @@ enum Given {
 impl TestContext {
     /// Empty values and settings, the application `test` in namespace `default`, a before-helm run at a fixed time.
     pub fn builder() -> Self {
-        Self {
-            state: State::default(),
-            trigger: Trigger::BeforeHelm,
-            attempt: 1,
-            dry_run: false,
-            snapshots: Vec::new(),
-        }
+        Self { state: State::default(), trigger: Cause::BeforeHelm, attempt: 1, dry_run: false, snapshots: Vec::new() }
     }
 
     /// The values document without the settings, which are merged into its root as in the host.
@@ -163,9 +158,15 @@ impl TestContext {
 
     /// What triggers the run.
     #[must_use]
-    pub fn trigger(mut self, trigger: Trigger) -> Self {
-        self.trigger = trigger;
+    pub fn cause(mut self, cause: Cause) -> Self {
+        self.trigger = cause;
         self
+    }
+
+    /// What triggers the run, in the terms of contract 0.1.
+    #[must_use]
+    pub fn trigger(self, trigger: Trigger) -> Self {
+        self.cause(trigger.into())
     }
 
     /// A change of an object triggers the run. Several calls make one run with several changes. An object of another
@@ -176,8 +177,8 @@ impl TestContext {
         let (namespace, name) = name.split_once('/').unwrap_or((&self.state.instance.namespace, &name));
         let change = Change { binding: binding.into(), event, namespace: namespace.to_owned(), name: name.to_owned() };
         match &mut self.trigger {
-            Trigger::Events(changes) => changes.push(change),
-            other => *other = Trigger::Events(vec![change]),
+            Cause::Events(changes) => changes.push(change),
+            other => *other = Cause::Events(vec![change]),
         }
         self
     }
@@ -227,15 +228,26 @@ impl TestContext {
     /// ```
     #[must_use = "check the outcome to see whether the hook failed"]
     pub fn run_hook<H: Hook>(self) -> Outcome {
+        let from_settings = {
+            let _guard = host::enter(Rc::new(RefCell::new(self.state.clone())));
+            H::bindings_for(&self.state.settings.to_string())
+        };
+        let from_settings =
+            from_settings.unwrap_or_else(|error| panic_with(&format!("`from_settings` failed: {error}")));
         let bindings: Vec<KubernetesBinding> = H::declaration()
             .bindings
             .into_iter()
+            .chain(from_settings)
             .filter_map(|binding| match binding {
-                Binding::Kubernetes(binding) => Some(binding),
+                Binding::Kubernetes(binding)
+                | Binding::Queued(QueuedBinding { binding: BackgroundBinding::Kubernetes(binding), .. }) => {
+                    Some(binding)
+                }
                 _ => None,
             })
             .collect();
-        for (name, _) in &self.snapshots {
+        for (name, _) in self.snapshots.iter().filter(|(name, _)| name != Context::RENDERED && name != Context::RELEASE)
+        {
             assert!(
                 bindings.iter().any(|binding| binding.name == *name),
                 "the test gives a snapshot `{name}`, but hook `{}` has no such kubernetes binding",
@@ -253,9 +265,10 @@ impl TestContext {
             let binding = bindings.iter().find(|binding| binding.name == name);
             self.state.snapshots.insert(name, state::contents(given, binding, &self.state.namespaces));
         }
-        if let Trigger::Events(changes) = &self.trigger {
+        if let Cause::Events(changes) = &self.trigger {
             self.state.changes.clone_from(changes);
         }
+        self.default_release();
         let values = self.state.values.clone();
         let state = Rc::new(RefCell::new(self.state));
         let run = wit::Context { trigger: self.trigger, attempt: self.attempt, dry_run: self.dry_run };
@@ -273,7 +286,9 @@ impl TestContext {
             metric_groups: state.metric_groups.clone(),
             request: state.request.clone(),
             answer: state.answers.first().cloned(),
-            result: result.and_then(|()| webhook::check(&state, &values)),
+            result: result
+                .and_then(|()| webhook::check(&state, &values))
+                .and_then(|()| lifecycle::check(ctx.cause(), &state, &values)),
         }
     }
 }
@@ -490,6 +505,9 @@ impl Default for State {
             snapshots: std::collections::BTreeMap::new(),
             namespaces: Vec::new(),
             changes: Vec::new(),
+            release: None,
+            plan: None,
+            failure: None,
             // 2025-01-01T00:00:00Z
             now_unix_ms: 1_735_689_600_000,
             random: 1,

@@ -50,7 +50,7 @@ use serde_json::Value;
 
 pub(crate) use crate::bindings::hooks::barbless::hooks::review::{Allowed, Answer};
 use crate::optional::Verdict;
-use crate::{Context, Result, Trigger, host};
+use crate::{Cause, Context, Result, host};
 
 /// An admission request.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,7 +138,7 @@ impl Context {
     /// # Errors
     /// The errors of `decide`. An error is not a rejection: the failure policy applies.
     pub fn validate(&self, decide: impl FnOnce(&Admission) -> Result<Verdict>) -> Result<()> {
-        if let Trigger::Validating(_) = self.trigger() {
+        if let Cause::Validating(_) = self.cause() {
             respond(decide(&serde_json::from_str(&host::review_request())?)?, None);
         }
         Ok(())
@@ -149,7 +149,7 @@ impl Context {
     /// # Errors
     /// As [`Context::validate`].
     pub fn mutate(&self, decide: impl FnOnce(&mut Admission) -> Result<Verdict>) -> Result<()> {
-        if let Trigger::Mutating(_) = self.trigger() {
+        if let Cause::Mutating(_) = self.cause() {
             let mut request: Admission = serde_json::from_str(&host::review_request())?;
             let before = request.object.to_string();
             let verdict = decide(&mut request)?;
@@ -164,7 +164,7 @@ impl Context {
     /// # Errors
     /// The first error of `convert`; the client sees its message.
     pub fn convert(&self, mut convert: impl FnMut(&mut Value, &str, &str) -> Result<()>) -> Result<()> {
-        let Trigger::Conversion(_) = self.trigger() else { return Ok(()) };
+        let Cause::Conversion(_) = self.cause() else { return Ok(()) };
         let Conversion { desired, objects } = serde_json::from_str(&host::review_request())?;
         let version = |api_version: &str| api_version.rsplit('/').next().unwrap_or_default().to_owned();
         let (to, mut converted) = (version(&desired), Vec::with_capacity(objects.len()));

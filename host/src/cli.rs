@@ -18,6 +18,7 @@ mod install;
 mod namespace;
 pub mod package;
 mod permissions;
+mod run;
 mod source;
 
 pub use barbless_engine::health::HealthChecks;
@@ -35,6 +36,7 @@ pub use install::{Crds, Install, Manifests, PodSecurityLevel, Uninstall, Upgrade
 #[doc(hidden)]
 pub use namespace::NamespaceFlag;
 pub use permissions::Permissions;
+pub use run::RunAction;
 pub use source::{AttachFlags, ChartSource, ValueFlags};
 
 /// Run the hooks of Kubernetes packages in a WebAssembly sandbox.
@@ -67,6 +69,8 @@ pub enum Command {
     Upgrade(Box<Upgrade>),
     /// Uninstall a release.
     Uninstall(Box<Uninstall>),
+    /// Run an action of an application, or list its actions.
+    Run(Box<RunAction>),
     /// Run a package or a platform with a Kubernetes API in this process; no cluster is needed.
     Dev(Dev),
     /// Run the operator, which reconciles the Applications of a cluster until it is interrupted.

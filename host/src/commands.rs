@@ -39,6 +39,7 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
     match cli.command {
         Command::Install(args) => runtime()?.block_on(Box::pin(install::install(&args))),
         Command::Upgrade(args) => runtime()?.block_on(Box::pin(install::upgrade(&args))),
+        Command::Run(args) => runtime()?.block_on(Box::pin(install::run::command(&args))),
         Command::Uninstall(args) => runtime()?.block_on(Box::pin(install::uninstall::command(&args))),
         Command::Dev(args) if platform::is_platform(&args.package) => runtime()?.block_on(dev::platform::run(&args)),
         Command::Dev(args) => runtime()?.block_on(dev::run(&args)),

@@ -72,18 +72,21 @@ async function buildForSpiderMonkey(main, project) {
   const version = /^package barbless:hooks@(.+);/m.exec(fs.readFileSync(path.join(work, "wit", "world.wit"), "utf8"))?.[1];
   // An interface that is imported must be granted.
   const used = INTERFACES.filter((name) => project.used.includes(`barbless/${name}`));
-  const imports = ["log", "review", ...used].map((name) => [name, name.replace("-h", "H")]);
+  const names = ["instance", "log", "metrics", "outputs", "release", "review", "settings", "snapshots", "values", ...used];
+  const imports = names.map((name) => [name, name.replace("-h", "H")]);
   const checksSettings = /\bcheckSettings\b/.test(project.code);
   const contents = `
     ${imports.map(([name, key]) => `import * as ${key} from "barbless:hooks/${name}@${version}";`).join("\n")}
     import { host } from ${JSON.stringify(file("sdk/host.ts"))};
+    import { projectionsOf } from ${JSON.stringify(file("engine/spidermonkey.ts"))};
+    import "barbless:hooks/patch-collector@${version}";
     ${main}
-    Object.assign(host, { ${imports.map(([, key]) => key).join()} });
-    export { processHooks, ${checksSettings ? "checkSettings" : ""} } from ${JSON.stringify(file("engine/spidermonkey.ts"))};`;
+    Object.assign(host, { ${imports.map(([, key]) => key).join()}, projections: projectionsOf(snapshots) });
+    export { hooks, ${checksSettings ? "checkSettings" : ""} } from ${JSON.stringify(file("engine/spidermonkey.ts"))};`;
   const alias = Object.fromEntries([["barbless", file("sdk/index.ts")], ...INTERFACES.map((it) => [`barbless/${it}`, file(`sdk/${it}.ts`)])]);
   const { code, table } = await bundle(contents, { alias, external: ["barbless:*"] });
-  const items = ["review", ...used].map((name) => `import ${name};`).concat(checksSettings ? ["export check-settings;"] : []);
-  fs.appendFileSync(path.join(work, "wit", "world.wit"), `world typescript { include process-component; ${items.join(" ")} }\n`);
+  const items = names.map((name) => `import ${name};`).concat(checksSettings ? ["export check-settings;"] : []);
+  fs.appendFileSync(path.join(work, "wit", "world.wit"), `world typescript { import patch-collector; export hooks; ${items.join(" ")} }\n`);
   fs.writeFileSync(path.join(work, "bundle.js"), code + statementOf(table));
 
   const load = installTools(file("spidermonkey"), tools);

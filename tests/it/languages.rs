@@ -15,6 +15,7 @@ mod go_bindings;
 mod javascript;
 mod native;
 mod python;
+mod readmes;
 mod requests;
 
 /// The files below a folder, relative to it.

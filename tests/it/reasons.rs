@@ -30,7 +30,7 @@ const OTHER_WORDS: &[&str] = &[
     // Kinds, condition types and phases of Barbless.
     "Application ApplicationApproval ApplicationPackage ApplicationPackageVersion PackageRepository Module ModuleConfig \
      OperatorConfiguration Plan Accepted Configured Create Drifted FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
-     LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
+     ReportFailure Throttled LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
      RequestsAccepted Stalled Verified Active Error Terminating Hook",
     // Rust types in attributes.
     "Review Value",

@@ -276,7 +276,12 @@ fn metrics_of_run(record: &RunRecord) -> BTreeMap<String, Metric> {
 async fn exported_metrics() -> BTreeMap<String, Metric> {
     let platform = TestPlatform::new().await;
     let env = &platform.env;
-    platform.grant(&json!([{"modules": ["*"], "asRequested": true}, {"packages": ["*"], "asRequested": true}]));
+    let throttled = json!({"packages": ["busy"], "asRequested": true, "limits": {"runsPerMinute": 1}});
+    platform
+        .grant(&json!([throttled, {"modules": ["*"], "asRequested": true}, {"packages": ["*"], "asRequested": true}]));
+    let script = "import { hook } from 'barbless'; hook('h', { schedule: [{ crontab: '* * * * * *' }] }, () => {});";
+    env.publish(&crate::support::plain("busy", "1.0.0", "").with("hooks/h.js", script));
+    env.install("busy", "busy", json!({})).await;
     let policy = module("policy", "permissions: [{apiGroups: [''], kinds: [ServiceAccount], verbs: [validate]}]");
     let webhook = "kubernetesValidating: [{name: quiet.example.com, failurePolicy: Ignore, \
         rules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [serviceaccounts]}]}]";

@@ -5,13 +5,14 @@ mod tests;
 mod webhook;
 
 use proc_macro2::{Span, TokenStream};
+use quote::ToTokens;
 use syn::parse::{Parse, ParseStream, Parser};
 use syn::punctuated::Punctuated;
 use syn::{Error, Ident, LitBool, LitInt, LitStr, Result, Token, parenthesized};
 
 use crate::declaration::{
-    Binding, BindingOptions, Declaration, Event, FieldRequirement, Kubernetes, LabelOperator, LabelRequirement, Labels,
-    Lifecycle, Projection, RateLimit,
+    Action, Binding, BindingOptions, Declaration, Event, FieldRequirement, Kubernetes, LabelOperator, LabelRequirement,
+    Labels, Lifecycle, Projection, RateLimit, Source,
 };
 
 /// As the contract has it.
@@ -44,12 +45,14 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
                 input.parse::<Token![=]>()?;
                 once(&mut order, &word, (integer(input)?, span))
             }
-            kind @ ("schedule" | "kubernetes" | "readiness") => {
+            "readiness" => readiness(input).map(|it| bindings.push((it, span))),
+            "action" => action(input, span).map(|it| bindings.push((Binding::Action(it), span))),
+            "from_settings" => source::<syn::Path>(input).map(|it| bindings.push((Binding::FromSettings(it), span))),
+            kind @ ("schedule" | "kubernetes") => {
                 let mut own = BindingOptions::default();
                 let binding = match kind {
                     "schedule" => schedule(input, span, &mut own)?,
-                    "kubernetes" => Binding::Kubernetes(Box::new(kubernetes(input, span, &mut own)?)),
-                    _ => readiness(input, &mut own)?,
+                    _ => Binding::Kubernetes(Box::new(kubernetes(input, span, &mut own)?)),
                 };
                 options.extend((own != BindingOptions::default()).then_some((bindings.len(), own)));
                 bindings.push((binding, span));
@@ -64,7 +67,7 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
                         &word,
                         "a binding (`on_startup`, `before_helm`, `after_render`, `after_helm`, `before_delete_helm`, \
                          `after_delete_helm`, `before_all`, `after_all`, `schedule`, `kubernetes`, `validating`, \
-                         `mutating`, `conversion`, `readiness`) or an option \
+                         `mutating`, `conversion`, `readiness`, `before_apply`, `on_failure`, `action`, `from_settings`) or an option \
                          (`name`, `queue`, `order`, `allow_failure`, `rate_limit`)",
                     ));
                 };
@@ -125,6 +128,8 @@ fn distinct(bindings: &[(Binding, Span)]) -> Result<()> {
                 (Binding::Kubernetes(a), Binding::Kubernetes(b)) if a.name == b.name => {
                     format!("two kubernetes bindings are named `{}`", a.name)
                 }
+                (Binding::Readiness { .. }, Binding::Readiness { .. })
+                | (Binding::FromSettings(_), Binding::FromSettings(_)) => "duplicate binding".into(),
                 _ => continue,
             };
             return Err(Error::new(*span, clash));
@@ -215,8 +220,32 @@ fn parse_rate_limit(input: ParseStream<'_>, span: Span) -> Result<RateLimit> {
     Ok(RateLimit { min_interval_ms, burst: burst.unwrap_or(1) })
 }
 
-fn readiness(input: ParseStream<'_>, options: &mut BindingOptions) -> Result<Binding> {
-    *options = BindingOptions { queue: Some("readiness".to_owned()), allow_failure: None, is_readiness: true };
+fn action(input: ParseStream<'_>, span: Span) -> Result<Action> {
+    if input.peek(Token![=]) {
+        return Ok(Action { name: filled(input)?, description: String::new(), parameters: None });
+    }
+    let mut name = None;
+    let mut description = None;
+    let mut parameters = None;
+    let inside;
+    parenthesized!(inside in input);
+    each(&inside, |word, input| match word.to_string().as_str() {
+        "name" => once(&mut name, &word, filled(input)?),
+        "description" => once(&mut description, &word, filled(input)?),
+        "parameters" => once(&mut parameters, &word, source::<syn::Expr>(input)?),
+        _ => Err(unknown(&word, "`name`, `description` or `parameters`")),
+    })?;
+    let name = name.ok_or_else(|| Error::new(span, "`action` needs `name = \"…\"`"))?;
+    Ok(Action { name, description: description.unwrap_or_default(), parameters })
+}
+
+/// `= CODE`.
+fn source<T: Parse + ToTokens>(input: ParseStream<'_>) -> Result<Source> {
+    input.parse::<Token![=]>()?;
+    Ok(Source(input.parse::<T>()?.into_token_stream()))
+}
+
+fn readiness(input: ParseStream<'_>) -> Result<Binding> {
     let mut period = None;
     if input.peek(syn::token::Paren) {
         let inside;
@@ -233,7 +262,7 @@ fn readiness(input: ParseStream<'_>, options: &mut BindingOptions) -> Result<Bin
             }
         })?;
     }
-    Ok(Binding::Schedule { name: "readiness".to_owned(), crontab: format!("@every {}s", period.unwrap_or(15)) })
+    Ok(Binding::Readiness { period_seconds: period.unwrap_or(15) })
 }
 
 fn schedule(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) -> Result<Binding> {
@@ -278,6 +307,7 @@ fn kubernetes(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) 
     let (mut synchronization, mut wait, mut keep_full_objects) = (None, None, None);
     let mut projection: Option<Projection> = None;
     let mut events = None;
+    let mut resource = None;
     let (mut namespaces, mut namespace_labels) = (None, None);
     let inside;
     parenthesized!(inside in input);
@@ -287,6 +317,7 @@ fn kubernetes(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) 
             "name" => once(&mut name, &word, filled(input)?),
             "api_version" => once(&mut api_version, &word, filled(input)?),
             "kind" => once(&mut kind, &word, filled(input)?),
+            "resource" => once(&mut resource, &word, source::<syn::Path>(input)?),
             "queue" => once(&mut options.queue, &word, queue_name(input)?),
             "allow_failure" => once(&mut options.allow_failure, &word, flag(input)?),
             "group" => once(&mut group, &word, filled(input)?),
@@ -315,10 +346,18 @@ fn kubernetes(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) 
                 &word,
                 "`name`, `api_version`, `kind`, `names`, `labels`, `field_selector`, `fields`, `jq`, `filter`, \
                  `events`, `synchronization`, `wait`, `keep_full_objects`, `group`, `include_snapshots_from`, \
-                 `namespaces`, `namespace_labels`, `queue` or `allow_failure`",
+                 `namespaces`, `namespace_labels`, `resource`, `queue` or `allow_failure`",
             )),
         }
     })?;
+    if let Some(Source(path)) = &resource {
+        if api_version.is_some() || kind.is_some() {
+            return Err(Error::new_spanned(path, "`resource` replaces `api_version` and `kind`"));
+        }
+        // For the custom section, which cannot evaluate the type.
+        api_version = Some(String::new());
+        kind = path.clone().into_iter().last().map(|it| it.to_string());
+    }
     let needed = |value: Option<String>, what: &str| {
         value.ok_or_else(|| Error::new(span, format!("`kubernetes` needs `{what} = \"…\"`")))
     };
@@ -326,6 +365,7 @@ fn kubernetes(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) 
         name: needed(name, "name")?,
         api_version: needed(api_version, "api_version")?,
         kind: needed(kind, "kind")?,
+        resource,
         names: names.unwrap_or_default(),
         labels,
         fields: fields.unwrap_or_default(),

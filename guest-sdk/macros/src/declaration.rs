@@ -17,7 +17,6 @@ pub(crate) struct Declaration {
 pub(crate) struct BindingOptions {
     pub(crate) queue: Option<String>,
     pub(crate) allow_failure: Option<bool>,
-    pub(crate) is_readiness: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,11 +28,40 @@ pub(crate) struct RateLimit {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Binding {
     Lifecycle(Lifecycle, i32),
-    Schedule { name: String, crontab: String },
+    Schedule {
+        name: String,
+        crontab: String,
+    },
     Kubernetes(Box<Kubernetes>),
     Validating(Box<Admission>),
     Mutating(Box<Admission>),
     Conversion(Conversion),
+    Readiness {
+        period_seconds: u32,
+    },
+    Action(Action),
+    /// With the path of its function.
+    FromSettings(Source),
+}
+
+/// Rust code from the attribute, with its spans.
+#[derive(Debug, Clone)]
+pub(crate) struct Source(pub(crate) proc_macro2::TokenStream);
+
+impl PartialEq for Source {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.to_string() == other.0.to_string()
+    }
+}
+
+impl Eq for Source {}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Action {
+    pub(crate) name: String,
+    pub(crate) description: String,
+    /// An expression with the text of the schema.
+    pub(crate) parameters: Option<Source>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,6 +95,8 @@ pub(crate) enum Lifecycle {
     OnStartup,
     BeforeHelm,
     AfterRender,
+    BeforeApply,
+    OnFailure,
     AfterHelm,
     BeforeDeleteHelm,
     AfterDeleteHelm,
@@ -81,6 +111,8 @@ impl Lifecycle {
             "on_startup" => Self::OnStartup,
             "before_helm" => Self::BeforeHelm,
             "after_render" => Self::AfterRender,
+            "before_apply" => Self::BeforeApply,
+            "on_failure" => Self::OnFailure,
             "after_helm" => Self::AfterHelm,
             "before_delete_helm" => Self::BeforeDeleteHelm,
             "after_delete_helm" => Self::AfterDeleteHelm,
@@ -96,6 +128,8 @@ impl Lifecycle {
             Self::OnStartup => "OnStartup",
             Self::BeforeHelm => "BeforeHelm",
             Self::AfterRender => "AfterRender",
+            Self::BeforeApply => "BeforeApply",
+            Self::OnFailure => "OnFailure",
             Self::AfterHelm => "AfterHelm",
             Self::BeforeDeleteHelm => "BeforeDeleteHelm",
             Self::AfterDeleteHelm => "AfterDeleteHelm",
@@ -110,6 +144,8 @@ impl Lifecycle {
             Self::OnStartup => "on-startup",
             Self::BeforeHelm => "before-helm",
             Self::AfterRender => "after-render",
+            Self::BeforeApply => "before-apply",
+            Self::OnFailure => "on-failure",
             Self::AfterHelm => "after-helm",
             Self::BeforeDeleteHelm => "before-delete-helm",
             Self::AfterDeleteHelm => "after-delete-helm",
@@ -124,6 +160,8 @@ pub(crate) struct Kubernetes {
     pub(crate) name: String,
     pub(crate) api_version: String,
     pub(crate) kind: String,
+    /// The k8s-openapi type that has the API version and the kind.
+    pub(crate) resource: Option<Source>,
     pub(crate) names: Vec<String>,
     pub(crate) labels: Option<Labels>,
     pub(crate) fields: Vec<FieldRequirement>,

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use syn::{Error, ItemFn, Result, ReturnType};
 
 use crate::attribute;
-use crate::declaration::{Binding, Declaration, Kubernetes, Labels, Lifecycle, Projection};
+use crate::declaration::{Action, Binding, Declaration, Kubernetes, Labels, Projection, Source};
 
 /// The custom section of the module.
 const SECTION: &str = "barbless-hooks";
@@ -25,6 +25,7 @@ pub(crate) fn hook(attribute: TokenStream, item: TokenStream) -> Result<TokenStr
     let name = &declaration.name;
     let built = build(&declaration);
     let options = options::build(&declaration);
+    let from_settings = declaration.bindings.iter().find_map(build_bindings_for);
     let mut line = to_json(&declaration).to_string();
     line.push('\n');
     let (length, bytes) = (line.len(), Literal::byte_string(line.as_bytes()));
@@ -43,6 +44,8 @@ pub(crate) fn hook(attribute: TokenStream, item: TokenStream) -> Result<TokenStr
             }
 
             #options
+
+            #from_settings
 
             fn run(ctx: &mut ::barbless_sdk::Context) -> ::barbless_sdk::Result<()> {
                 #ident(ctx)
@@ -221,11 +224,31 @@ fn build(declaration: &Declaration) -> TokenStream {
     }
 }
 
+fn build_bindings_for(binding: &Binding) -> Option<TokenStream> {
+    let Binding::FromSettings(Source(function)) = binding else { return None };
+    Some(quote! {
+        fn bindings_for(__settings: &str) -> ::barbless_sdk::Result<::std::vec::Vec<::barbless_sdk::declaration::Binding>> {
+            ::barbless_sdk::__private::bindings_for(__settings, #function)
+        }
+    })
+}
+
 fn build_binding(binding: &Binding) -> TokenStream {
     match binding {
-        // See `schedule-binding` in the contract.
-        Binding::Lifecycle(Lifecycle::AfterRender, order) => {
-            build_binding(&Binding::Schedule { name: "barbless:after-render".to_owned(), crontab: order.to_string() })
+        Binding::Readiness { period_seconds } => {
+            quote!(Binding::Readiness(ReadinessBinding { period_seconds: #period_seconds }))
+        }
+        Binding::FromSettings(_) => quote!(Binding::FromSettings),
+        Binding::Action(Action { name, description, parameters }) => {
+            let parameters =
+                option(parameters.as_ref().map(|Source(schema)| quote!(::std::string::ToString::to_string(&#schema))));
+            quote! {
+                Binding::Action(ActionBinding {
+                    name: ::std::string::String::from(#name),
+                    description: ::std::string::String::from(#description),
+                    parameters: #parameters,
+                })
+            }
         }
         Binding::Lifecycle(lifecycle, order) => {
             let variant = format_ident!("{}", lifecycle.variant());
@@ -261,7 +284,11 @@ fn build_kubernetes(binding: &Kubernetes) -> TokenStream {
         include_snapshots_from,
         namespaces,
         namespace_labels,
+        resource,
     } = binding;
+    let resource = resource.as_ref().map(|Source(path)| quote!(<#path as ::k8s_openapi::Resource>));
+    let api_version = resource.as_ref().map_or_else(|| quote!(#api_version), |it| quote!(#it::API_VERSION));
+    let kind = resource.as_ref().map_or_else(|| quote!(#kind), |it| quote!(#it::KIND));
     let namespaces = strings(namespaces);
     let namespace_labels = option(namespace_labels.as_ref().map(build_labels));
     let names = strings(names);
@@ -356,6 +383,9 @@ fn to_json(declaration: &Declaration) -> Value {
             Binding::Kubernetes(kubernetes) => json!({"kubernetes": kubernetes_to_json(kubernetes)}),
             Binding::Validating(admission) => json!({"validating": webhook::admission_to_json(admission)}),
             Binding::Mutating(admission) => json!({"mutating": webhook::admission_to_json(admission)}),
+            Binding::Readiness { period_seconds } => json!({"readiness": {"period-seconds": period_seconds}}),
+            Binding::Action(it) => json!({"action": {"name": it.name, "description": it.description}}),
+            Binding::FromSettings(_) => json!("from-settings"),
             Binding::Conversion(it) => {
                 json!({"conversion": {"name": it.name, "crd-name": it.crd, "conversions": it.steps}})
             }

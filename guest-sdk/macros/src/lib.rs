@@ -17,18 +17,21 @@ use proc_macro::TokenStream;
 ///
 /// | binding | when |
 /// |---|---|
-/// | `on_startup`, `before_helm`, `after_helm`, `before_delete_helm`, `after_delete_helm` | in the lifecycle of the package; `order = 10` for all of them or `before_helm(order = 10)` for one; lower runs first |
+/// | `on_startup`, `before_helm`, `after_render`, `before_apply`, `after_helm`, `on_failure`, `before_delete_helm`, `after_delete_helm` | in the lifecycle of the package; `order = 10` for all of them or `before_helm(order = 10)` for one; lower runs first |
 /// | `before_all`, `after_all` | around a converge of all modules, with an order as above; for global hooks only |
 /// | `schedule = "*/5 * * * *"` or `schedule(name = "…", crontab = "…")` | on a cron schedule: five fields, or six with seconds first |
 /// | `kubernetes(…)` | when cluster objects change |
 /// | `readiness` or `readiness(period_seconds = 15)` | after each apply and periodically; while it returns an error, the application is not ready |
+/// | `action = "backup"` or `action(name = "…", description = "…", parameters = SCHEMA)` | for `barbless run`; `SCHEMA` is an expression with an OpenAPI schema as YAML or JSON |
+/// | `from_settings = FUNCTION` | on the schedules and objects that `fn(settings: T, instance: &Identity) -> Result<Vec<Binding>>` returns |
 /// | `validating(…)`, `mutating(…)`, `conversion(…)` | when the API server calls the webhook; modules only |
 ///
 /// and options of the hook: `name = "…"` (default: the name of the function), `queue = "…"`, `allow_failure`,
 /// `rate_limit(min_interval_ms = 1000, burst = 3)`. `queue` and `allow_failure` can also be set in `schedule(…)` and
 /// `kubernetes(…)`, for that binding only.
 ///
-/// In `kubernetes(…)`: `name`, `api_version` and `kind`, which are required; `names("a", "b")`; `labels("app" = "x",
+/// In `kubernetes(…)`: `name`, `api_version` and `kind`, which are required (`resource = TYPE` takes the last two from a
+/// k8s-openapi type); `names("a", "b")`; `labels("app" = "x",
 /// "tier" != "db", "zone" in ("a", "b"), "zone" not_in ("c"), "team" exists, "old" absent)`;
 /// `field_selector("status.phase" = "Running")`; one projection of `fields("/metadata/name", "/data")`, `jq = "…"` and
 /// `filter` (the function with `#[filter]`); `events(added, modified, deleted)` (default: all; none with `events()`);

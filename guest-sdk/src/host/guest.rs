@@ -4,6 +4,7 @@ use std::mem::ManuallyDrop;
 use std::ops::Deref;
 
 use crate::bindings::hooks::barbless::hooks as wit;
+use crate::{Plan, Release, ReleaseAction, Result};
 
 pub(crate) use crate::bindings::external::barbless::hooks::cluster::{get as cluster_get, list as cluster_list};
 pub(crate) use crate::bindings::external::barbless::hooks::http::send as http_send;
@@ -14,10 +15,41 @@ pub(crate) use wit::metrics::{
     counter_add, gauge_set, group_counter_add, group_expire, group_gauge_set, histogram_observe,
 };
 pub(crate) use wit::random::{bytes as random_bytes, next_u64};
+pub(crate) use wit::release::failure;
 pub(crate) use wit::review::{request as review_request, respond};
 pub(crate) use wit::settings::get as settings_get;
-pub(crate) use wit::snapshots::{Item as ItemHandle, Snapshot as SnapshotHandle, changed, open as snapshot_open};
+pub(crate) use wit::snapshots::{
+    Item as ItemHandle, Snapshot as SnapshotHandle, changed, open as snapshot_open, rendered,
+};
 pub(crate) use wit::values::{get as values_get, remove as values_remove, set as values_set};
+
+pub(crate) fn release() -> Result<Option<Release>> {
+    let Some(transition) = wit::release::current() else { return Ok(None) };
+    Ok(Some(Release {
+        action: action(transition.action),
+        applied: transition.applied,
+        previous_version: transition.previous_version,
+        previous_settings: transition.previous_settings.as_deref().map(serde_json::from_str).transpose()?,
+    }))
+}
+
+pub(crate) fn plan() -> Option<Plan> {
+    let plan = wit::release::plan()?;
+    Some(Plan { action: action(plan.action), revision: plan.revision, version: plan.version, changes: plan.changes })
+}
+
+fn action(action: wit::release::Action) -> ReleaseAction {
+    match action {
+        wit::release::Action::Install => ReleaseAction::Install,
+        wit::release::Action::Upgrade => ReleaseAction::Upgrade,
+        wit::release::Action::Rollback => ReleaseAction::Rollback,
+    }
+}
+
+pub(crate) fn set_output(name: &str, value: Option<&str>) -> Result<()> {
+    wit::outputs::set_output(name, value);
+    Ok(())
+}
 
 /// The collector that `run` was lent.
 #[derive(Debug)]

@@ -10,7 +10,9 @@ use crate::bindings::hooks::barbless::hooks::values::ValuesError;
 use crate::context::Identity;
 use crate::log::Level;
 use crate::testing::MeasurementKind;
+use crate::testing::lifecycle::OUTPUT_PREFIX;
 use crate::testing::state::State;
+use crate::{Context, Plan, Release, RevisionFailure};
 
 pub(crate) use crate::testing::state::{Collector, ItemHandle, SnapshotHandle};
 
@@ -62,6 +64,29 @@ pub(crate) fn settings_get(pointer: &str) -> Option<String> {
 
 pub(crate) fn snapshot_open(binding: &str) -> Result<SnapshotHandle, SnapshotError> {
     with(|state| state.snapshot_open(binding))
+}
+
+pub(crate) fn rendered() -> Option<SnapshotHandle> {
+    snapshot_open(Context::RENDERED).ok()
+}
+
+pub(crate) fn release() -> crate::Result<Option<Release>> {
+    match snapshot_open(Context::RELEASE) {
+        Ok(given) => Ok(serde_json::from_str::<Vec<Release>>(&given.json())?.pop()),
+        Err(_) => Ok(with(|state| state.release.clone())),
+    }
+}
+
+pub(crate) fn plan() -> Option<Plan> {
+    with(|state| state.plan.clone())
+}
+
+pub(crate) fn failure() -> Option<RevisionFailure> {
+    with(|state| state.failure.clone())
+}
+
+pub(crate) fn set_output(name: &str, value: Option<&str>) -> crate::Result<()> {
+    Ok(values_set(&format!("/{OUTPUT_PREFIX}{name}"), &serde_json::to_string(&value)?)?)
 }
 
 pub(crate) fn changed() -> SnapshotHandle {

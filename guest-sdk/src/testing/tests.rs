@@ -293,7 +293,7 @@ fn what_the_host_tells_of_a_run_arrives() {
             let Identity { name, namespace, package_name, package_version, .. } = ctx.instance().clone();
             let identity = [name.as_str(), &namespace, &package_name, &package_version];
             assert_eq!(identity, ["blog", "ns", "miniflux", "1.2.3"]);
-            let Trigger::Events(changes) = ctx.trigger() else { panic!("events") };
+            let Cause::Events(changes) = ctx.cause() else { panic!("events") };
             let names: Vec<_> = changes.iter().map(|change| (change.event, change.name.as_str())).collect();
             assert_eq!(names, [(WatchEventType::Added, "a"), (WatchEventType::Deleted, "b")]);
             assert!(changes.iter().all(|change| change.namespace == "ns"));

@@ -86,6 +86,18 @@ fn matches_fields(selector: &str, object: &Value) -> bool {
 }
 
 impl PredictedWrites {
+    /// A copy that later writes do not change.
+    #[must_use]
+    pub fn checkpoint(&self) -> Self {
+        Self(Arc::new(Mutex::new(self.lock().clone())))
+    }
+
+    /// Forgets the writes since a checkpoint.
+    pub fn restore(&self, checkpoint: &Self) {
+        let earlier = checkpoint.lock().clone();
+        *self.lock() = earlier;
+    }
+
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ObjectRef, Prediction>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -30,6 +30,7 @@ mod chart_files;
 mod claimant;
 mod codec;
 mod eject;
+mod failure_report;
 mod fence;
 mod fields;
 mod hook_values;

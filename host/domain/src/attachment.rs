@@ -19,6 +19,7 @@ use crate::identity::{ApplicationId, dns_label};
 use crate::reason::Code;
 
 pub mod draft;
+pub mod grant;
 pub mod hidden;
 pub mod patch;
 pub mod policy;

@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::attachment::Extension;
+use crate::attachment::grant::AttachmentGrant;
 use crate::attachment::policy::{AllowedPackages, AttachmentMode, AttachmentPolicy};
 use crate::catalogue::LOCAL;
 use crate::external::http::{CaBundle, HostPattern, HttpGrant, HttpTransport, Network};
@@ -150,7 +151,8 @@ impl Trust {
 
     /// The same without any HTTP destination.
     #[must_use]
-    pub fn without_http(self) -> Self {
+    pub fn without_http(mut self) -> Self {
+        self.attachments.grants.iter_mut().for_each(|it| it.http_hosts.clear());
         Self { http: HttpGrant::default(), ..self }
     }
 
@@ -178,10 +180,11 @@ impl Trust {
     /// # Errors
     /// The problems, with their lines.
     pub fn parse(document: &Document) -> Result<Self, Vec<Problem>> {
-        const KEYS: [&str; 17] = [
+        const KEYS: [&str; 18] = [
             "asRequested",
             "attachments",
             "attachmentPermissions",
+            "attachmentGrants",
             "permissions",
             "interfaces",
             "extraInterfaces",
@@ -294,6 +297,8 @@ struct Rule {
     attachments: AttachmentMode,
     #[serde(default)]
     attachment_permissions: Vec<Permission>,
+    #[serde(default)]
+    attachment_grants: Vec<AttachmentGrant>,
     service_account: Option<String>,
     limits: Option<Value>,
 }
@@ -310,6 +315,7 @@ impl Rule {
             attachments: Box::new(AttachmentPolicy {
                 mode: self.attachments,
                 permissions: self.attachment_permissions,
+                grants: self.attachment_grants,
                 is_package_approved: self.as_approved,
                 ..AttachmentPolicy::default()
             }),

@@ -14,6 +14,7 @@ use semver::Version;
 use serde_json::Value;
 
 use crate::application::ApplicationInput;
+use crate::budget::{Bucket, Resource};
 use crate::effect::{Cause, Signal};
 use crate::event::{Event, Failure, Loaded};
 #[allow(deprecated, reason = "its released path")]
@@ -165,8 +166,8 @@ pub struct Scheduler {
     inherited: bool,
     /// Converges in a row for [`Reason::AfterAllValuesChanged`].
     repeats: u32,
-    /// Converges that hooks asked for without a quiet time between, and when the last was asked for.
-    restless: (u32, Time),
+    /// The budget of the converges that hooks cause.
+    converges: Bucket,
     /// Unknown releases were looked for.
     discovered: bool,
     busy_since: Option<Time>,
@@ -251,7 +252,7 @@ impl Scheduler {
             disabled_external: BTreeSet::new(),
             inherited: found.get(&ModuleId::GLOBAL).is_some_and(Option::is_some),
             repeats: 0,
-            restless: Default::default(),
+            converges: Bucket::new(Resource::Reconciliations, &Default::default()),
             discovered: false,
             busy_since: None,
             paused: None,

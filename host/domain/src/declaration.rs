@@ -4,6 +4,7 @@
 //! [`Hooks`] is the checked form; it also says in which order hooks run and what they need to be allowed. A package may
 //! say itself why a hook runs, in a configuration of shell-operator ([`v1`]): then the same is checked with its lines.
 
+mod actions;
 pub mod v1;
 mod webhooks;
 
@@ -146,6 +147,7 @@ impl Hooks {
             }
         }
         problems.extend(webhooks::clashes(hooks.values()));
+        problems.extend(actions::clashes(hooks.values()));
         problems.truncate(PROBLEMS_MAX);
         if problems.is_empty() { Ok(Self { hooks }) } else { Err(problems) }
     }
@@ -162,6 +164,12 @@ impl Hooks {
                 let message = format!("hook '{}': readiness never runs: global hooks have no release", hook.name());
                 return Some(
                     Problem::new(Code::WrongStage.as_str(), &hook.component, "", message).hint("move it to a module"),
+                );
+            }
+            if let Some(kind) = only_for_applications(binding).filter(|_| owner.is_module()) {
+                let message = format!("hook '{}': {kind} is for applications only", hook.name());
+                return Some(
+                    Problem::new(Code::WrongStage.as_str(), &hook.component, "", message).hint("remove the binding"),
                 );
             }
             let Binding::Lifecycle { stage, .. } = binding else { return None };
@@ -259,6 +267,16 @@ impl Hooks {
     }
 }
 
+/// The name of a binding that a module cannot have.
+fn only_for_applications(binding: &Binding) -> Option<&'static str> {
+    match binding {
+        Binding::Lifecycle { stage: stage @ (Stage::BeforeApply | Stage::OnFailure), .. } => Some(stage.as_str()),
+        Binding::Action(_) => Some("an action"),
+        Binding::FromSettings => Some("fromSettings"),
+        _ => None,
+    }
+}
+
 /// A name as it can be shown: a guest's text is neither trusted nor short.
 fn shown(text: &str) -> String {
     text.chars().take(64).flat_map(char::escape_debug).collect()
@@ -349,6 +367,8 @@ impl Checker<'_> {
             let binding = binding.plain();
             let key = match binding {
                 Binding::Queued(_) => continue,
+                Binding::Action(action) => ("action", action.name.as_str()),
+                Binding::FromSettings => ("binding", "fromSettings"),
                 Binding::Lifecycle { stage, .. } => ("stage", stage.as_str()),
                 Binding::Schedule(schedule) => ("schedule", schedule.name.as_str()),
                 Binding::Kubernetes(kubernetes) => ("kubernetes binding", kubernetes.name.as_str()),
@@ -361,7 +381,8 @@ impl Checker<'_> {
                 self.report(Code::DuplicateBinding.as_str(), &path, message, None);
             }
             match binding {
-                Binding::Lifecycle { .. } | Binding::Queued(_) => {}
+                Binding::Lifecycle { .. } | Binding::Queued(_) | Binding::FromSettings => {}
+                Binding::Action(action) => self.action(&path, action),
                 Binding::Schedule(ScheduleBinding { name, crontab }) => {
                     self.name("schedule", &format!("{path}.name"), name);
                     if let Some(schedule) = self.crontab(&format!("{path}.crontab"), crontab) {

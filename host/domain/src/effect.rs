@@ -117,6 +117,32 @@ pub enum Effect {
         /// The revision of the request.
         revision: u32,
     },
+    /// Internal. Pass a plan through the gate, and keep it for `beforeApply` hooks. Answered with [`Answer::Revision`], or with
+    /// [`Answer::Done`] if no revision is needed.
+    #[doc(hidden)]
+    Admit {
+        /// To be given back.
+        ticket: Ticket,
+        /// The revision of a rollback. Without one, the plan is that of the last render.
+        rollback: Option<u32>,
+    },
+    /// Internal. Keep the last revision for `onFailure` hooks, if it has failed and they have not run for it. Answered with
+    /// [`Answer::Revision`] then.
+    #[doc(hidden)]
+    FindFailure {
+        /// To be given back.
+        ticket: Ticket,
+        /// The reason code of the failure, if it is known.
+        reason: Option<String>,
+    },
+    /// Internal. Store that the `onFailure` hooks have run.
+    #[doc(hidden)]
+    MarkFailure {
+        /// To be given back.
+        ticket: Ticket,
+        /// The revision that has failed.
+        revision: u32,
+    },
     /// Look which objects of the release are missing.
     CheckDrift {
         /// To be given back.
@@ -240,6 +266,9 @@ impl Effect {
             | Self::Render { ticket, .. }
             | Self::Apply { ticket, .. }
             | Self::CheckDrift { ticket }
+            | Self::Admit { ticket, .. }
+            | Self::FindFailure { ticket, .. }
+            | Self::MarkFailure { ticket, .. }
             | Self::CorrectDrift { ticket, .. }
             | Self::ClearApproval { ticket, .. }
             | Self::PinRollback { ticket }

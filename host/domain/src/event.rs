@@ -1,13 +1,17 @@
 //! Everything that can happen to an application.
 
+use std::collections::BTreeMap;
+
 #[doc(inline)]
 pub use barbless_api::failure::Failure;
 use serde::{Deserialize, Serialize};
 
+use crate::action::ActionCall;
 use crate::application::ApplicationInput;
 use crate::application::status::Publication;
 use crate::approval::PendingDecision;
 use crate::attachment::owner;
+use crate::budget::HookUsage;
 use crate::drift::{Correction, DriftReport};
 use crate::health::ApplicationHealth;
 use crate::hook::{Change, HookDeclaration, Stage};
@@ -84,6 +88,15 @@ pub enum Event {
     /// Internal. What the release records say that an uninstall needs the package for. It comes before a failure to get it.
     #[doc(hidden)]
     UninstallWork(crate::release::uninstall_work::UninstallWork),
+    /// Internal. What runs have used since the last such event, by hook. Another event follows it.
+    #[doc(hidden)]
+    Spent(BTreeMap<String, HookUsage>),
+    /// Internal. A request for an action of this hook has got its ID.
+    #[doc(hidden)]
+    ActionPrepared(String, std::sync::Arc<ActionCall>),
+    /// Internal. The request with this ID starts, unless it has already.
+    #[doc(hidden)]
+    ActionStarted(String),
     /// An effect came to its end. Each effect that carries a ticket is answered exactly once.
     Answered(Ticket, Answer),
     /// The requirements were evaluated again; one line for each that is not met. For a module: why it is disabled.
@@ -152,6 +165,12 @@ pub enum Answer {
         /// The values document is another one.
         values_changed: bool,
     },
+    /// Internal. The settings are valid, and these are the hooks with their bindings for them.
+    #[doc(hidden)]
+    Bound(Vec<HookDeclaration>),
+    /// Internal. A rollback has hooks in this version of the package, which is not loaded.
+    #[doc(hidden)]
+    NeedsPackage(String),
     /// The templates were rendered.
     Rendered(Rendered),
     /// The objects were looked up; how many are missing.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::action::{ActionBinding, ActionCall};
 use crate::run::SnapshotItem;
 use crate::webhook::{AdmissionBinding, ConversionBinding, Review, WebhookKind};
 
@@ -38,11 +39,15 @@ pub enum Stage {
     AfterAll,
     /// Between rendering and the plan. The operations of such a run edit the rendered objects.
     AfterRender,
+    /// Between the gate and the first write of an installation, an upgrade or a rollback.
+    BeforeApply,
+    /// Once for a revision that has failed.
+    OnFailure,
 }
 
 impl Stage {
     /// All of them.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 10] = [
         Self::OnStartup,
         Self::BeforeHelm,
         Self::AfterHelm,
@@ -51,12 +56,14 @@ impl Stage {
         Self::BeforeAll,
         Self::AfterAll,
         Self::AfterRender,
+        Self::BeforeApply,
+        Self::OnFailure,
     ];
 
     /// Whether a run of an application's hook has [`RELEASE_SNAPSHOT`]. An `afterRender` run must not depend on it.
     #[must_use]
     pub fn knows_release(self) -> bool {
-        matches!(self, Self::OnStartup | Self::BeforeHelm | Self::AfterHelm)
+        matches!(self, Self::OnStartup | Self::BeforeHelm | Self::BeforeApply | Self::AfterHelm)
     }
 
     /// The word that users know, for example `beforeHelm`.
@@ -71,6 +78,8 @@ impl Stage {
             Self::BeforeAll => "beforeAll",
             Self::AfterAll => "afterAll",
             Self::AfterRender => "afterRender",
+            Self::BeforeApply => "beforeApply",
+            Self::OnFailure => "onFailure",
         }
     }
 }
@@ -126,6 +135,12 @@ pub enum Binding {
     Conversion(ConversionBinding),
     /// A schedule or kubernetes binding with its own queue and failure policy.
     Queued(Box<QueuedBinding>),
+    /// Internal. When a user requests it.
+    #[doc(hidden)]
+    Action(ActionBinding),
+    /// Internal. The hook has further bindings, which depend on the settings.
+    #[doc(hidden)]
+    FromSettings,
 }
 
 impl Binding {
@@ -136,7 +151,12 @@ impl Binding {
             Self::Validating(binding) => Some((WebhookKind::Validating, &binding.name)),
             Self::Mutating(binding) => Some((WebhookKind::Mutating, &binding.name)),
             Self::Conversion(binding) => Some((WebhookKind::Conversion, &binding.name)),
-            Self::Lifecycle { .. } | Self::Schedule(_) | Self::Kubernetes(_) | Self::Queued(_) => None,
+            Self::Lifecycle { .. }
+            | Self::Schedule(_)
+            | Self::Kubernetes(_)
+            | Self::Queued(_)
+            | Self::Action(_)
+            | Self::FromSettings => None,
         }
     }
 }
@@ -281,6 +301,9 @@ pub enum Trigger {
     Events(Vec<Change>),
     /// The API server asks a webhook binding.
     Review(Arc<Review>),
+    /// Internal. A user has requested an action.
+    #[doc(hidden)]
+    Action(Arc<ActionCall>),
 }
 
 impl Trigger {
@@ -292,6 +315,7 @@ impl Trigger {
             Self::Schedule(_) => "schedule",
             Self::Synchronization(_) => "synchronization",
             Self::Events(_) => "event",
+            Self::Action(_) => "action",
             Self::Review(review) => review.kind.as_str(),
         }
     }
@@ -346,6 +370,29 @@ impl HookDeclaration {
             Binding::Conversion(conversion) => Some(conversion),
             _ => None,
         })
+    }
+
+    /// Internal. Its actions.
+    #[doc(hidden)]
+    pub fn actions(&self) -> impl Iterator<Item = &ActionBinding> {
+        self.bindings.iter().filter_map(|binding| match binding {
+            Binding::Action(action) => Some(action),
+            _ => None,
+        })
+    }
+
+    /// Internal. Whether it has bindings that depend on the settings.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn depends_on_settings(&self) -> bool {
+        self.bindings.contains(&Binding::FromSettings)
+    }
+
+    /// Internal. Whether it runs before a revision, or after a failed one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_revision_hook(&self) -> bool {
+        self.order_at(Stage::BeforeApply).or(self.order_at(Stage::OnFailure)).is_some()
     }
 
     /// Its schedules.

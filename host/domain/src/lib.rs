@@ -7,6 +7,8 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
+#[doc(hidden)]
+pub mod action;
 pub mod admission;
 #[doc(hidden)]
 pub mod application;
@@ -15,6 +17,8 @@ pub mod approval;
 pub mod attachment;
 #[doc(hidden)]
 pub mod blocking;
+#[doc(hidden)]
+pub mod budget;
 pub mod catalogue;
 pub mod configuration;
 pub mod converge;

@@ -190,6 +190,7 @@ pub const TIMEOUT_NAMES: usize = 5;
 pub const APPLIES_PER_RUN: u32 = 2;
 /// Reconciliations that event hooks may cause one after the other without an outside change, before they are paced by
 /// back-off: a hook that changes values each time it runs must not keep the host busy for ever.
+#[deprecated(since = "0.1.3", note = "has no effect; see `Limit::ReconciliationsPerMinute`")]
 pub const VALUES_LOOP: u32 = 10;
 /// Attempts to get the package of an application that is being deleted, before it is removed without its orphans.
 /// An installed application whose delete hooks have yet to run waits without a limit.
@@ -202,6 +203,7 @@ pub const TERMINATING_HOOK_ATTEMPTS: u32 = 3;
 pub const FILTER_RETRY_OBJECTS: usize = 64;
 /// How long hooks have to leave the values alone before [`VALUES_LOOP`] is counted anew: who changes them now and then is
 /// no loop.
+#[deprecated(since = "0.1.3", note = "has no effect; see `Limit::ReconciliationsPerMinute`")]
 pub const VALUES_QUIET: Duration = Duration::from_secs(10 * 60);
 /// Tasks in one queue. There is at most one for each schedule, and for events and synchronization of each hook, so
 /// [`HOOKS_PER_PACKAGE`] and [`BINDINGS_PER_PACKAGE`] are bounds of it, with room to spare.

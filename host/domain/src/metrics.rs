@@ -144,6 +144,7 @@ impl HostMetric {
 pub fn result_of(end: &RunEnd) -> &'static str {
     match end {
         RunEnd::Ok => "success",
+        _ if end.is_not_yet() => "not-yet",
         RunEnd::HookError(_) => "error",
         RunEnd::Trap { .. } => "trap",
         RunEnd::TimedOut { .. } => "timeout",

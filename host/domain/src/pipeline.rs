@@ -30,6 +30,7 @@ use crate::release::tracking::Tracking;
 use crate::release::uninstall_work::UninstallWork;
 use crate::status::{Facts, Probe, Status, StatusCondition};
 
+mod actions;
 mod acts;
 mod answers;
 mod approval;
@@ -44,11 +45,14 @@ mod not_yet;
 mod operations;
 mod postponed_hook;
 mod readiness;
+mod rebinding;
+mod revision_hooks;
 mod rollout;
 mod task;
 mod terminating;
 #[cfg(test)]
 mod tests;
+mod throttle;
 mod tracked;
 mod turn;
 mod unapproved;
@@ -133,12 +137,15 @@ pub struct App {
     synchronised: bool,
     /// onStartup hooks of the package in force that have succeeded.
     started_hooks: BTreeSet<String>,
-    /// When hooks changed the values last.
-    values_changed: Time,
+    budget: throttle::Budget,
+    actions: actions::Requests,
+    /// The settings have changed the bindings, and the running ones are still the old ones.
+    are_bindings_outdated: bool,
+    /// The bindings run only for the snapshots of the hooks of a rollback, and trigger nothing.
+    are_bindings_for_rollback: bool,
     /// Hooks that had something to do while they were skipped.
     missed: BTreeSet<String>,
     next_ticket: u64,
-    values_loop: u32,
     next_drift: Option<Time>,
     drift_alerts: drift::Alerts,
     corrections: drift_correction::Corrections,
@@ -185,6 +192,12 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             app.is_switched_off = is_off;
             return (app, out);
         }
+        Event::Spent(usage) => {
+            app.charge(usage, now, &mut out);
+            return (app, out);
+        }
+        Event::ActionPrepared(hook, call) => app.prepare_action(hook, call),
+        Event::ActionStarted(id) => app.start_action(&id, now),
         Event::NamespaceTerminating => app.is_namespace_terminating = true,
         Event::UninstallWork(work) => app.uninstall_work = Some(work),
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
@@ -199,7 +212,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
         Event::Health(health) => app.facts.health = Some(health),
-        Event::ObjectsTouched => app.objects_touched(now),
+        Event::ObjectsTouched => app.objects_touched(now, &mut out),
         Event::Edited(objects) => app.facts.edited = objects,
         Event::Tracking(tracking) => app.tracked(tracking),
         Event::Paused(paused) => {
@@ -223,7 +236,9 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             app.retry_postponed_hook(now);
         }
     }
+    app.drop_obsolete_actions(now);
     app.pump(now, &mut out);
+    app.end_dropped_actions();
     app.follow_availability(now);
     app.show(now, &mut out);
     (app, out)
@@ -269,10 +284,12 @@ impl App {
             running_in_lifecycle: None,
             synchronised: false,
             started_hooks: BTreeSet::new(),
-            values_changed: Time::default(),
+            budget: throttle::Budget::new(&Default::default()),
+            actions: actions::Requests::default(),
+            are_bindings_outdated: false,
+            are_bindings_for_rollback: false,
             missed: BTreeSet::new(),
             next_ticket: 0,
-            values_loop: 0,
             next_drift: None,
             drift_alerts: drift::Alerts::default(),
             corrections: drift_correction::Corrections::default(),
@@ -334,7 +351,7 @@ impl App {
         self.lifecycle.is_empty() && self.hooks.values().all(Queue::is_empty)
     }
 
-    /// Whether delete hooks are running, or have run and the next step is being written down. A process that can choose
+    /// Whether delete or onFailure hooks are running, or have run and the next step is being written down. A process that can choose
     /// does not end now, for the next one would run them again.
     #[must_use]
     pub fn would_repeat_hooks(&self) -> bool {
@@ -342,6 +359,7 @@ impl App {
         self.lifecycle.head().filter(|head| head.running.is_some()).is_some_and(|head| match head.task {
             Task::Remove { step: BeforeHooks | AfterHooks, at: RemoveAt::Act(_) }
             | Task::Remove { step: Uninstall | StopHooks, at: RemoveAt::Persist } => true,
+            Task::ReportFailure(_) => true,
             Task::Disable(at) => at != DisableAt::Bindings && matches!(self.suspension, Some(BeforeHooks | AfterHooks)),
             _ => false,
         })
@@ -375,12 +393,18 @@ impl App {
     #[must_use]
     pub fn wake(&self) -> Option<Time> {
         let moves = !self.lifecycle_waits() && (!self.is_held() || self.may_ask());
-        let lifecycle = self.lifecycle.wake().filter(|at| moves && *at != Time::NEVER);
+        let lifecycle = self
+            .lifecycle
+            .wake()
+            .filter(|at| moves && *at != Time::NEVER)
+            .map(|at| at.max(self.next_lifecycle_run_at()));
         let drift = self.next_drift.filter(|_| self.may_check_drift());
         self.hooks_wake()
             .into_iter()
             .chain(lifecycle)
             .chain(drift)
+            .chain(self.budget_wake())
+            .chain(self.actions_wake())
             .chain(self.postponed_hook_wake())
             .chain(self.recheck_at.filter(|_| self.lifecycle.is_empty()))
             .chain(self.quiet_until)
@@ -606,7 +630,10 @@ impl App {
     fn answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
         let answer = match answer {
             Answer::NeedsApproval(pending) => {
-                self.pending = Some(Box::new(pending.subject));
+                // An action does not wait for an approval.
+                if !self.is_action(ticket) {
+                    self.pending = Some(Box::new(pending.subject));
+                }
                 Answer::Failed(pending.failure)
             }
             answer => answer,
@@ -646,7 +673,7 @@ impl App {
 
     fn rollback_under_way(&self) -> bool {
         self.lifecycle.iter().any(|entry| {
-            !entry.cancelled && matches!(entry.task, Task::Rollback(RollbackAt::Pin | RollbackAt::Apply(_)))
+            !entry.cancelled && matches!(entry.task, Task::Rollback(at) if !matches!(at, RollbackAt::Settle(_)))
         })
     }
 
@@ -666,6 +693,7 @@ impl App {
         }
         match self.lifecycle.head().map(|head| &head.task) {
             Some(Task::Enable(EnableAt::Synchronization)) => self.synchronising(),
+            _ if self.is_rebinding() => self.hooks_running(),
             Some(
                 Task::Switch(SwitchAt::Idle) | Task::Disable(DisableAt::Idle) | Task::Remove { at: RemoveAt::Idle, .. },
             ) => self.hooks_running(),

@@ -15,6 +15,8 @@ use crate::reason::Code;
 
 mod delta;
 mod effects;
+#[doc(hidden)]
+pub mod facts;
 
 pub use delta::{ItemChange, SnapshotDelta};
 pub use effects::RunEffects;

@@ -31,6 +31,7 @@ mod facts;
 mod frozen;
 #[cfg(test)]
 mod tests;
+pub(crate) mod throttled;
 
 pub use activity::{Activity, Milestone};
 pub use facts::Facts;
@@ -279,6 +280,7 @@ fn of_lifecycle(app: &App) -> Status {
     conditions.extend(requests(app));
     conditions.extend(skipped(app));
     conditions.extend(drifted(app));
+    conditions.extend(throttled::condition(facts));
     let mut summary = summary(app, deleting, &blockers);
     let messages = conditions.iter_mut().map(|condition| &mut condition.message);
     messages.chain([&mut summary.message, &mut summary.tip]).for_each(shorten);
@@ -533,7 +535,9 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
             (true, false) if !updating => "Degraded",
             _ => "Failed",
         };
-        return make(state, blocker.message.clone(), blocker.hint.as_deref());
+        let waiting = app.waiting_hook().filter(|it| !blocker.message.contains(it));
+        let waiting = waiting.map(|it| format!("; the next step waits for {it}")).unwrap_or_default();
+        return make(state, format!("{}{waiting}", blocker.message), blocker.hint.as_deref());
     }
     if updating {
         return make("Updating", progress(app), None);
@@ -592,7 +596,7 @@ pub(crate) fn progress(app: &App) -> String {
         Task::Switch(_) => "switching to the new version".to_owned(),
         Task::Requirements => "checking the requirements".to_owned(),
         Task::Configure => "checking the settings".to_owned(),
-        Task::Enable(EnableAt::Bindings) => "waiting for the snapshots of the hooks".to_owned(),
+        Task::Enable(EnableAt::Bindings) | Task::StartBindings => "waiting for the snapshots of the hooks".to_owned(),
         Task::Enable(EnableAt::Synchronization) => "waiting for the synchronization of the hooks".to_owned(),
         Task::Enable(EnableAt::Startup(_)) => hook(Stage::OnStartup),
         Task::Enable(EnableAt::Schedules) => "starting the schedules".to_owned(),
@@ -604,6 +608,13 @@ pub(crate) fn progress(app: &App) -> String {
         }
         Task::Run { at: RunAt::Before(_), .. } => hook(Stage::BeforeHelm),
         Task::Run { at: RunAt::Render, .. } => "rendering the templates".to_owned(),
+        Task::Run { at: RunAt::Admit, .. } | Task::Rollback(RollbackAt::Prepare(_) | RollbackAt::Admit(_)) => {
+            "checking the plan".to_owned()
+        }
+        Task::Run { at: RunAt::BeforeApply(_), .. } | Task::Rollback(RollbackAt::BeforeApply(..)) => {
+            hook(Stage::BeforeApply)
+        }
+        Task::ReportFailure(_) => hook(Stage::OnFailure),
         Task::Run { at: RunAt::Apply, .. } => "applying the objects".to_owned(),
         Task::Run { at: RunAt::After(_), .. } => hook(Stage::AfterHelm),
         Task::Disable(DisableAt::Bindings) => "waiting for the snapshots of the hooks".to_owned(),

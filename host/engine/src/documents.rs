@@ -12,6 +12,7 @@ use serde_json::{Map, Value, json};
 use crate::redaction::secrets::Secrets;
 use crate::report::Report;
 
+mod actions;
 mod application;
 mod commands;
 mod object;
@@ -19,6 +20,7 @@ mod release;
 mod runs;
 mod state;
 
+pub use actions::{ActionInfo, ActionInput, ActionParameter, ActionPhase, ActionRequest, ActionStatus};
 pub use application::*;
 pub use commands::*;
 pub use object::*;
@@ -115,6 +117,7 @@ pub fn schemas() -> Map<String, Value> {
     generator.subschema_for::<(ApplicationRow, Status, Diagnosis, Tree)>();
     generator.subschema_for::<(Revision, RevisionChanges, RenderedObject, ApprovalPlan, RollbackPlan)>();
     generator.subschema_for::<(ObjectManifest, ObjectEvent)>();
+    generator.subschema_for::<(ActionInfo, ActionStatus)>();
     generator.subschema_for::<(RunSummary, Run, LogEntry)>();
     generator.subschema_for::<(Queue, Snapshot, Scheduling, Dump)>();
     generator.subschema_for::<(SessionInfo, AnnotationChange, RollbackResult, DeletionReview, PermissionReview)>();

@@ -32,6 +32,7 @@ pub use control::draft::{DraftSubject, OperatorDraft};
 pub use control::dry_run::{DryRun, dry_run};
 pub use control::handle::{Handle, purge_module, start};
 pub use control::inspect::{ADDON_OPERATOR, Inspection};
+pub use control::prediction::action::plan_action;
 pub use control::prediction::rollback::{RollbackPrediction, RollbackRequest};
 pub use control::prediction::uninstall::plan_uninstall;
 pub use control::prediction::{PlanSubject, Prediction};

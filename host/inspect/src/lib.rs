@@ -5,6 +5,7 @@
 //! reconciler. Nothing here writes to a cluster or checks who is asking. This crate is internal.
 #![forbid(unsafe_code)]
 
+pub mod actions;
 pub mod endpoint;
 pub mod errors;
 pub mod health;

@@ -232,7 +232,7 @@ pub fn parse_plan_path(uri: &Uri) -> Result<ApplicationId, Report> {
             ApplicationId::new(namespace, name).map_err(|bad| bad_name(&bad))
         }
         _ => Err(Report::new(Code::NoSuchRoute.as_str(), "there is no such path for POST")
-            .hint(format!("only {ROOT}/namespaces/NAMESPACE/applications/NAME/plan takes it"))),
+            .hint(format!("only {ROOT}/namespaces/NAMESPACE/applications/NAME/plan and …/actions take it"))),
     }
 }
 

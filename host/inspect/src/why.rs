@@ -283,7 +283,7 @@ impl Findings {
             let (command, purpose) = match (kind, Code::parse(reason)) {
                 _ if !reasons.insert(reason) => continue,
                 (_, Some(Code::DependencyNotGranted)) => continue,
-                ("HooksSkipped" | "RequestsAccepted", _)
+                ("HooksSkipped" | "RequestsAccepted" | "Throttled", _)
                 | (_, Some(Code::NoResourceReconciliation | Code::RolledBack)) => {
                     self.notes.push(message.to_owned());
                     continue;

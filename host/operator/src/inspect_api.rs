@@ -1,4 +1,4 @@
-//! The inspect API: read-only, on the HTTPS server of every replica.
+//! The inspect API: on the HTTPS server of every replica. Apart from actions, it is read-only.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +21,7 @@ use tokio::sync::Semaphore;
 use crate::server::ClientCertificates;
 use crate::shared::Shared;
 
+mod actions;
 mod auth;
 mod ownership;
 mod plan;
@@ -56,7 +57,7 @@ pub fn router(shared: Arc<Shared>) -> Router {
     };
     Router::new()
         .route(ROOT, get(async || Json(json!({"paths": query::paths()}))))
-        .route(&format!("{ROOT}/{{*path}}"), get(handle).post(handle_plan))
+        .route(&format!("{ROOT}/{{*path}}"), get(handle).post(handle_post))
         .with_state(Arc::new(api))
 }
 
@@ -83,8 +84,8 @@ async fn handle(
     respond(answer.await)
 }
 
-/// Plans the draft of an Application. It is a POST only because of its body.
-async fn handle_plan(
+/// Serves a request for an action, or plans the draft of an Application.
+async fn handle_post(
     State(api): State<Arc<Api>>,
     Extension(chain): Extension<ClientCertificates>,
     uri: Uri,
@@ -92,6 +93,9 @@ async fn handle_plan(
     body: Body,
 ) -> Response {
     let answer = async {
+        if let Some(id) = barbless_inspect::actions::parse_path(&uri) {
+            return Box::pin(actions::answer(&api, &id, &headers, &chain, body)).await;
+        }
         let id = query::parse_plan_path(&uri)?;
         let review = api.reviews.acquire().await;
         let user = Box::pin(auth::identify(&api.shared.cluster, &headers, &chain.0)).await?;
@@ -128,7 +132,7 @@ fn respond(answer: Result<Response, Report>) -> Response {
     ([(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")], response).into_response()
 }
 
-async fn in_time(work: impl Future<Output = Result<Redacted, Report>>) -> Result<Redacted, Report> {
+async fn in_time<T>(work: impl Future<Output = Result<T, Report>>) -> Result<T, Report> {
     tokio::time::timeout(WORK_TIME, work).await.map_err(|_| {
         Report::new(Code::TimedOut.as_str(), format!("the operator did not respond within {WORK_TIME:?}"))
             .hint("narrow the request, or check the API server")
@@ -154,7 +158,7 @@ async fn document(shared: &Shared, query: &Query) -> Result<Redacted, Report> {
 mod tests {
     #[tokio::test(start_paused = true)]
     async fn work_that_hangs_is_a_gateway_timeout() {
-        let report = super::in_time(std::future::pending()).await.unwrap_err();
+        let report = super::in_time::<()>(std::future::pending()).await.unwrap_err();
         assert_eq!(super::query::encode_error(report).0, 504);
     }
 }

@@ -1,6 +1,7 @@
 /** What the Rust half of the interpreter provides. */
 
 import type * as Log from "../../typescript/sdk/contract/barbless-hooks-log.js";
+import type { PatchCollector } from "../../typescript/sdk/contract/barbless-hooks-patch-collector.js";
 import type * as Random from "../../typescript/sdk/contract/barbless-hooks-random.js";
 import type { Host } from "../../typescript/sdk/host.ts";
 
@@ -22,6 +23,8 @@ interface Native {
 
 interface Bridge extends Host {
   log: typeof Log;
+  /** The collector of the run. */
+  patches: PatchCollector;
   random: typeof Random;
   script: { source(): Uint8Array };
   native: Native;

@@ -1,8 +1,8 @@
 /** The entry point of the runtime, which runs at build time: installs the globals, and gives the Rust half its functions. */
 
-import { type Call, config, hookCall, settingsCall } from "../../typescript/engine/runner.ts";
+import { type Call, bindingsFor, describe, hookCall, settingsCall } from "../../typescript/engine/runner.ts";
 import { logTrace, summaryOf } from "../../typescript/engine/trace.ts";
-import type { Request as HookRequest } from "../../typescript/sdk/contract/barbless-hooks-process-hooks.js";
+import type { Context } from "../../typescript/sdk/contract/barbless-hooks-hooks.js";
 import { host } from "../../typescript/sdk/host.ts";
 import { AbortController, AbortSignal } from "./abort.ts";
 import { bridge, native } from "./bridge.ts";
@@ -49,12 +49,14 @@ Object.assign(bridge, {
   load,
   resolve,
   trackRejection,
-  config: () => complete({ run: async () => undefined, succeeded: config, failed: abort }),
+  describe: () => complete({ run: async () => undefined, succeeded: describe, failed: abort }),
+  bindingsFor: ([name, settings]: [string, string]) =>
+    complete({ run: async () => undefined, succeeded: () => bindingsFor(name, settings), failed: abort }),
   check: (settings: string) => complete(settingsCall(settings)),
-  run(request: HookRequest) {
+  run([name, context]: [string, Context]) {
     useSeedOfRun();
     const timeOrigin = Date.now();
     Object.assign(globalThis, { performance: { timeOrigin, now: () => Date.now() - timeOrigin } });
-    return complete(hookCall(request));
+    return complete(hookCall(name, context, bridge.patches));
   },
 });

@@ -2,8 +2,10 @@
 
 use rquickjs::{Array, Coerced, Ctx, Error, FromJs, IntoJs, Object, Result, TypedArray, Value};
 
-use crate::barbless::hooks::{certificates, cluster, http, log, review, types};
-use crate::exports::barbless::hooks::{check_settings, process_hooks};
+use crate::barbless::hooks::{
+    certificates, cluster, http, instance, log, patch_collector, release, review, snapshots, types, values,
+};
+use crate::exports::barbless::hooks::{check_settings, hooks};
 
 pub(crate) trait Wit: Sized {
     fn from_js(value: Value<'_>) -> Result<Self>;
@@ -23,7 +25,7 @@ macro_rules! primitives {
     )*};
 }
 
-primitives!((), bool, u16, u32, f64, String);
+primitives!((), bool, u16, u32, i32, f64, String);
 
 impl Wit for u64 {
     fn from_js(value: Value<'_>) -> Result<Self> {
@@ -57,13 +59,16 @@ impl<T: Wit> Wit for Vec<T> {
     }
 }
 
-impl Wit for (String, String) {
+impl<T: Wit> Wit for (String, T) {
     fn from_js(value: Value<'_>) -> Result<Self> {
         let array = value.get::<Array<'_>>()?;
-        Ok((array.get(0)?, array.get(1)?))
+        Ok((array.get(0)?, T::from_js(array.get(1)?)?))
     }
     fn into_js<'js>(self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
-        Wit::into_js(vec![self.0, self.1], ctx)
+        let array = Array::new(ctx.clone())?;
+        array.set(0, self.0)?;
+        array.set(1, self.1.into_js(ctx)?)?;
+        Ok(array.into_value())
     }
 }
 
@@ -76,10 +81,12 @@ impl<T: Wit> Wit for Option<T> {
     }
 }
 
-/// An error is thrown as the `payload` of an `Error`.
+/// An import throws its error as the `payload` of an `Error`. An export returns a variant.
 impl<T: Wit, E: Wit> Wit for std::result::Result<T, E> {
     fn from_js(value: Value<'_>) -> Result<Self> {
-        T::from_js(value).map(Ok)
+        let object = value.get::<Object<'_>>()?;
+        let value = object.get("val")?;
+        if object.get::<_, String>("tag")? == "ok" { T::from_js(value).map(Ok) } else { E::from_js(value).map(Err) }
     }
     fn into_js<'js>(self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
         self.map_or_else(
@@ -122,29 +129,60 @@ records! {
     cluster::Kind { name, plural, namespaced }
     http::Request { method, url, headers, body, timeout_ms }
     http::Response { status, headers, body }
-    process_hooks::HookConfig { name, config }
-    process_hooks::Request { hook, memory_limit, environment, binding_context, snapshots, values, config_values }
-    process_hooks::Response { error, operations, values, config_values, metrics, review }
-    process_hooks::Snapshot { binding, objects, filter_results }
+    hooks::ActionBinding { name, description, parameters }
+    hooks::ActionCall { name, id, user, parameters }
+    hooks::AdmissionBinding { name, rules, ignore_failure, timeout_seconds, label_selector, namespace_labels, match_conditions }
+    hooks::AdmissionRule { api_groups, api_versions, resources, operations, scope }
+    hooks::Change { binding, event, namespace, name }
+    hooks::Context { trigger, attempt, dry_run }
+    hooks::ConversionBinding { name, crd_name, conversions }
+    hooks::FieldRequirement { field, equals, value }
+    hooks::HookDeclaration { name, bindings, queue, allow_failure, rate_limit }
+    hooks::KubernetesBinding {
+        name, api_version, kind, name_selector, label_selector, field_selector, filter, execute_on_events,
+        execute_on_synchronization, wait_for_synchronization, keep_full_objects, group, include_snapshots_from,
+        namespace_names, namespace_labels
+    }
+    hooks::LabelRequirement { key, operator, values }
+    hooks::LabelSelector { match_labels, match_expressions }
+    hooks::QueuedBinding { binding, queue, allow_failure }
+    hooks::RateLimit { min_interval_ms, burst }
+    hooks::ReadinessBinding { period_seconds }
+    hooks::ScheduleBinding { name, crontab }
+    hooks::Wait { reason, delay_ms, hint }
+    instance::Identity { name, namespace, package_name, package_version, is_module }
+    patch_collector::ObjectRef { api_version, kind, namespace, name }
+    patch_collector::Options { subresource, ignore_missing_object, on_failure }
+    release::ObjectChange { change, api_version, kind, namespace, name }
+    release::RevisionFailure { revision, version, reason, message }
+    release::RevisionPlan { action, revision, version, changes }
+    release::Transition { action, applied, previous_version, previous_settings }
     review::Allowed { warnings, object }
     types::HookError { code, message, hint, retry_after_ms }
 }
 
+/// The cases after the semicolon have no value.
 macro_rules! variants {
-    ($($type:ty { $($case:ident = $tag:literal),* })*) => {$(
+    ($($type:ty { $($case:ident = $tag:literal),* $(; $($unit:ident = $unit_tag:literal),*)? })*) => {$(
         impl Wit for $type {
             fn from_js(value: Value<'_>) -> Result<Self> {
                 let object = value.get::<Object<'_>>()?;
                 match object.get::<_, String>("tag")?.as_str() {
                     $($tag => Ok(Self::$case(Wit::from_js(object.get("val")?)?)),)*
+                    $($($unit_tag => Ok(Self::$unit),)*)?
                     _ => Err(Error::new_from_js("object", stringify!($type))),
                 }
             }
+
             fn into_js<'js>(self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
-                let (tag, value) = match self { $(Self::$case(it) => ($tag, Wit::into_js(it, ctx)?)),* };
                 let object = Object::new(ctx.clone())?;
-                object.set("tag", tag)?;
-                object.set("val", value)?;
+                match self {
+                    $(Self::$case(it) => {
+                        object.set("tag", $tag)?;
+                        object.set("val", Wit::into_js(it, ctx)?)?;
+                    })*
+                    $($(Self::$unit => object.set("tag", $unit_tag)?,)*)?
+                }
                 Ok(object.into_value())
             }
         }
@@ -154,23 +192,60 @@ macro_rules! variants {
 variants! {
     check_settings::Verdict { Allow = "allow", Reject = "reject" }
     cluster::ReadError { Forbidden = "forbidden", KindNotServed = "kind-not-served", Failed = "failed" }
+    hooks::BackgroundBinding { Schedule = "schedule", Kubernetes = "kubernetes" }
+    hooks::Binding {
+        OnStartup = "on-startup", BeforeHelm = "before-helm", AfterRender = "after-render",
+        BeforeApply = "before-apply", OnFailure = "on-failure", AfterHelm = "after-helm",
+        BeforeDeleteHelm = "before-delete-helm", AfterDeleteHelm = "after-delete-helm", BeforeAll = "before-all",
+        AfterAll = "after-all", Schedule = "schedule", Kubernetes = "kubernetes", Queued = "queued",
+        Readiness = "readiness", Action = "action", Validating = "validating", Mutating = "mutating",
+        Conversion = "conversion";
+        FromSettings = "from-settings"
+    }
+    hooks::Outcome { NotYet = "not-yet", Failed = "failed"; Done = "done" }
+    hooks::Projection { Fields = "fields", Jq = "jq"; Whole = "whole", Component = "component" }
+    hooks::Trigger {
+        Schedule = "schedule", Action = "action", Synchronization = "synchronization", Events = "events",
+        Validating = "validating", Mutating = "mutating", Conversion = "conversion";
+        OnStartup = "on-startup", BeforeHelm = "before-helm", AfterRender = "after-render",
+        BeforeApply = "before-apply", OnFailure = "on-failure", AfterHelm = "after-helm",
+        BeforeDeleteHelm = "before-delete-helm", AfterDeleteHelm = "after-delete-helm", BeforeAll = "before-all",
+        AfterAll = "after-all", Readiness = "readiness"
+    }
     http::HttpError { Denied = "denied", Failed = "failed" }
     review::Answer { Allow = "allow", Deny = "deny", Converted = "converted" }
+    snapshots::SnapshotError { NotSynchronised = "not-synchronised"; NoSuchBinding = "no-such-binding" }
+    values::ValuesError {
+        BadPointer = "bad-pointer", BadJson = "bad-json", BadPath = "bad-path", ReadOnly = "read-only";
+        TooLarge = "too-large"
+    }
 }
 
-impl Wit for log::Level {
-    fn from_js(value: Value<'_>) -> Result<Self> {
-        match value.get::<String>()?.as_str() {
-            "debug" => Ok(Self::Debug),
-            "info" => Ok(Self::Info),
-            "warn" => Ok(Self::Warn),
-            "error" => Ok(Self::Error),
-            _ => Err(Error::new_from_js("string", "log level")),
+macro_rules! enums {
+    ($($type:ty { $($case:ident = $word:literal),* })*) => {$(
+        impl Wit for $type {
+            fn from_js(value: Value<'_>) -> Result<Self> {
+                match value.get::<String>()?.as_str() {
+                    $($word => Ok(Self::$case),)*
+                    _ => Err(Error::new_from_js("string", stringify!($type))),
+                }
+            }
+
+            fn into_js<'js>(self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
+                IntoJs::into_js(match self { $(Self::$case => $word),* }, ctx)
+            }
         }
-    }
-    fn into_js<'js>(self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
-        IntoJs::into_js(["debug", "info", "warn", "error"][self as usize], ctx)
-    }
+    )*};
+}
+
+enums! {
+    hooks::LabelOperator { In = "in", NotIn = "not-in", Exists = "exists", DoesNotExist = "does-not-exist" }
+    hooks::WatchEventType { Added = "added", Modified = "modified", Deleted = "deleted" }
+    log::Level { Debug = "debug", Info = "info", Warn = "warn", Error = "error" }
+    patch_collector::Propagation { Foreground = "foreground", Background = "background", Orphan = "orphan" }
+    patch_collector::Subresource { Status = "status", Scale = "scale" }
+    release::Action { Install = "install", Upgrade = "upgrade", Rollback = "rollback" }
+    release::ChangeType { Create = "create", Update = "update", Delete = "delete" }
 }
 
 /// Adds functions to an object. Their arguments and results are converted by [`Wit`].

@@ -1,10 +1,34 @@
 //! The imports of the contract, as JavaScript objects.
 
+use std::mem::ManuallyDrop;
+use std::sync::atomic::{AtomicU32, Ordering};
+
 use rquickjs::{Object, Result};
 
 use crate::barbless::hooks::certificates::{Issued, KeyPair, Spec};
-use crate::barbless::hooks::{certificates, cluster, http, log, password_hashes, random, review, script};
+use crate::barbless::hooks::patch_collector::{ObjectRef, Options, PatchCollector, Propagation};
+use crate::barbless::hooks::{
+    certificates, cluster, http, instance, log, metrics, outputs, password_hashes, random, release, review, script,
+    settings, snapshots, values,
+};
 use crate::convert::functions;
+
+/// The handle of the run's collector. Outside a run it is invalid, and a call with it traps.
+static COLLECTOR: AtomicU32 = AtomicU32::new(0);
+
+pub(crate) fn lend_collector(patches: &PatchCollector) {
+    COLLECTOR.store(patches.handle(), Ordering::Relaxed);
+}
+
+fn collector() -> ManuallyDrop<PatchCollector> {
+    // SAFETY: the handle is never dropped here, and the host checks it in each call.
+    ManuallyDrop::new(unsafe { PatchCollector::from_handle(COLLECTOR.load(Ordering::Relaxed)) })
+}
+
+/// Item by item, because one call cannot carry a large snapshot.
+fn projections(snapshot: snapshots::Snapshot) -> Vec<String> {
+    (0..snapshot.len()).filter_map(|index| snapshot.at(index)).map(|item| item.json()).collect()
+}
 
 pub(crate) fn add_to(bridge: &Object<'_>) -> Result<()> {
     let interface = |name: &str| -> Result<Object<'_>> {
@@ -41,6 +65,61 @@ pub(crate) fn add_to(bridge: &Object<'_>) -> Result<()> {
     functions!(&object, {
         "ensure"(existing: Option<String>, password: String) => password_hashes::ensure(existing.as_deref(), &password);
         "verify"(password: String, hash: String) => password_hashes::verify(&password, &hash);
+    });
+    let object = interface("instance")?;
+    functions!(&object, {
+        "current"() => instance::current();
+    });
+    let object = interface("metrics")?;
+    functions!(&object, {
+        "groupCounterAdd"(group: String, name: String, value: f64, labels: metrics::Labels) =>
+            metrics::group_counter_add(&group, &name, value, &labels);
+        "groupGaugeSet"(group: String, name: String, value: f64, labels: metrics::Labels) =>
+            metrics::group_gauge_set(&group, &name, value, &labels);
+        "groupHistogramObserve"(group: String, name: String, value: f64, labels: metrics::Labels) =>
+            metrics::group_histogram_observe(&group, &name, value, &labels);
+        "groupExpire"(group: String) => metrics::group_expire(&group);
+    });
+    let object = interface("outputs")?;
+    functions!(&object, {
+        "setOutput"(name: String, value: Option<String>) => outputs::set_output(&name, value.as_deref());
+    });
+    let object = interface("patches")?;
+    functions!(&object, {
+        "create"(object: String, options: Options) => collector().create(&object, options);
+        "createIfNotExists"(object: String, options: Options) => collector().create_if_not_exists(&object, options);
+        "createOrUpdate"(object: String, options: Options) => collector().create_or_update(&object, options);
+        "apply"(object: String, options: Options) => collector().apply(&object, options);
+        "mergePatch"(target: ObjectRef, patch: String, options: Options) =>
+            collector().merge_patch(&target, &patch, options);
+        "jsonPatch"(target: ObjectRef, patch: String, options: Options) =>
+            collector().json_patch(&target, &patch, options);
+        "jqPatch"(target: ObjectRef, program: String, options: Options) =>
+            collector().jq_patch(&target, &program, options);
+        "delete"(target: ObjectRef, propagation: Propagation, options: Options) =>
+            collector().delete(&target, propagation, options);
+    });
+    let object = interface("projections")?;
+    functions!(&object, {
+        "open"(binding: String) => snapshots::open(&binding).map(projections);
+        "changed"() => projections(snapshots::changed());
+        "rendered"() => snapshots::rendered().map(projections);
+    });
+    let object = interface("release")?;
+    functions!(&object, {
+        "current"() => release::current();
+        "plan"() => release::plan();
+        "failure"() => release::failure();
+    });
+    let object = interface("settings")?;
+    functions!(&object, {
+        "get"(pointer: String) => settings::get(&pointer);
+    });
+    let object = interface("values")?;
+    functions!(&object, {
+        "get"(pointer: String) => values::get(&pointer);
+        "set"(pointer: String, json: String) => values::set(&pointer, &json);
+        "remove"(pointer: String) => values::remove(&pointer);
     });
     let object = interface("random")?;
     functions!(&object, {

@@ -21,21 +21,18 @@ use rquickjs::{CatchResultExt as _, Context, Ctx, FromJs, Function, Module, Obje
 use barbless::hooks::{clock, log};
 use convert::Wit;
 use exports::barbless::hooks::check_settings::{self, Verdict};
-use exports::barbless::hooks::process_hooks::{self, HookConfig, Request, Response};
+use exports::barbless::hooks::hooks::{self, Binding, HookDeclaration, Outcome, PatchCollector};
 
 wit_bindgen::generate!({
     path: "../../wit",
     inline: "
         package barbless:quickjs;
         world quickjs {
-            include barbless:hooks/process-component@0.1.2;
-            include barbless:hooks/interpreter@0.1.2;
-            include barbless:hooks/external@0.1.2;
-            include barbless:hooks/credentials@0.1.2;
-            import barbless:hooks/clock@0.1.2;
-            import barbless:hooks/random@0.1.2;
-            import barbless:hooks/review@0.1.2;
-            export barbless:hooks/check-settings@0.1.2;
+            include barbless:hooks/hook-component@0.2.0;
+            include barbless:hooks/interpreter@0.2.0;
+            include barbless:hooks/external@0.2.0;
+            include barbless:hooks/credentials@0.2.0;
+            export barbless:hooks/check-settings@0.2.0;
         }
     ",
     generate_all,
@@ -57,14 +54,19 @@ struct Interpreter;
 
 export!(Interpreter);
 
-impl process_hooks::Guest for Interpreter {
-    fn config() -> Vec<HookConfig> {
-        call("config", ())
+impl hooks::Guest for Interpreter {
+    fn describe() -> std::result::Result<Vec<HookDeclaration>, String> {
+        call("describe", ())
     }
 
-    fn run(request: Request) -> Response {
+    fn bindings_for(hook: String, settings: String) -> std::result::Result<Vec<Binding>, String> {
+        call("bindingsFor", (hook, settings))
+    }
+
+    fn run(hook: String, context: hooks::Context, patches: &PatchCollector) -> Outcome {
         IS_RUN.store(true, Ordering::Relaxed);
-        call("run", request)
+        imports::lend_collector(patches);
+        call("run", (hook, context))
     }
 }
 

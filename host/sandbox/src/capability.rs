@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use barbless_domain::grant::Interface;
 use barbless_domain::run::RunOutcome;
-use wasmtime::component::{HasSelf, Linker};
+use wasmtime::component::{HasSelf, Linker, LinkerInstance};
 
+use crate::contract::Contract;
 use crate::contract::barbless::hooks::types;
 use crate::state::State;
 
@@ -19,6 +20,7 @@ pub(crate) mod log;
 pub(crate) mod metrics;
 pub(crate) mod patches;
 mod random;
+mod release;
 mod review;
 mod script;
 mod settings;
@@ -59,10 +61,27 @@ fn of(interface: Interface) -> Capability {
 
 impl types::Host for State {}
 
+/// The generated function that adds the host functions of an interface.
+type AddToLinker = fn(&mut LinkerInstance<'_, State>, fn(&mut State) -> &mut State) -> wasmtime::Result<()>;
+
+/// Links an interface under its name in each version of the contract.
+fn link(linker: &mut Linker<State>, interface: &str, add: AddToLinker) -> wasmtime::Result<()> {
+    Contract::ALL.iter().try_for_each(|it| add(&mut linker.instance(&it.name(interface))?, |state| state))
+}
+
+/// The interface whose grant an import needs.
+pub(crate) fn grant_of(import: &str) -> Option<Interface> {
+    match import {
+        "release" => Some(Interface::Snapshots),
+        "outputs" => Some(Interface::Values),
+        other => Interface::parse(other).filter(|it| *it != Interface::Wasi),
+    }
+}
+
 /// A linker that has these interfaces, those of [`GRANT_FREE`], and no other.
 pub(crate) fn linker(engine: &wasmtime::Engine, interfaces: &BTreeSet<Interface>) -> wasmtime::Result<Linker<State>> {
     let mut linker = Linker::new(engine);
-    types::add_to_linker::<State, HasSelf<State>>(&mut linker, |state| state)?;
+    link(&mut linker, "types", types::add_to_linker_instance::<State, HasSelf<State>>)?;
     credentials::link(&mut linker)?;
     script::link(&mut linker)?;
     for &interface in interfaces {

@@ -12,14 +12,13 @@ use tokio::sync::OnceCell;
 use wasmtime::component::{ComponentExportIndex, ComponentNamedList, Instance, Lift, Linker, Lower};
 use wasmtime::{Store, Strategy};
 
-use crate::binding_options;
 use crate::capability;
 use crate::compile::transfer::{MachineCode, MachineCodeSource};
 use crate::compile::{Code, ComponentCompiler};
 use crate::config::Config;
 use crate::contract::{
-    self, AssessParams, AssessResults, CheckParams, CheckResults, EnabledResults, HookComponent, ProjectParams,
-    ProjectResults,
+    self, AssessParams, AssessResults, CheckParams, CheckResults, Contract, EnabledResults, HookComponent,
+    ProjectParams, ProjectResults, v0_1,
 };
 use crate::error::{LoadError, PrepareError, SandboxError};
 use crate::jq::Evaluator;
@@ -86,6 +85,8 @@ struct Loaded {
     worlds: BTreeSet<World>,
     hooks: Vec<HookDeclaration>,
     process_names: Vec<String>,
+    /// Also true if none of them has a binding.
+    declares_hooks: bool,
     describe_log: Vec<LogLine>,
     compiled: wasmtime::component::Component,
     _code: Code,
@@ -145,7 +146,7 @@ impl Component {
     /// Whether it is a program whose hooks all lack a binding. Loading it has warned about each.
     #[must_use]
     pub fn has_only_unbound_hooks(&self) -> bool {
-        self.0.hooks.is_empty() && !self.0.process_names.is_empty()
+        self.0.hooks.is_empty() && self.0.declares_hooks
     }
 
     pub(crate) fn script(&self) -> &Arc<[u8]> {
@@ -323,6 +324,7 @@ impl Sandbox {
             worlds: made.scan.worlds,
             hooks: Vec::new(),
             process_names: Vec::new(),
+            declares_hooks: false,
             describe_log: Vec::new(),
             compiled: made.compiled,
             _code: made.code,
@@ -402,23 +404,23 @@ impl Sandbox {
                     let printed = machine.drive(&clock, config.call_async(&mut store, ())).await;
                     printed.map(|(printed,)| {
                         loaded.process_names = process::names(&printed);
+                        loaded.declares_hooks = !printed.is_empty();
                         process::declarations(&printed)
                     })
+                } else if loaded.worlds.contains(&World::Hooks) && exports.contract == Contract::V0_1 {
+                    let describe = v0_1::Describe::new(&mut store, &instance).map_err(|error| misfit(&error))?;
+                    machine.drive(&clock, describe.call(&mut store)).await
                 } else if loaded.worlds.contains(&World::Hooks) {
                     let component = HookComponent::new(&mut store, &instance).map_err(|error| misfit(&error))?;
-                    let options = export(&loaded.compiled, binding_options::INTERFACE, "describe")
-                        .map(|at| instance.get_typed_func::<(), binding_options::Results>(&mut store, at))
-                        .transpose()
-                        .map_err(|error| misfit(&error))?;
-                    let describe = async {
-                        let hooks = component.barbless_hooks_hooks().call_describe(&mut store).await?;
-                        let hooks = hooks.into_iter().map(contract::declaration).collect();
-                        Ok(match options {
-                            Some(options) => binding_options::apply(hooks, options.call_async(&mut store, ()).await?),
-                            None => Ok(hooks),
-                        })
-                    };
-                    machine.drive(&clock, describe).await
+                    let described =
+                        machine.drive(&clock, component.barbless_hooks_hooks().call_describe(&mut store)).await;
+                    described.map(|hooks| {
+                        let hooks = hooks.and_then(|all| all.into_iter().map(contract::declaration).collect());
+                        let hooks: Vec<HookDeclaration> =
+                            hooks.map_err(|why| LoadError::BadDeclaration { what: shown(&why, 2048) })?;
+                        loaded.declares_hooks = !hooks.is_empty();
+                        Ok(without_unbound(hooks))
+                    })
                 } else {
                     Ok(Ok(Vec::new()))
                 }
@@ -454,17 +456,22 @@ impl Component {
     }
 }
 
-fn export(component: &wasmtime::component::Component, interface: &str, function: &str) -> Option<ComponentExportIndex> {
-    let (major, minor, patch) = contract::VERSION;
-    // wasmtime also finds the exports of earlier patch versions.
-    let name = format!("{}/{interface}@{major}.{minor}.{patch}", contract::PACKAGE);
-    let instance = component.get_export_index(None, &name)?;
-    component.get_export_index(Some(&instance), function)
+fn without_unbound(mut hooks: Vec<HookDeclaration>) -> Vec<HookDeclaration> {
+    for hook in hooks.iter().filter(|it| it.bindings.is_empty()).take(HOOKS_PER_PACKAGE) {
+        tracing::warn!("hook '{}' has no binding and never runs", shown(&hook.name, NAME_BYTES));
+    }
+    hooks.retain(|it| !it.bindings.is_empty());
+    hooks
 }
 
 fn exports(component: &wasmtime::component::Component) -> Exports {
-    let find = |interface, function| export(component, interface, function);
+    let interface = |name| {
+        Contract::ALL.into_iter().find_map(|it| Some((it, component.get_export_index(None, it.name(name).as_str())?)))
+    };
+    let find = |name, function: &str| component.get_export_index(Some(&interface(name)?.1), function);
     Exports {
+        contract: interface(World::Hooks.as_str()).map_or(Contract::Current, |(contract, _)| contract),
+        bindings_for: find(World::Hooks.as_str(), "bindings-for"),
         run: find(World::Hooks.as_str(), "run"),
         process_config: find(process::INTERFACE, "config"),
         process_run: find(process::INTERFACE, "run"),

@@ -1,9 +1,16 @@
 //! The contract in types: what the macro of the engine makes of `wit/`, and how it becomes the words of the domain.
 #![allow(unreachable_pub, reason = "the macro writes `pub` for items of a private module")]
 
+use barbless_domain::action::ActionBinding;
+use barbless_domain::declaration::v1::printed::target_kind;
 use barbless_domain::hook as domain;
+use barbless_domain::reason::Code;
+use barbless_domain::run::RunEnd;
 use barbless_domain::webhook::{AdmissionBinding, AdmissionRule, ConversionBinding, WebhookKind};
 use wasmtime::component::{ComponentType, Lift};
+
+use crate::outcome::hook_error;
+use crate::text::shown;
 
 wasmtime::component::bindgen!({
     path: "wit",
@@ -27,27 +34,23 @@ pub(crate) mod credentials {
     wasmtime::component::bindgen!({ path: "wit", world: "credentials", imports: { default: async | trappable } });
 }
 
+pub(crate) mod v0_1;
+
+macro_rules! wit_files {
+    ($folder:literal $(, $more:literal)*) => {
+        wit_files!(@ $folder, "cluster", "credentials", "hooks", "host", "http", "optional", "patch-collector", "process",
+            "review", "snapshots", "types", "values", "world" $(, $more)*)
+    };
+    (@ $folder:literal, $($name:literal),*) => {
+        [$((concat!($name, ".wit"), include_str!(concat!($folder, $name, ".wit")))),*]
+    };
+}
+
 /// The files of `wit/`, for tools that generate bindings.
-pub const WIT_FILES: [(&str, &str); 13] = {
-    macro_rules! files {
-        ($($name:literal),*) => { [$(($name, include_str!(concat!("../wit/", $name)))),*] };
-    }
-    files!(
-        "cluster.wit",
-        "credentials.wit",
-        "hooks.wit",
-        "host.wit",
-        "http.wit",
-        "optional.wit",
-        "patch-collector.wit",
-        "process.wit",
-        "review.wit",
-        "snapshots.wit",
-        "types.wit",
-        "values.wit",
-        "world.wit"
-    )
-};
+pub const WIT_FILES: [(&str, &str); 14] = wit_files!("../wit/", "release");
+
+/// Internal. The files of contract 0.1.2, for sources that were written for it.
+pub const WIT_0_1_FILES: [(&str, &str); 13] = wit_files!("../wit/released/0.1.2/");
 
 /// What the handles of guests stand for. Nothing is stored behind them: a handle is a number.
 pub(crate) mod handles {
@@ -63,8 +66,31 @@ use exports::barbless::hooks::hooks as wit;
 
 /// Package of the contract.
 pub(crate) const PACKAGE: &str = "barbless:hooks";
-/// Version of the contract that this host speaks.
-pub(crate) const VERSION: (u64, u64, u64) = (0, 1, 2);
+
+/// A minor version of the contract that this host speaks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Contract {
+    Current,
+    /// See [`v0_1`].
+    V0_1,
+}
+
+impl Contract {
+    pub(crate) const ALL: [Self; 2] = [Self::Current, Self::V0_1];
+
+    /// Its newest version.
+    pub(crate) fn version(self) -> semver::Version {
+        match self {
+            Self::Current => semver::Version::new(0, 2, 0),
+            Self::V0_1 => semver::Version::new(0, 1, 2),
+        }
+    }
+
+    /// The full name of an interface. wasmtime also matches it with other patch versions.
+    pub(crate) fn name(self, interface: &str) -> String {
+        format!("{PACKAGE}/{interface}@{}", self.version())
+    }
+}
 
 /// Answer of `check-settings`.
 #[derive(Debug, ComponentType, Lift)]
@@ -118,7 +144,8 @@ pub(crate) struct WitHealth {
 
 /// Parameters and results of the functions that are called.
 pub(crate) type RunParams<'a> = (&'a str, &'a wit::Context, wasmtime::component::Resource<handles::PatchCollector>);
-pub(crate) type RunResults = (Result<(), wit::HookError>,);
+pub(crate) type RunResults = (wit::Outcome,);
+pub(crate) type BindingsResults = (Result<Vec<wit::Binding>, String>,);
 pub(crate) type CheckParams = (String,);
 pub(crate) type CheckResults = (WitVerdict,);
 pub(crate) type EnabledResults = (Result<WitDecision, String>,);
@@ -127,11 +154,8 @@ pub(crate) type ProjectResults = (Result<String, String>,);
 pub(crate) type AssessParams = (String,);
 pub(crate) type AssessResults = (Option<WitHealth>,);
 
-/// The name of the schedule that stands for `afterRender`.
-const AFTER_RENDER: &str = "barbless:after-render";
-
-/// Makes the context of a run.
-pub(crate) fn context(input: &barbless_domain::run::RunInput) -> wit::Context {
+/// Makes the context of a run. `readiness` is the name of the hook's readiness schedule.
+pub(crate) fn context(input: &barbless_domain::run::RunInput, readiness: Option<&str>) -> wit::Context {
     wit::Context {
         trigger: match &input.trigger {
             domain::Trigger::Lifecycle(domain::Stage::OnStartup) => wit::Trigger::OnStartup,
@@ -141,7 +165,16 @@ pub(crate) fn context(input: &barbless_domain::run::RunInput) -> wit::Context {
             domain::Trigger::Lifecycle(domain::Stage::AfterDeleteHelm) => wit::Trigger::AfterDeleteHelm,
             domain::Trigger::Lifecycle(domain::Stage::BeforeAll) => wit::Trigger::BeforeAll,
             domain::Trigger::Lifecycle(domain::Stage::AfterAll) => wit::Trigger::AfterAll,
-            domain::Trigger::Lifecycle(domain::Stage::AfterRender) => wit::Trigger::Schedule(AFTER_RENDER.to_owned()),
+            domain::Trigger::Lifecycle(domain::Stage::AfterRender) => wit::Trigger::AfterRender,
+            domain::Trigger::Lifecycle(domain::Stage::BeforeApply) => wit::Trigger::BeforeApply,
+            domain::Trigger::Lifecycle(domain::Stage::OnFailure) => wit::Trigger::OnFailure,
+            domain::Trigger::Action(call) => wit::Trigger::Action(wit::ActionCall {
+                name: call.name.clone(),
+                id: call.id.clone(),
+                user: call.user.clone(),
+                parameters: serde_json::Value::Object(call.parameters.clone()).to_string(),
+            }),
+            domain::Trigger::Schedule(name) if readiness == Some(name) => wit::Trigger::Readiness,
             domain::Trigger::Schedule(name) => wit::Trigger::Schedule(name.clone()),
             domain::Trigger::Synchronization(names) => wit::Trigger::Synchronization(names.clone()),
             domain::Trigger::Events(changes) => wit::Trigger::Events(changes.iter().map(change).collect()),
@@ -169,22 +202,41 @@ fn change(change: &domain::Change) -> wit::Change {
     }
 }
 
+/// How a run has ended that returned.
+pub(crate) fn run_end(outcome: wit::Outcome) -> RunEnd {
+    match outcome {
+        wit::Outcome::Done => RunEnd::Ok,
+        wit::Outcome::NotYet(wit::Wait { reason, delay_ms, hint }) => hook_error(wit::HookError {
+            code: Code::HookNotYet.as_str().to_owned(),
+            message: reason,
+            hint,
+            retry_after_ms: delay_ms,
+        }),
+        wit::Outcome::Failed(error) => hook_error(error),
+    }
+}
+
 /// Makes a declaration of the domain.
-pub(crate) fn declaration(hook: wit::HookDeclaration) -> domain::HookDeclaration {
-    domain::HookDeclaration {
+pub(crate) fn declaration(hook: wit::HookDeclaration) -> Result<domain::HookDeclaration, String> {
+    let bindings = hook.bindings.into_iter().map(binding).collect::<Result<_, _>>();
+    Ok(domain::HookDeclaration {
+        bindings: bindings.map_err(|why| format!("hook '{}': {why}", hook.name))?,
         name: hook.name,
-        bindings: hook.bindings.into_iter().map(binding).collect(),
-        queue: if hook.queue.is_empty() { domain::DEFAULT_QUEUE.to_owned() } else { hook.queue },
+        queue: queue(hook.queue),
         allow_failure: hook.allow_failure,
         rate_limit: hook
             .rate_limit
             .map(|limit| domain::RateLimit { min_interval_ms: limit.min_interval_ms, burst: limit.burst }),
-    }
+    })
 }
 
-fn binding(binding: wit::Binding) -> domain::Binding {
+fn queue(name: String) -> String {
+    if name.is_empty() { domain::DEFAULT_QUEUE.to_owned() } else { name }
+}
+
+pub(crate) fn binding(declared: wit::Binding) -> Result<domain::Binding, String> {
     use domain::{Binding, Stage};
-    match binding {
+    Ok(match declared {
         wit::Binding::OnStartup(order) => Binding::Lifecycle { stage: Stage::OnStartup, order },
         wit::Binding::BeforeHelm(order) => Binding::Lifecycle { stage: Stage::BeforeHelm, order },
         wit::Binding::AfterHelm(order) => Binding::Lifecycle { stage: Stage::AfterHelm, order },
@@ -192,17 +244,43 @@ fn binding(binding: wit::Binding) -> domain::Binding {
         wit::Binding::AfterDeleteHelm(order) => Binding::Lifecycle { stage: Stage::AfterDeleteHelm, order },
         wit::Binding::BeforeAll(order) => Binding::Lifecycle { stage: Stage::BeforeAll, order },
         wit::Binding::AfterAll(order) => Binding::Lifecycle { stage: Stage::AfterAll, order },
-        wit::Binding::Schedule(wit::ScheduleBinding { name, crontab }) => match crontab.parse() {
-            Ok(order) if name == AFTER_RENDER => Binding::Lifecycle { stage: Stage::AfterRender, order },
-            _ => Binding::Schedule(domain::ScheduleBinding { name, crontab }),
-        },
-        wit::Binding::Kubernetes(kubernetes) => Binding::Kubernetes(kubernetes_binding(kubernetes)),
+        wit::Binding::AfterRender(order) => Binding::Lifecycle { stage: Stage::AfterRender, order },
+        wit::Binding::BeforeApply(order) => Binding::Lifecycle { stage: Stage::BeforeApply, order },
+        wit::Binding::OnFailure(order) => Binding::Lifecycle { stage: Stage::OnFailure, order },
+        wit::Binding::Schedule(wit::ScheduleBinding { name, crontab }) => {
+            Binding::Schedule(domain::ScheduleBinding { name, crontab })
+        }
+        wit::Binding::Kubernetes(kubernetes) => {
+            let (api_version, kind) = full_kind(&kubernetes.api_version, &kubernetes.kind)?;
+            Binding::Kubernetes(domain::KubernetesBinding { api_version, kind, ..kubernetes_binding(kubernetes) })
+        }
+        wit::Binding::Queued(queued) => {
+            let plain = binding(match queued.binding {
+                wit::BackgroundBinding::Schedule(it) => wit::Binding::Schedule(it),
+                wit::BackgroundBinding::Kubernetes(it) => wit::Binding::Kubernetes(it),
+            })?;
+            plain.queued(&queue(queued.queue), domain::FailurePolicy::allowing(queued.allow_failure))
+        }
+        wit::Binding::Readiness(wit::ReadinessBinding { period_seconds: seconds @ 1..=3600 }) => {
+            Binding::readiness(seconds)
+        }
+        wit::Binding::Readiness(_) => return Err("the period of readiness must be 1 to 3600 seconds".to_owned()),
+        wit::Binding::Action(wit::ActionBinding { name, description, parameters }) => {
+            Binding::Action(ActionBinding { name, description, parameters })
+        }
+        wit::Binding::FromSettings => Binding::FromSettings,
         wit::Binding::Validating(webhook) => Binding::Validating(admission_binding(webhook)),
         wit::Binding::Mutating(webhook) => Binding::Mutating(admission_binding(webhook)),
         wit::Binding::Conversion(wit::ConversionBinding { name, crd_name, conversions }) => {
             Binding::Conversion(ConversionBinding { name, crd_name, conversions })
         }
-    }
+    })
+}
+
+/// The API version and kind, also of a built-in kind that is named as for kubectl.
+pub(crate) fn full_kind(api_version: &str, kind: &str) -> Result<(String, String), String> {
+    let known = target_kind(api_version, kind).map(|(api_version, kind)| (api_version.to_owned(), kind.to_owned()));
+    known.ok_or_else(|| format!("the kind '{}' needs an apiVersion", shown(kind, 128)))
 }
 
 fn admission_binding(binding: wit::AdmissionBinding) -> AdmissionBinding {

@@ -8,9 +8,9 @@ use barbless_domain::limits::GuestLimits;
 use semver::Version;
 use wasmparser::{Chunk, Encoding, Parser, Payload, Validator, WasmFeatures};
 
-use crate::capability::{GRANT_FREE, SCRIPT};
+use crate::capability::{GRANT_FREE, SCRIPT, grant_of};
 use crate::component::World;
-use crate::contract;
+use crate::contract::{self, Contract};
 use crate::error::{FUNCTIONS, INITIAL_MEMORY, INITIAL_TABLES, LoadError};
 use crate::process;
 use crate::script;
@@ -261,7 +261,7 @@ fn import_interface(import: &str) -> Result<Option<Interface>, LoadError> {
     match contract_name(import) {
         Some((name, Spoken::Ours)) if name == "types" || GRANT_FREE.contains(&name) => return Ok(None),
         Some((name, Spoken::Ours)) => {
-            return match Interface::parse(name).filter(|&interface| interface != Interface::Wasi) {
+            return match grant_of(name) {
                 Some(interface) => Ok(Some(interface)),
                 None => unknown(),
             };
@@ -277,8 +277,7 @@ fn import_interface(import: &str) -> Result<Option<Interface>, LoadError> {
 }
 
 fn newer_contract(name: &str) -> LoadError {
-    let (major, minor, patch) = contract::VERSION;
-    LoadError::NewerContract { name: shown(name, 256), host: format!("{major}.{minor}.{patch}") }
+    LoadError::NewerContract { name: shown(name, 256), host: Contract::Current.version().to_string() }
 }
 
 /// Version of the contract in a name, seen from this host.
@@ -297,20 +296,23 @@ fn contract_name(name: &str) -> Option<(&str, Spoken)> {
     if package != contract::PACKAGE {
         return None;
     }
-    let (major, minor, patch) = contract::VERSION;
-    let spoken = if (version.major, version.minor) == (major, minor) && version.pre.is_empty() {
+
+    let minor = |it: &Version| (it.major, it.minor);
+    let newest = Contract::ALL.map(Contract::version).into_iter().find(|it| minor(it) == minor(&version));
+    let spoken = if let Some(newest) = newest.filter(|_| version.pre.is_empty()) {
         // A later patch of the same minor may use what this host does not have, under names that it knows.
         let known = interface == "types"
-            || Interface::parse(interface).is_some()
+            || grant_of(interface).is_some()
             || GRANT_FREE.contains(&interface)
             || World::ALL.into_iter().any(|world| world.as_str() == interface);
         match interface {
-            "cluster" | "http" | process::INTERFACE if version.patch == 0 => Spoken::Other,
-            _ if GRANT_FREE.contains(&interface) && version.patch < 2 => Spoken::Other,
-            _ if known || interface == process::INTERFACE || version.patch <= patch => Spoken::Ours,
+            "cluster" | "http" | process::INTERFACE if version < Version::new(0, 1, 1) => Spoken::Other,
+            "release" | "outputs" if version < Version::new(0, 2, 0) => Spoken::Other,
+            _ if GRANT_FREE.contains(&interface) && version < Version::new(0, 1, 2) => Spoken::Other,
+            _ if known || interface == process::INTERFACE || version <= newest => Spoken::Ours,
             _ => Spoken::Newer,
         }
-    } else if (version.major, version.minor) > (major, minor) {
+    } else if minor(&version) > minor(&Contract::Current.version()) {
         Spoken::Newer
     } else {
         Spoken::Other

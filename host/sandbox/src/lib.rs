@@ -19,7 +19,6 @@ pub mod share;
 #[doc(hidden)]
 pub mod trace;
 
-mod binding_options;
 mod capability;
 mod compile;
 mod component;
@@ -42,6 +41,8 @@ pub use crate::compile::transfer::{MachineCode, MachineCodeSource};
 pub use crate::component::local::record_local_build;
 pub use crate::component::{Component, Sandbox, World};
 pub use crate::config::{Compiler, Config};
+#[doc(hidden)]
+pub use crate::contract::WIT_0_1_FILES;
 pub use crate::contract::WIT_FILES;
 pub use crate::error::{CallError, LoadError, PrepareError, SandboxError};
 pub use crate::external::{PendingResponse, Recorded, Responder};

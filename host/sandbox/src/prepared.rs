@@ -6,6 +6,7 @@ use std::sync::Arc;
 use barbless_domain::attachment::declared_name;
 use barbless_domain::external::{Exchange, Request, Response};
 use barbless_domain::grant::{Denial, Interface};
+use barbless_domain::hook::{Binding, READINESS, Trigger};
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{Instance, LogLine, RunEnd, RunInput, RunOutcome, Usage};
 use serde_json::Value;
@@ -16,8 +17,8 @@ use wasmtime::component::{ComponentExportIndex, ComponentNamedList, InstancePre,
 use crate::capability;
 use crate::component::Component;
 use crate::contract::{
-    self, AssessResults, CheckResults, EnabledResults, ProjectResults, RunParams, RunResults, WitDecision,
-    WitHealthStatus, WitVerdict,
+    self, AssessResults, BindingsResults, CheckResults, Contract, EnabledResults, ProjectResults, RunParams,
+    RunResults, WitDecision, WitHealthStatus, WitVerdict, v0_1,
 };
 use crate::error::CallError;
 use crate::external::{Recorded, Responder};
@@ -57,6 +58,9 @@ pub(crate) struct Linked {
 
 /// Places of the functions of the component.
 pub(crate) struct Exports {
+    /// The version of its export `hooks`.
+    pub(crate) contract: Contract,
+    pub(crate) bindings_for: Option<ComponentExportIndex>,
     pub(crate) run: Option<ComponentExportIndex>,
     pub(crate) process_config: Option<ComponentExportIndex>,
     pub(crate) process_run: Option<ComponentExportIndex>,
@@ -220,13 +224,40 @@ impl Prepared {
         if exports.run.is_none() {
             return Box::pin(process::run(store, &instance, run, component, input, self.process_options)).await;
         }
+        let hook = declared_name(&input.hook);
+        if exports.contract == Contract::V0_1 {
+            return v0_1::run(store, &instance, run, hook, input).await;
+        }
+        store.data_mut().patches.accepts_short_forms = true;
         // Not by the generated bindings: they compare the types of all exports each time, `describe` included.
         let function = instance.get_typed_func::<RunParams<'_>, RunResults>(&mut *store, run)?;
-        let context = contract::context(input);
+        // `hooks/bindings/` can give a hook the binding, so only a declared schedule of that name is not readiness.
+        let is_probe = matches!(&input.trigger, Trigger::Schedule(name) if name == READINESS)
+            && !component.hooks().iter().any(|it| {
+                it.name == hook && it.readiness().is_none() && it.schedules().any(|own| own.name == READINESS)
+            });
+        let context = contract::context(input, is_probe.then_some(READINESS));
         // There is one collector; its number says nothing.
-        let (result,) =
-            function.call_async(store, (declared_name(&input.hook), &context, Resource::new_borrow(0))).await?;
-        Ok(result.map_or_else(outcome::hook_error, |()| RunEnd::Ok))
+        let (result,) = function.call_async(store, (hook, &context, Resource::new_borrow(0))).await?;
+        Ok(contract::run_end(result))
+    }
+
+    /// Internal. The bindings that a hook has for these settings. It sees `log` and `instance` alone.
+    #[doc(hidden)]
+    pub async fn bindings_for(
+        &self,
+        hook: &str,
+        instance: &Arc<Instance>,
+        settings: &Value,
+    ) -> CallOutcome<Vec<Binding>> {
+        const EXPORT: &str = "bindings-for";
+        let params = (declared_name(hook).to_owned(), settings.to_string());
+        let access = Access::Instance(Arc::clone(instance));
+        let outcome = self.call::<_, BindingsResults>(EXPORT, self.linked.exports.bindings_for, access, params).await;
+        outcome.and_then(|(bindings,)| {
+            let bindings = bindings.and_then(|all| all.into_iter().map(contract::binding).collect());
+            bindings.map_err(|message| CallError::Refused { export: EXPORT, message: shown(&message, MESSAGE_BYTES) })
+        })
     }
 
     /// Asks `check-settings`. It sees `log` and `instance` alone.

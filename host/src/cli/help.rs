@@ -52,6 +52,7 @@ const GROUPS: [Group; 6] = [
             ("why", "Explain why it is not ready, and what to run next"),
             ("tree", "Show its objects and their health"),
             ("approve", "Review and approve its permissions, or a deletion of data"),
+            ("run", "Run one of its actions, such as a backup"),
             ("retry", "Retry its failed tasks now"),
             ("skip", "Skip some of its hooks"),
         ],

@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum};
 use super::{AttachFlags, ChartSource, Connection, Plan, ValueFlags};
 
 const WITH_OPERATOR: &str = "With an operator";
-const WITHOUT_OPERATOR: &str = "Without an operator";
+pub(super) const WITHOUT_OPERATOR: &str = "Without an operator";
 
 /// `barbless install`
 #[derive(Debug, Args)]

@@ -212,6 +212,10 @@ fn describe(binding: &Binding) -> (String, String) {
             ((_, what), FailurePolicy::NotReady) => ("readiness".to_owned(), what),
             (described, _) => described,
         },
+        Binding::Action(action) => ("action".to_owned(), printable(&action.name, false)),
+        Binding::FromSettings => {
+            ("fromSettings".to_owned(), "schedules and watches that depend on the settings".to_owned())
+        }
         Binding::Lifecycle { stage, order } => (stage.as_str().to_owned(), format!("order {order}")),
         Binding::Schedule(schedule) => ("schedule".to_owned(), format!("{}: {}", schedule.name, schedule.crontab)),
         Binding::Kubernetes(kubernetes) => {

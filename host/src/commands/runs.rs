@@ -229,6 +229,10 @@ fn description(run: &Run) -> String {
     line("hook", &header.hook);
     let changes = header.trigger.events.as_ref().map(|it| format!(" ({} changes)", it.len())).unwrap_or_default();
     line("trigger", &format!("{}{changes}, attempt {}", header.binding, header.attempt));
+    if let Some(action) = &header.trigger.action {
+        line("action", &format!("{} {}", action.name, action.parameters));
+        line("request", &format!("{} by {}", action.id, action.user));
+    }
     line("started", &header.started);
     let message = header.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
     line("result", &format!("{}{message}", header.result));

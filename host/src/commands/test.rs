@@ -35,6 +35,7 @@ use inputs::Prepared;
 mod case;
 mod expect;
 mod external;
+mod facts;
 mod inputs;
 mod junit;
 mod rewrite;

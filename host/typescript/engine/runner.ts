@@ -1,18 +1,17 @@
 /** Translates between the exports of the contract and the registered hooks, on both engines. */
 
-import { type Inputs, type Outputs, type Tree, contextOf, textOf } from "../sdk/context.ts";
+import { contextOf, textOf } from "../sdk/context.ts";
 import type { Verdict } from "../sdk/contract/barbless-hooks-check-settings.js";
-import type { HookConfig, Request, Response } from "../sdk/contract/barbless-hooks-process-hooks.js";
-import { type ChangeEvent, type Labels, hooks, settingsChecks } from "../sdk/index.ts";
+import type { Binding, Context, HookDeclaration, Outcome } from "../sdk/contract/barbless-hooks-hooks.js";
+import type { PatchCollector } from "../sdk/contract/barbless-hooks-patch-collector.js";
+import { hooks, settingsChecks } from "../sdk/index.ts";
+import { declarationOf, settingsBindingsOf } from "./declaration.ts";
+import { DeclarationError } from "./field.ts";
+import { imports } from "./imports.ts";
+import { SnapshotError, instanceOf, runOf } from "./run.ts";
 import { logTrace, summaryOf } from "./trace.ts";
 
-interface BindingContext {
-  binding: string;
-  watchEvent?: ChangeEvent["type"];
-  object?: unknown;
-  filterResult?: unknown;
-  release?: Inputs["release"];
-}
+export type Fallible<T> = { tag: "ok"; val: T } | { tag: "err"; val: string };
 
 /** A call of an export. The engine awaits `run`, and then returns one of the two results. */
 export interface Call<Result> {
@@ -21,54 +20,56 @@ export interface Call<Result> {
   failed(error: unknown): Result;
 }
 
-function inputsOf(request: Request): Inputs {
-  const environment: Partial<Labels> = Object.fromEntries(request.environment);
-  const [values, settings] = [request.values, request.configValues].map((text) => JSON.parse(text) as Tree);
-  // A module's own values are below its key, next to `global`. Hooks see them at the root, as in Rust.
-  const key = environment.MODULE_NAME === undefined ? undefined : Object.keys(settings)[0];
-  const contexts = JSON.parse(request.bindingContext) as BindingContext[];
-  const isFiltered = (binding: string) => hooks[request.hook].bindings.kubernetes?.some((it) => it.name === binding && it.jqFilter);
-  return {
-    binding: contexts.at(0)?.binding ?? "",
-    release: contexts.at(0)?.release,
-    instance: { name: environment.MODULE_NAME ?? environment.APPLICATION_NAME ?? "", namespace: environment.APPLICATION_NAMESPACE },
-    settings: key === undefined ? settings : settings[key],
-    values: key === undefined ? values : { ...(values[key] as Tree), ...(key !== "global" && { global: values.global }) },
-    valuesPrefix: key === undefined ? "" : `/${key}`,
-    snapshot(binding) {
-      const snapshot = request.snapshots.find((it) => it.binding === binding);
-      return snapshot && (snapshot.filterResults || snapshot.objects).split("\n").slice(0, -1).map((line) => JSON.parse(line));
-    },
-    events: contexts.flatMap(({ binding, watchEvent, object, filterResult }) =>
-      watchEvent ? [{ binding, type: watchEvent, object: isFiltered(binding) ? filterResult : object }] : [],
-    ),
-  };
-}
-
-export function config(): HookConfig[] {
-  return hooks.map(({ name, bindings, handler }) => {
+export function describe(): Fallible<HookDeclaration[]> {
+  const declarations: HookDeclaration[] = [];
+  for (const { name, bindings, handler } of hooks) {
     if (typeof name !== "string" || typeof handler !== "function") {
       throw new TypeError(`hook ${textOf(name)}: write hook("name", { beforeHelm: 10 }, (ctx) => { ... })`);
     }
-    return { name, config: JSON.stringify({ configVersion: "v1", ...bindings }) };
-  });
+    try {
+      declarations.push(declarationOf(name, bindings));
+    } catch (error) {
+      if (!(error instanceof DeclarationError)) throw error;
+      return { tag: "err", val: textOf(`hook '${name}': ${error.message}`) };
+    }
+  }
+  return { tag: "ok", val: declarations };
 }
 
-export function hookCall(request: Request): Call<Response> {
-  const operations: string[] = [];
-  const outputs: Outputs = { addOperation: (text) => operations.push(text), values: [], metrics: [] };
-  const succeeded = () => {
-    const [values, metrics] = [outputs.values, outputs.metrics].map((it) => JSON.stringify(it));
-    return { operations: `[${operations.join()}]`, values, configValues: "", metrics, review: "" };
+export function bindingsFor(name: string, settings: string): Fallible<Binding[]> {
+  try {
+    const input = { settings: JSON.parse(settings) as never, instance: instanceOf(imports.instance.current()) };
+    return { tag: "ok", val: settingsBindingsOf(hooks.find((it) => it.name === name)?.bindings.fromSettings?.(input)) };
+  } catch (error) {
+    return { tag: "err", val: rejectionOf(error) };
+  }
+}
+
+export function hookCall(name: string, context: Context, patches: PatchCollector): Call<Outcome> {
+  let outcome: Outcome = { tag: "done" };
+  const notYet = (reason: string, seconds: number) => {
+    const delayMs = Number.isFinite(seconds) && seconds >= 0 ? BigInt(Math.floor(Math.min(seconds, 2 ** 32) * 1000)) : undefined;
+    outcome = { tag: "not-yet", val: { reason, delayMs } };
   };
   return {
-    run: async () => hooks[request.hook].handler(contextOf(inputsOf(request), outputs)),
-    succeeded,
+    async run() {
+      const hook = hooks.find((it) => it.name === name);
+      if (hook) await hook.handler(contextOf(runOf(context, hook.bindings, patches, notYet)));
+      else outcome = { tag: "failed", val: { code: "HookNotFound", message: `the component has no hook '${name}'` } };
+    },
+    succeeded: () => outcome,
     failed(error) {
+      if (error instanceof SnapshotError) return { tag: "failed", val: { code: "SnapshotNotSynchronised", message: error.message } };
       logTrace(error);
-      return { ...succeeded(), error: summaryOf(error) };
+      return { tag: "failed", val: { code: "HookProgramFailed", message: summaryOf(error) } };
     },
   };
+}
+
+/** Why settings are rejected. Users read it, and a location helps only with a fault in the script itself. */
+function rejectionOf(error: unknown): string {
+  const isFault = !(error instanceof Error) || error instanceof TypeError || error instanceof ReferenceError;
+  return isFault ? summaryOf(error) : textOf(error.message).replace(/\s*\n\s*/g, " ");
 }
 
 export function settingsCall(settings: string): Call<Verdict> {
@@ -81,10 +82,6 @@ export function settingsCall(settings: string): Call<Verdict> {
       }
     },
     succeeded: () => ({ tag: "allow", val: warnings }),
-    failed(error) {
-      // Users read the reason. A location helps only with a fault in the check itself.
-      const isFault = !(error instanceof Error) || error instanceof TypeError || error instanceof ReferenceError;
-      return { tag: "reject", val: isFault ? summaryOf(error) : textOf(error.message).replace(/\s*\n\s*/g, " ") };
-    },
+    failed: (error) => ({ tag: "reject", val: rejectionOf(error) }),
   };
 }

@@ -1,64 +1,49 @@
 /** Internal. The context of a run, for the engines and for unit tests. */
 
 import { host } from "./host.ts";
-import type { ChangeEvent, Context, Labels, Patches, Release, Review } from "./index.ts";
+import type { ActionCall, Context, Labels, ObjectRef, PatchOptions, Patches, Plan, Release, Review, RevisionFailure } from "./index.ts";
 
 export type Tree = Record<string, unknown>;
 
-export interface Outputs extends Record<"values" | "metrics", object[]> {
-  /** Gets JSON text, so that a later change of the object has no effect. */
-  addOperation(text: string): void;
+/** One call of `ctx.patches`, as unit tests see it. */
+export interface Operation extends Partial<ObjectRef>, PatchOptions {
+  operation: string;
+  object?: object;
+  mergePatch?: object;
+  jsonPatch?: object;
+  jqFilter?: string;
 }
 
-export interface Inputs extends Pick<Context<unknown>, "binding" | "instance" | "settings"> {
-  /** The run changes this object. */
-  values: Tree;
-  /** The start of each path in the patches of the values. */
-  valuesPrefix: string;
+/** One call of `ctx.metrics`, as unit tests see it. */
+export type Measurement =
+  | { action: "add" | "set" | "observe"; name: string; value: number; labels?: Labels; group?: string }
+  | { action: "expire"; group: string };
+
+type Unchanged = "trigger" | "attempt" | "dryRun" | "package" | "binding" | "instance" | "settings" | "values" | "setOutput";
+
+/** One run, in the host or in a unit test. A function returns `undefined` for what this run does not have. */
+export interface Run extends Pick<Context<unknown>, Unchanged> {
   snapshot(binding: string): unknown[] | undefined;
-  events: ChangeEvent<unknown>[];
-  release?: Release<unknown>;
+  events(): unknown[];
+  rendered(): unknown[] | undefined;
+  release(): Release<unknown> | undefined;
+  plan(): Plan | undefined;
+  failure(): RevisionFailure | undefined;
+  action(): ActionCall<unknown> | undefined;
+  notYet(reason: string, delaySeconds: number): void;
+  addOperation(operation: Operation): void;
+  measure(measurement: Measurement): void;
 }
 
-/** The snapshot with the rendered objects. */
-export const RENDERED = "barbless:rendered";
-
-function keysOf(pointer: string): string[] {
+export function checkPointer(pointer: string): string {
   if (!pointer.startsWith("/")) throw new TypeError(`'${pointer}' is not a JSON pointer such as /internal/name`);
-  return pointer.split("/").slice(1).map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"));
-}
-
-function copy<T>(value: unknown): T {
-  return (value === undefined ? value : JSON.parse(JSON.stringify(value))) as T;
-}
-
-function valuesOf(root: Tree, prefix: string, patches: object[]): Context<never>["values"] {
-  const find = (keys: string[]) =>
-    keys.reduce<unknown>((node, key) => (node && Object.hasOwn(node, key) ? (node as Tree)[key] : undefined), root);
-  return {
-    get: (pointer) => copy(pointer === "" ? root : find(keysOf(pointer))),
-    set(pointer, value) {
-      const keys = keysOf(pointer);
-      const last = keys.pop() ?? "";
-      const parent = keys.reduce((node, key) => (node[key] ??= {}) as Tree, root);
-      parent[last === "-" && Array.isArray(parent) ? parent.length : last] = copy(value);
-      patches.push({ op: "replace", path: prefix + pointer, value: copy(value) });
-    },
-    remove(pointer) {
-      const keys = keysOf(pointer);
-      const last = keys.pop() ?? "";
-      const parent = find(keys);
-      if (!Array.isArray(parent)) Reflect.deleteProperty(parent ?? {}, last);
-      else if (/^\d+$/.test(last)) parent.splice(Number(last), 1);
-      patches.push({ op: "remove", path: prefix + pointer });
-    },
-  };
+  return pointer;
 }
 
 const DELETIONS = { Background: "DeleteInBackground", Foreground: "Delete", Orphan: "DeleteNonCascading" };
 
-function patchesOf(outputs: Outputs): Patches {
-  const add = (operation: string, ...parts: (object | undefined)[]) => outputs.addOperation(JSON.stringify(Object.assign({ operation }, ...parts)));
+function patchesOf(run: Run): Patches {
+  const add = (operation: string, ...parts: (object | undefined)[]) => run.addOperation(Object.assign({ operation }, ...parts));
   return {
     create: (object) => add("Create", { object }),
     createIfNotExists: (object) => add("CreateIfNotExists", { object }),
@@ -95,37 +80,37 @@ export function wellFormed(text: string): string {
   return (text as string & { toWellFormed?(): string }).toWellFormed?.() ?? text;
 }
 
-export function contextOf(inputs: Inputs, outputs: Outputs): Context<never> {
-  const measure = (action: string) => (name: string, value: number, labels?: Labels, group?: string) =>
-    void outputs.metrics.push({ action, name, value, labels, group });
-  const expire = (group: string) => void outputs.metrics.push({ action: "expire", group });
+function required(value: unknown, otherwise: string): never {
+  if (value === undefined) throw new RangeError(otherwise);
+  return value as never;
+}
+
+export function contextOf(run: Run): Context<never> {
+  const measure = (action: "add" | "set" | "observe") => (name: string, value: number, labels?: Labels, group?: string) =>
+    run.measure({ action, name, value, labels, group });
+  const expire = (group: string) => run.measure({ action: "expire", group });
   const log = (level: keyof Context<never>["log"]) => (message: string, fields: Tree = {}) =>
     host.log.write(level, textOf(message), Object.entries(fields).map(([name, value]) => [name, textOf(value)]));
-  const values = valuesOf(inputs.values, inputs.valuesPrefix, outputs.values);
   return {
-    binding: inputs.binding,
-    instance: inputs.instance,
-    settings: inputs.settings as never,
-    values,
-    snapshot(binding) {
-      const items = inputs.snapshot(binding);
-      if (!items) throw new RangeError(`this run has no snapshot '${binding}'`);
-      return items as never;
-    },
-    events: () => inputs.events as never,
-    rendered() {
-      const objects = inputs.snapshot(RENDERED);
-      if (!objects) throw new RangeError("only an afterRender run has rendered objects");
-      return objects as never;
-    },
-    release() {
-      if (!inputs.release) throw new RangeError("only an application's onStartup, beforeHelm and afterHelm runs know the release");
-      return inputs.release as never;
-    },
-    setOutput: (name, value) => values.set(`/barbless:output:${name}`, value),
-    notYet: (reason, delaySeconds = 5) => outputs.addOperation(JSON.stringify({ operation: "NotYet", reason: textOf(reason), delaySeconds })),
+    trigger: run.trigger,
+    attempt: run.attempt,
+    dryRun: run.dryRun,
+    package: run.package,
+    binding: run.binding,
+    instance: run.instance,
+    settings: run.settings as never,
+    values: run.values,
+    snapshot: (binding) => required(run.snapshot(binding), `this run has no snapshot '${binding}'`),
+    events: run.events as never,
+    rendered: () => required(run.rendered(), "only an afterRender or beforeApply run has rendered objects"),
+    release: () => required(run.release(), "only an application's onStartup, beforeHelm, beforeApply and afterHelm runs know the release"),
+    plan: () => required(run.plan(), "only a beforeApply run has a plan"),
+    failure: () => required(run.failure(), "only an onFailure run has a failure"),
+    action: () => required(run.action(), "this is not the run of an action"),
+    setOutput: run.setOutput,
+    notYet: (reason, delaySeconds = 5) => run.notYet(textOf(reason), delaySeconds),
     review,
-    patches: patchesOf(outputs),
+    patches: patchesOf(run),
     metrics: { add: measure("add"), set: measure("set"), observe: measure("observe"), expire },
     log: { debug: log("debug"), info: log("info"), warn: log("warn"), error: log("error") },
   };

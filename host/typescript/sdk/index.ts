@@ -61,12 +61,32 @@ export interface ConversionBinding {
   conversions: { fromVersion: string; toVersion: string }[];
 }
 
-type Stage = "onStartup" | "beforeHelm" | "afterRender" | "afterHelm" | "beforeDeleteHelm" | "afterDeleteHelm" | "beforeAll" | "afterAll";
+/** An action for `barbless run`. */
+export interface ActionBinding {
+  /** A DNS label. */
+  name: string;
+  description?: string;
+  /** The OpenAPI schema of an object with the parameters. */
+  parameters?: object;
+}
+
+/** The application or module. A module has no namespace here. */
+export interface Instance {
+  name: string;
+  namespace?: string;
+}
+
+type Stage =
+  | "onStartup" | "beforeHelm" | "afterRender" | "beforeApply" | "afterHelm" | "onFailure"
+  | "beforeDeleteHelm" | "afterDeleteHelm" | "beforeAll" | "afterAll";
 
 /** What triggers a hook, in the format of shell-operator. The number of a stage is the hook's order in it. */
-export interface Bindings extends Partial<Record<Stage, number>> {
+export interface Bindings<Settings = Record<string, unknown>> extends Partial<Record<Stage, number>> {
   schedule?: (Queued & { crontab: string })[];
   kubernetes?: KubernetesBinding[];
+  /** Returns further bindings, and is called again when the settings change. It throws to reject the settings. */
+  fromSettings?(input: { settings: Settings; instance: Instance }): Pick<Bindings, "schedule" | "kubernetes">;
+  actions?: ActionBinding[];
   /** Runs after each apply and periodically. While the hook throws, the application is not ready. */
   readiness?: { periodSeconds?: number };
   /** Webhooks are for modules only. The hook responds through `ctx.review`. */
@@ -104,6 +124,9 @@ export type Labels = Record<string, string>;
 export interface ChangeEvent<T = KubernetesObject> {
   binding: string;
   type: "Added" | "Modified" | "Deleted";
+  /** Of the object. They are always set outside unit tests; the namespace is empty for a cluster-scoped object. */
+  namespace?: string;
+  name?: string;
   /** The result of the binding's jqFilter or, without one, the object. */
   object: T;
 }
@@ -138,11 +161,46 @@ export interface Release<Settings = object> {
   previousSettings: Partial<Settings> | null;
 }
 
+/** The revision that is about to be made. */
+export interface Plan {
+  action: Release["action"];
+  revision: number;
+  /** The version of the package that its objects are of. */
+  version: string;
+  /** The objects that differ from those of the release, without Helm hooks and the CRDs of `crds/`. */
+  changes: (ObjectRef & { change: "Create" | "Update" | "Delete" })[];
+}
+
+/** A revision that has failed. */
+export interface RevisionFailure {
+  revision: number;
+  version: string;
+  reason: string;
+  message: string;
+}
+
+/** One request for an action. */
+export interface ActionCall<Parameters = Record<string, unknown>> {
+  name: string;
+  /** Unique to the request, and the same after `notYet`. It is valid in the name of an object. */
+  id: string;
+  user: string;
+  /** With the defaults of the schema. */
+  parameters: Parameters;
+}
+
 export interface Context<Settings> {
+  /** The kind of trigger. */
+  trigger: Stage | "schedule" | "readiness" | "action" | "synchronization" | "events" | "validating" | "mutating" | "conversion";
+  /** 1 for the first attempt. */
+  attempt: number;
+  /** No operation will be applied. */
+  dryRun: boolean;
+  /** For an attachment, the package that it is attached to. */
+  package: { name: string; version: string };
   /** The name of the binding or stage that triggered the run. */
   binding: string;
-  /** The application or module. A module has no namespace here. */
-  instance: { name: string; namespace?: string };
+  instance: Instance;
   settings: Settings;
   /** Paths are JSON pointers. A run reads what it has set. */
   values: {
@@ -154,10 +212,16 @@ export interface Context<Settings> {
   snapshot<T = KubernetesObject>(binding: string): T[];
   /** Empty unless a kubernetes binding without a group triggered the run. */
   events<T = KubernetesObject>(): ChangeEvent<T>[];
-  /** The rendered objects, Helm hooks included, in an `afterRender` run. The operations of such a run edit them. */
+  /** The rendered objects, Helm hooks included, in `afterRender` and `beforeApply`. The operations of `afterRender` edit them. */
   rendered<T = KubernetesObject>(): T[];
-  /** In an `onStartup`, `beforeHelm` or `afterHelm` run of an application. */
+  /** In an `onStartup`, `beforeHelm`, `beforeApply` or `afterHelm` run of an application. */
   release(): Release<Settings>;
+  /** In a `beforeApply` run. */
+  plan(): Plan;
+  /** In an `onFailure` run. */
+  failure(): RevisionFailure;
+  /** In the run of an action. */
+  action<Parameters = Record<string, unknown>>(): ActionCall<Parameters>;
   /** Sets an entry of `status.outputs`, which appears when the release has been applied. `null` removes it. */
   setOutput(name: string, value: string | null): void;
   /** Ends the run with "not yet" when the hook returns. Its operations are applied, and it runs again after the delay. */
@@ -174,10 +238,10 @@ export interface Context<Settings> {
 export type Handler<Settings> = (context: Context<Settings>) => void | Promise<void>;
 
 /** @internal */
-export const hooks: { name: string; bindings: Bindings; handler: Handler<never> }[] = [];
+export const hooks: { name: string; bindings: Bindings<never>; handler: Handler<never> }[] = [];
 
 /** Registers a hook. Call it at the top level. */
-export function hook<Settings = Record<string, unknown>>(name: string, bindings: Bindings, handler: Handler<Settings>): void {
+export function hook<Settings = Record<string, unknown>>(name: string, bindings: Bindings<Settings> | Omit<Bindings, "fromSettings">, handler: Handler<Settings>): void {
   hooks.push({ name, bindings, handler });
 }
 

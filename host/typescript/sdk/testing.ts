@@ -1,9 +1,10 @@
 /** Runs hooks in a unit test, for example with Vitest. Grants and schemas are not checked; `barbless test` does that. */
 
-import { type Outputs, RENDERED, type Tree, contextOf } from "./context.ts";
+import { type Tree, checkPointer, contextOf } from "./context.ts";
 import type { KeyPair } from "./contract/barbless-hooks-certificates.js";
 import { type Host, host } from "./host.ts";
-import { type ChangeEvent, type Context, type KubernetesObject, type Release, type ReviewRequest, hooks, settingsChecks } from "./index.ts";
+import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure } from "./index.ts";
+import { hooks, settingsChecks } from "./index.ts";
 
 export interface TestRequest {
   method: string;
@@ -12,7 +13,7 @@ export interface TestRequest {
   body: string;
 }
 
-export interface TestInput<Settings = object> {
+export interface TestInput<Settings = object> extends Partial<Pick<Context<Settings>, "trigger" | "attempt" | "dryRun" | "package">> {
   binding?: string;
   /** Default: the application `test` in the namespace `default`. */
   instance?: Context<Settings>["instance"];
@@ -25,6 +26,12 @@ export interface TestInput<Settings = object> {
   rendered?: KubernetesObject[];
   /** Default: an installation that has not been applied. */
   release?: Partial<Release<Settings>>;
+  /** Makes it a `beforeApply` run. The defaults are those of an installation without objects. */
+  plan?: Partial<Plan>;
+  /** Makes it an `onFailure` run. */
+  failure?: Partial<RevisionFailure>;
+  /** Makes it the run of an action. The default ID and user are `test`. */
+  action?: Partial<ActionCall<object>>;
   /** The request of a webhook. */
   review?: ReviewRequest<unknown>;
   /** The objects that `barbless/cluster` finds. */
@@ -44,6 +51,8 @@ export interface TestResult {
   /** The response of a webhook. */
   answer?: { allowed: boolean; message?: string; warnings?: string[]; object?: unknown } | { converted: unknown[] };
 }
+
+const INSTANCE = { name: "test", namespace: "default" };
 
 const TERM = /^(?<not>!?)\s*(?<key>[^\s=!]+)\s*(?:(?<operator>==?|!=|notin|in)\s*\(?(?<values>[^)]*)\)?)?$/;
 
@@ -72,6 +81,43 @@ function clusterOf(objects: KubernetesObject[], own?: string): Host["cluster"] {
         .filter((it) => matches(labels, (key) => it.metadata.labels?.[key]) && matches(fields, (key) => field(it, key)))
         .map((it) => JSON.stringify(it)),
   };
+}
+
+function keysOf(pointer: string): string[] {
+  return checkPointer(pointer).split("/").slice(1).map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"));
+}
+
+function copy<T>(value: unknown): T {
+  return (value === undefined ? value : JSON.parse(JSON.stringify(value))) as T;
+}
+
+function valuesOf(root: Tree): Context<never>["values"] {
+  const find = (keys: string[]) =>
+    keys.reduce<unknown>((node, key) => (node && Object.hasOwn(node, key) ? (node as Tree)[key] : undefined), root);
+  return {
+    get: (pointer) => copy(pointer === "" ? root : find(keysOf(pointer))),
+    set(pointer, value) {
+      const keys = keysOf(pointer);
+      const last = keys.pop() ?? "";
+      const parent = keys.reduce((node, key) => (node[key] ??= {}) as Tree, root);
+      parent[last === "-" && Array.isArray(parent) ? parent.length : last] = copy(value);
+    },
+    remove(pointer) {
+      const keys = keysOf(pointer);
+      const last = keys.pop() ?? "";
+      const parent = find(keys);
+      if (!Array.isArray(parent)) Reflect.deleteProperty(parent ?? {}, last);
+      else if (/^\d+$/.test(last)) parent.splice(Number(last), 1);
+    },
+  };
+}
+
+function triggerOf(input: TestInput<unknown>): Context<never>["trigger"] {
+  if (input.action) return "action";
+  if (input.plan) return "beforeApply";
+  if (input.failure) return "onFailure";
+  if (input.rendered) return "afterRender";
+  return input.events ? "events" : "beforeHelm";
 }
 
 const placeholder = (name: string): KeyPair => ({ certificate: `certificate of ${name}`, key: `key of ${name}` });
@@ -115,15 +161,33 @@ function hostOf(input: TestInput<unknown>, namespace: string | undefined, result
  * the SDK use the latest context, so do not run the tests of one file concurrently.
  */
 export function testContext<Settings = Tree>(input: TestInput<Settings> = {}): { ctx: Context<Settings>; result: TestResult } {
-  const { binding = "", instance = { name: "test", namespace: "default" }, settings = {}, events = [] } = input;
-  const operations: object[] = [];
-  const outputs: Outputs = { addOperation: (text) => operations.push(JSON.parse(text) as object), values: [], metrics: [] };
-  const values = structuredClone(input.values ?? {}) as Tree;
-  const result = { values, operations, metrics: outputs.metrics, logs: [], requests: [] };
+  const { binding = "", instance = { ...INSTANCE }, settings = {}, events = [] } = input;
+  const { attempt = 1, dryRun = false, package: { name, version } = { name: "test-package", version: "0.1.0" } } = input;
+  const result: TestResult = { values: structuredClone(input.values ?? {}) as Tree, operations: [], metrics: [], logs: [], requests: [] };
+  const values = valuesOf(result.values);
   Object.assign(host, hostOf(input, instance.namespace, result));
-  const snapshot = (name: string) => structuredClone(name === RENDERED ? input.rendered : input.snapshots?.[name]);
-  const release = { action: "Install" as const, applied: false, previousVersion: null, previousSettings: null, ...input.release };
-  return { ctx: contextOf({ binding, instance, settings, values, valuesPrefix: "", snapshot, events, release }, outputs), result };
+  const ctx = contextOf({
+    trigger: input.trigger ?? triggerOf(input),
+    attempt,
+    dryRun,
+    package: { name, version },
+    binding,
+    instance,
+    settings,
+    values,
+    snapshot: (snapshot) => structuredClone(input.snapshots?.[snapshot]),
+    events: () => events,
+    rendered: () => structuredClone(input.rendered),
+    release: () => ({ action: input.plan?.action ?? "Install", applied: false, previousVersion: null, previousSettings: null, ...input.release }),
+    plan: () => input.plan && { action: "Install", revision: 1, version, changes: [], ...input.plan },
+    failure: () => input.failure && { revision: 1, version, reason: "", message: "", ...input.failure },
+    action: () => input.action && { name: binding, id: "test", user: "test", parameters: {}, ...input.action },
+    setOutput: (output, value) => values.set(`/barbless:output:${output}`, value),
+    notYet: (reason, delaySeconds) => void result.operations.push({ operation: "NotYet", reason, delaySeconds }),
+    addOperation: (operation) => void result.operations.push(copy(operation)),
+    measure: (measurement) => void result.metrics.push(measurement),
+  });
+  return { ctx, result };
 }
 
 async function testFetch(...[resource, options]: Parameters<typeof fetch>): Promise<Response> {
@@ -139,7 +203,8 @@ async function testFetch(...[resource, options]: Parameters<typeof fetch>): Prom
 export async function runHook<Settings = Tree>(name: string, input: TestInput<Settings> = {}): Promise<TestResult> {
   const hook = hooks.find((it) => it.name === name);
   if (!hook) throw new RangeError(`there is no hook '${name}'; import the file that registers it`);
-  const empty = Object.fromEntries((hook.bindings.kubernetes ?? []).map((it) => [it.name, []]));
+  const fromSettings = hook.bindings.fromSettings?.({ settings: (input.settings ?? {}) as never, instance: input.instance ?? INSTANCE });
+  const empty = Object.fromEntries([hook.bindings, fromSettings].flatMap((it) => it?.kubernetes ?? []).map((it) => [it.name, []]));
   const { ctx, result } = testContext({ ...input, snapshots: { ...empty, ...input.snapshots } });
   const original = globalThis.fetch;
   globalThis.fetch = testFetch;

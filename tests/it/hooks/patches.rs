@@ -295,11 +295,12 @@ async fn deletions_of_each_kind_may_name_the_namespace() {
     assert_eq!(ends_in(&engine, "p03", operations).await.0, "succeeded");
 }
 
-/// Upstream finds the version of a kind without `apiVersion` by discovery. Here it is an error, like a missing kind or name.
+/// Upstream finds the version of a kind without `apiVersion` by discovery. Here only a built-in kind can do without.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_bad_target_refuses_all_operations() {
     for field in ["apiVersion", "kind", "name"] {
         let mut bad = on("delete", "there", json!("background"));
+        bad["target"]["kind"] = json!("Widget");
         bad["target"][field] = json!("");
         let (end, written) = ends("p04", json!([on("delete", "there", json!("background")), bad])).await;
         assert!(end.contains("operation 2 (delete)"), "{field}: {end}");

@@ -448,11 +448,13 @@ fn hooks_that_always_change_values_do_not_loop() {
 
     simulation.tasks.clear();
     simulation.member("global").changes_values = ("schedule", u32::MAX);
-    for _ in 0..100 {
+    for _ in 0..600 {
         simulation.schedule("global", "h");
         simulation.pass(1);
     }
-    assert_eq!(only(&simulation.tasks, "Converge").len(), 10 + 4, "ten at once, then after 5, 10, 20 and 32 seconds");
+    let converges = only(&simulation.tasks, "Converge").len();
+    assert!((400..=481).contains(&converges), "the budget of ten minutes: {converges}");
+    assert!(simulation.app("global").status().conditions.iter().any(|it| it.kind == "Throttled"));
     assert_eq!(simulation.app("global").status().summary.state, "Ready");
 }
 

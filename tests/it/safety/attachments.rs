@@ -1,10 +1,16 @@
 //! Patches, inline hooks and extensions in the operator. See `docs/reference/attachments.md`.
 
+mod actions;
+mod backup_example;
+mod budget;
 mod commands;
 mod copied_secrets;
 mod extensions;
 mod interruptions;
 mod logged_values;
+mod requests;
+mod revision_hooks;
+mod settings_bindings;
 mod values;
 mod volumes;
 mod waiting;
@@ -60,6 +66,30 @@ fn allow(env: &OperatorEnv, permissions: &Value) {
     let grant =
         json!({"packages": ["*"], "asRequested": true, "attachments": "Allowed", "attachmentPermissions": permissions});
     configure(env, json!({"grants": [grant]}));
+}
+
+/// An inline hook `a` that may use ConfigMaps. `mark(ctx, text)` leaves one of [`marks`].
+fn marking(body: &str) -> Value {
+    let mark = r#"const mark = (ctx, text) => ctx.patches.create({
+      apiVersion: "v1", kind: "ConfigMap", metadata: { name: `mark-${Date.now()}`, labels: { mark: "yes" } }, data: { text } });"#;
+    json!([{"name": "a", "script": script(&format!("{mark}\n{body}")), "permissions": config_map_access()}])
+}
+
+fn config_map_access() -> Value {
+    json!([permission("", "ConfigMap", &["watch", "create", "patch"])])
+}
+
+/// Oldest first.
+async fn marks(env: &OperatorEnv) -> Vec<String> {
+    env.list("ConfigMap", "mark").await.iter().map(|it| it["data"]["text"].as_str().unwrap().to_owned()).collect()
+}
+
+async fn wait_for_mark(env: &OperatorEnv, text: &str) -> Vec<String> {
+    eventually(text, async || {
+        let marks = marks(env).await;
+        if marks.iter().any(|it| it == text) { Ok(marks) } else { Err(format!("{marks:?}")) }
+    })
+    .await
 }
 
 /// Creates the Application `web` of the package `shop`, with these fields.

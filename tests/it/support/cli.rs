@@ -8,7 +8,7 @@ use super::{OperatorEnv, TestOperator, eventually};
 pub(crate) const SECURE: &str = "--secure-listen=127.0.0.1:0";
 const RBAC: &str = "apis/rbac.authorization.k8s.io/v1";
 
-/// An [`OperatorEnv`] with a kubeconfig. The operator sees the user as a ServiceAccount that may inspect the namespace.
+/// An [`OperatorEnv`] with a kubeconfig. The operator sees the user as a ServiceAccount that may inspect and run actions.
 pub(crate) struct TestCli {
     pub(crate) env: OperatorEnv,
     _api: AbortOnDropHandle<()>,
@@ -23,8 +23,12 @@ impl TestCli {
         std::fs::write(env.path("token"), token["status"]["token"].as_str().unwrap()).unwrap();
         let rule =
             json!({"apiGroups": ["deckhouse.io"], "resources": ["applications/inspect"], "verbs": ["get", "reveal"]});
+        let actions =
+            json!({"apiGroups": ["deckhouse.io"], "resources": ["applications/actions"], "verbs": ["create"]});
         let records = json!({"apiGroups": [""], "resources": ["secrets"], "verbs": ["list"]});
-        env.send("POST", RBAC, "roles", &json!({"metadata": metadata, "rules": [rule, records]})).await.unwrap();
+        env.send("POST", RBAC, "roles", &json!({"metadata": metadata, "rules": [rule, records, actions]}))
+            .await
+            .unwrap();
         let binding = json!({
             "metadata": metadata, "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "user"},
             "subjects": [{"kind": "ServiceAccount", "name": "user", "namespace": env.api.namespace()}],

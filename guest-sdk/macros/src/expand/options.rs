@@ -22,7 +22,6 @@ fn resolved(declaration: &Declaration) -> impl Iterator<Item = Resolved<'_>> {
             _ => return None,
         };
         let on_failure = match options.allow_failure.unwrap_or(declaration.allow_failure) {
-            _ if options.is_readiness => ("NotReady", "not-ready"),
             true => ("Ignore", "ignore"),
             false => ("Retry", "retry"),
         };

@@ -377,6 +377,7 @@ reasons! {
         HookNotSettled(Failed,
             "The hook's operations were not all applied, because of a timeout, a deletion or a suspension.")
             .fix("See the run record for the result of each operation."),
+        HookRateLimited(Failed, "A run waits for the rate limit that its hook declares."),
         HookNotYet(Failed, "A hook waits for something, and runs again after its delay."),
         HookOperationRefused(Failed, "An operation of the hook failed, and the later ones were skipped.")
             .fix("See the run record for the API server's error."),
@@ -386,6 +387,18 @@ reasons! {
         HookTrapped(Failed, "The hook hit a WebAssembly trap.").fix("Reproduce it with `barbless replay`."),
         HookWaitTimedOut(Failed, "A hook has answered \"not yet\" for longer than `spec.release.timeout`.")
             .fix("Provide what it waits for, or raise the timeout."),
+        ActionOutcomeUnknown(Failed, "The operator no longer knows the request, usually after a restart. It does not repeat it.")
+            .fix("Check `barbless runs` and the cluster before you run the action again."),
+        ActionStarted(Failed, "An Event that names an action and the user who has requested it."),
+        ActionUnavailable(Failed, "The application cannot run the action now.").fix("Run `barbless why`."),
+        BadParameters(Usage, "The parameters do not satisfy the schema of the action.")
+            .fix("`barbless run APPLICATION` lists the actions with their parameters."),
+        BudgetExceeded(Failed, "Hooks have used up the application's budget, so their work is delayed.")
+            .fix("Correct the hook that the message names, or raise the limit."),
+        DriftChecksLimited(Failed, "Objects of the release change so often that they are checked only every 10 seconds."),
+        NoSuchAction(NotFound, "Neither the package nor an attachment has this action.")
+            .fix("`barbless run APPLICATION` lists the actions."),
+        RolloutFailed(Failed, "Tells an `onFailure` hook that an applied revision is about to be rolled back automatically."),
     }
     "Errors that the SDK returns to a hook" {
         Base64Invalid(Failed, "The data of a Secret is not base64, or does not decode to UTF-8."),

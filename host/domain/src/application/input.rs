@@ -7,7 +7,7 @@ use barbless_api::crd::{ApplicationSpec, ApplicationStatus, DriftMode, Maintenan
 use serde_json::{Value, json};
 
 use super::{AnnotationRequests, Retention, status};
-use crate::attachment::AttachmentSpec;
+use crate::attachment::{self, AttachmentSpec};
 use crate::depends_on::DependencyStatus;
 use crate::drift::DriftPolicy;
 use crate::event::{Failure, Recorded, RefusedRequest};
@@ -56,6 +56,10 @@ pub struct Observed {
     pub scripts_digest: String,
     /// The revision that `spec.autoRollback` returns to.
     pub automatic_rollback: Option<u32>,
+    /// Why it does.
+    pub rollback_cause: String,
+    /// Whether the package is loaded only to run an action. The release is not reconciled.
+    pub is_for_action: bool,
     /// Whether the input was converted from a released type that lacks most fields. They are then read from the cluster.
     pub is_partial: bool,
 }
@@ -170,6 +174,17 @@ impl ApplicationInput {
     #[must_use]
     pub fn attachments(&self) -> AttachmentSpec {
         AttachmentSpec { scripts_digest: self.observed.scripts_digest.clone(), ..AttachmentSpec::from(&self.spec) }
+    }
+
+    /// Whether a `beforeApply` or `onFailure` hook of the active package is still wanted. A rollback precedes the change that
+    /// removes an attachment, and must not wait for its hooks.
+    #[must_use]
+    pub fn wants_revision_hook(&self, hook: &str) -> bool {
+        match attachment::owner(hook) {
+            None => !self.requests.skip_hooks.iter().any(|it| it == hook),
+            Some(owner) if attachment::is_required(owner) => true,
+            Some(owner) => self.attachments().parse().ok().is_none_or(|all| all.iter().any(|it| it.name == owner)),
+        }
     }
 
     /// `spec.resourceRequests`.

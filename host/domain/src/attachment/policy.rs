@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 
+use super::grant::AttachmentGrant;
 use super::{Attachment, Content, Extension, Resolved};
 use crate::event::Failure;
 use crate::grant::approval::{AWAITING_APPROVAL, Approval};
@@ -52,6 +53,7 @@ pub struct AttachmentPolicy {
     /// The rules that select the application's namespace.
     pub(crate) allowed_packages: Vec<AllowedPackages>,
     pub(crate) required: Vec<Extension>,
+    pub(crate) grants: Vec<AttachmentGrant>,
 }
 
 /// The attachments of one application, as an administrator approves them.
@@ -82,6 +84,18 @@ impl AttachmentPolicy {
     #[must_use]
     pub fn unrestricted() -> Self {
         Self { mode: AttachmentMode::Allowed, grants_any_permission: true, ..Self::default() }
+    }
+
+    /// The first entry of `attachmentGrants` for an attachment.
+    #[must_use]
+    pub fn grant_of(&self, attachment: &Resolved) -> AttachmentGrant {
+        self.grants.iter().find(|it| it.is_for(attachment)).cloned().unwrap_or_default()
+    }
+
+    /// Whether any attachment may send HTTP requests.
+    #[must_use]
+    pub fn grants_http(&self) -> bool {
+        self.grants.iter().any(|it| !it.http_hosts.is_empty())
     }
 
     /// Whether an approval could matter.

@@ -25,8 +25,8 @@ impl Scheduler {
         })
     }
 
-    /// What a person asks for takes the place of all that is under way. What hooks ask for waits at the tail, and with a
-    /// back-off if they keep asking.
+    /// What a person asks for takes the place of all that is under way. What hooks ask for waits at the tail, and for the
+    /// budget if they keep asking.
     pub(super) fn request_converge(&mut self, reason: Reason) {
         if reason == Reason::KubeConfigChanged {
             self.abandon();
@@ -37,11 +37,9 @@ impl Scheduler {
         }
         self.add(QueueId::MAIN, Position::Tail, vec![task]);
         if matches!(reason, Reason::GlobalValuesChanged | Reason::EnabledChanged) {
-            let (count, last) = self.restless;
-            let count = if self.now < last.after(limits::VALUES_QUIET) { count.saturating_add(1) } else { 1 };
-            self.restless = (count, self.now);
-            let start = self.now.after(self.backoff.wait(count.saturating_sub(limits::VALUES_LOOP), None));
-            if let Some(entry) = self.main_mut().iter_mut().last().filter(|_| count > limits::VALUES_LOOP) {
+            let start = self.converges.available_at().max(self.now);
+            self.converges.spend("", 1, start);
+            if let Some(entry) = self.main_mut().iter_mut().last() {
                 entry.not_before = start;
             }
         }

@@ -89,7 +89,7 @@ impl HookDeclaration {
             Trigger::Synchronization(names) => self.split(names, String::as_str, Trigger::Synchronization),
             Trigger::Events(changes) => self.split(changes, |it| &it.binding, Trigger::Events),
             Trigger::Schedule(ref name) => vec![(self.schedule_policy(name).0.to_owned(), trigger)],
-            Trigger::Lifecycle(_) | Trigger::Review(_) => vec![(self.queue.clone(), trigger)],
+            Trigger::Lifecycle(_) | Trigger::Review(_) | Trigger::Action(_) => vec![(self.queue.clone(), trigger)],
         }
     }
 
@@ -102,6 +102,7 @@ impl HookDeclaration {
             Trigger::Synchronization(names) => FailurePolicy::allowing(names.iter().all(may_fail)),
             Trigger::Events(changes) => FailurePolicy::allowing(changes.iter().map(|it| &it.binding).all(may_fail)),
             Trigger::Lifecycle(_) | Trigger::Review(_) => FailurePolicy::Retry,
+            Trigger::Action(_) => FailurePolicy::Ignore,
         }
     }
 

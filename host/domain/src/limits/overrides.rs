@@ -49,6 +49,14 @@ pub enum Limit {
     CompilerMemory,
     /// [`LimitOverrides::snapshot_bytes`]
     SnapshotMemory,
+    /// Runs of one application for schedules, events and actions.
+    RunsPerMinute,
+    /// Operations of all hooks of one application.
+    OperationsPerMinute,
+    /// Reconciliations that the hooks of one application cause by changing values.
+    ReconciliationsPerMinute,
+    /// Bytes that the hooks of one application add to the operator's log.
+    LogSizePerMinute,
 }
 
 #[derive(Clone, Copy)]
@@ -77,6 +85,10 @@ impl Limit {
         Self::CompilerWallTime,
         Self::CompilerMemory,
         Self::SnapshotMemory,
+        Self::RunsPerMinute,
+        Self::OperationsPerMinute,
+        Self::ReconciliationsPerMinute,
+        Self::LogSizePerMinute,
     ];
 
     /// Key, unit, lowest and highest value. The lowest values reject a forgotten unit, as in `memory: 128`.
@@ -98,6 +110,10 @@ impl Limit {
             Self::CompilerWallTime => ("compilerWallTime", Unit::Milliseconds, 1000, HOUR_MS),
             Self::CompilerMemory => ("compilerMemory", Unit::Bytes, 256 * MIB, 65_536 * MIB),
             Self::SnapshotMemory => ("snapshotMemory", Unit::Bytes, MIB, 65_536 * MIB),
+            Self::RunsPerMinute => ("runsPerMinute", Unit::Count, 1, 1_000_000),
+            Self::OperationsPerMinute => ("operationsPerMinute", Unit::Count, 1, 1_000_000),
+            Self::ReconciliationsPerMinute => ("reconciliationsPerMinute", Unit::Count, 1, 1_000_000),
+            Self::LogSizePerMinute => ("logSizePerMinute", Unit::Bytes, 1024, 1024 * MIB),
         }
     }
 
@@ -163,7 +179,11 @@ impl Limit {
             Self::CompilerCpuTime => limits.compile_cpu_s = value.div_ceil(1000),
             Self::CompilerWallTime => limits.compile_wall_ms = value,
             Self::CompilerMemory => limits.compile_memory_bytes = value,
-            Self::SnapshotMemory => {}
+            Self::SnapshotMemory
+            | Self::RunsPerMinute
+            | Self::OperationsPerMinute
+            | Self::ReconciliationsPerMinute
+            | Self::LogSizePerMinute => {}
         }
     }
 }
@@ -248,6 +268,10 @@ impl LimitOverrides {
     #[must_use]
     pub fn snapshot_bytes(&self) -> u64 {
         self.0.get(&Limit::SnapshotMemory).copied().unwrap_or(256 * MIB)
+    }
+
+    pub(crate) fn get(&self, limit: Limit) -> Option<u64> {
+        self.0.get(&limit).copied()
     }
 
     /// The limits that result.

@@ -4,6 +4,7 @@ use super::App;
 use super::hooks::{NOT_SYNCHRONISED, not_synchronised};
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 use crate::application::ApplicationInput;
+use crate::budget::Resource;
 use crate::effect::{Cause, Effect};
 use crate::event::Failure;
 use crate::hook::{Stage, Trigger};
@@ -11,16 +12,18 @@ use crate::limits;
 use crate::queue::{Ticket, Time};
 
 /// What a task does next.
-enum Act {
+pub(super) enum Act {
     Do(Box<Effect>),
     Become(Task),
+    /// Becomes a task, and lets others go first.
+    Defer(Task, Vec<Task>),
     StopHookRuns(Task),
     Fail(Failure),
     Finish,
 }
 
 impl Act {
-    fn effect(effect: Effect) -> Self {
+    pub(super) fn effect(effect: Effect) -> Self {
         Self::Do(Box::new(effect))
     }
 }
@@ -36,6 +39,9 @@ impl App {
         self.pump_postponed(now, out);
         // The lifecycle first: a hook that it waits for may have a run of its own waiting already, and would never be free.
         while self.pump_lifecycle(now, out) {}
+        if self.refill(now, out) {
+            while self.pump_lifecycle(now, out) {}
+        }
         self.pump_hooks(now, out);
         while self.pump_lifecycle(now, out) {
             self.pump_hooks(now, out);
@@ -53,6 +59,9 @@ impl App {
         let Some(head) = self.lifecycle.due(now) else { return false };
         let attempt = head.failures.saturating_add(1);
         let task = head.task.clone();
+        if self.next_lifecycle_run_at() > now && self.is_exhausted(Resource::Operations, now, out) {
+            return false;
+        }
         match self.next_act(&task, attempt) {
             Act::Do(effect) => {
                 if let Effect::RunHook { hook, .. } = effect.as_ref() {
@@ -68,6 +77,11 @@ impl App {
                 if let Some(head) = self.lifecycle.head_mut() {
                     head.task = next;
                 }
+                true
+            }
+            Act::Defer(next, first) => {
+                self.become_task(next);
+                self.put_first(first, now);
                 true
             }
             Act::StopHookRuns(next) => {
@@ -114,7 +128,9 @@ impl App {
             Task::Enable(at) => self.enable_act(*at, attempt),
             Task::Run { at, applies, changed } => self.run_act(*at, *applies, *changed, attempt),
             Task::Disable(at) => self.disable_act(*at, attempt),
-            Task::Rollback(at) => self.rollback_act(*at),
+            Task::Rollback(at) => self.rollback_act(*at, attempt),
+            Task::StartBindings => Act::effect(Effect::StartBindings { ticket: self.ticket() }),
+            Task::ReportFailure(at) => self.report_act(at),
             Task::GlobalHook(stage, index) => self.stage_act(*stage, *index, attempt).unwrap_or(Act::Finish),
             Task::CheckDrift => Act::effect(self.drift_effect()),
             Task::Remove { step, at } => self.remove_act(*step, *at, attempt),
@@ -134,7 +150,7 @@ impl App {
 
     fn enable_act(&mut self, at: EnableAt, attempt: u32) -> Act {
         match at {
-            EnableAt::Bindings if self.bindings => {
+            EnableAt::Bindings if self.bindings && !self.are_bindings_outdated => {
                 // An earlier reconciliation may have been stopped between the two.
                 if !self.synchronised {
                     self.enqueue_synchronization(Time::default());
@@ -178,6 +194,11 @@ impl App {
                 let take_over = self.input().is_some_and(|input| input.requests.take_over);
                 Act::effect(Effect::Render { ticket: self.ticket(), maintenance, take_over })
             }
+            RunAt::Admit => Act::effect(Effect::Admit { ticket: self.ticket(), rollback: None }),
+            RunAt::BeforeApply(index) => self.stage_act(Stage::BeforeApply, index, attempt).unwrap_or_else(|| {
+                self.facts.applying();
+                Act::Become(Task::Run { at: RunAt::Apply, applies, changed })
+            }),
             RunAt::Apply => {
                 self.release = true;
                 self.facts.tracking = None;
@@ -199,8 +220,15 @@ impl App {
         }
     }
 
-    fn rollback_act(&mut self, at: RollbackAt) -> Act {
+    fn rollback_act(&mut self, at: RollbackAt, attempt: u32) -> Act {
         match at {
+            RollbackAt::Prepare(revision) => self.prepare_rollback(revision),
+            RollbackAt::Admit(revision) => {
+                Act::effect(Effect::Admit { ticket: self.ticket(), rollback: Some(revision) })
+            }
+            RollbackAt::BeforeApply(revision, index) => self
+                .stage_act(Stage::BeforeApply, index, attempt)
+                .unwrap_or(Act::Become(Task::Rollback(RollbackAt::Apply(revision)))),
             RollbackAt::Pin => Act::effect(Effect::PinRollback { ticket: self.ticket() }),
             RollbackAt::Apply(revision) => {
                 self.facts.applying();
@@ -319,16 +347,18 @@ impl App {
         stages.into_iter().flat_map(|stage| self.hooks_at(stage)).any(|hook| !self.is_skipped(&hook))
     }
 
-    fn stage_act(&mut self, stage: Stage, index: usize, attempt: u32) -> Option<Act> {
+    pub(super) fn stage_act(&mut self, stage: Stage, index: usize, attempt: u32) -> Option<Act> {
         let hook = self.hooks_at(stage).into_iter().nth(index)?;
         let done = stage == Stage::OnStartup && self.started_hooks.contains(&hook);
-        if (done || self.is_skipped(&hook))
+        let is_detached = matches!(stage, Stage::BeforeApply | Stage::OnFailure) && self.is_detached(&hook);
+        if (done || is_detached || self.is_skipped(&hook))
             && let Some(head) = self.lifecycle.head()
         {
             return Some(Act::Become(head.task.past_hook()));
         }
         // What is to be removed does not wait for a snapshot: a delete hook is told that it cannot be had.
-        let removes = matches!(stage, Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm);
+        // Nor does the report of a failure.
+        let removes = matches!(stage, Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm | Stage::OnFailure);
         if let Some((binding, why)) = self.degraded(&hook).filter(|_| !removes) {
             let message = not_synchronised(&hook, binding, why);
             let hint = "the hook runs as soon as the snapshot is in sync again";

@@ -30,13 +30,26 @@ impl App {
             self.drift_answered(answer, now, out);
             return;
         }
+        if let Task::ReportFailure(at) = &task
+            && answer != Answer::ApprovalCleared
+        {
+            self.report_answered(at, &answer, now, out);
+            return;
+        }
         if let Answer::Refused(failure) = answer {
             self.refused(&task, failure, now);
             return;
         }
         if let Some(mut failure) = failure_of(&answer) {
             if !self.skip_hopeless_delete_hook(&task, &failure, out) && !self.wait_for_hook(&mut failure, now, out) {
+                let reason = failure.reason.clone();
                 self.task_failed(&task, failure, now);
+                if matches!(
+                    task,
+                    Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. } | Task::Rollback(RollbackAt::Apply(_))
+                ) {
+                    self.report_failure(Some(reason), now);
+                }
             }
             return;
         }
@@ -48,7 +61,7 @@ impl App {
         }
         if matches!(answer, Answer::Rendered(_)) && self.detects_drift() {
             // The rules may have changed.
-            self.objects_touched(now);
+            self.objects_touched(now, out);
         }
         if let Answer::Rendered(rendered) = &answer
             && matches!(self.needed(rendered), Needed::Apply)
@@ -63,8 +76,9 @@ impl App {
                 self.become_task(Task::Disable(DisableAt::Stop));
             }
             // The step itself is still to be done.
-            (_, Answer::Persisted(_) | Answer::Registered(_) | Answer::ApprovalCleared) | (Task::CheckDrift, _) => {}
-            (Task::Deploy { .. }, _) => {
+            (_, Answer::Persisted(_) | Answer::Registered(_) | Answer::ApprovalCleared)
+            | (Task::CheckDrift | Task::ReportFailure(_), _) => {}
+            (Task::Deploy { .. } | Task::StartBindings, _) => {
                 self.lifecycle.pop();
             }
             (Task::Load { version }, Answer::Loaded(loaded)) => {
@@ -92,7 +106,10 @@ impl App {
                     self.begin_reconciliation(now);
                 }
             }
-            (Task::Configure, _) => {
+            (Task::Configure, answer) => {
+                if let Answer::Bound(hooks) = answer {
+                    self.rebind(hooks);
+                }
                 self.lifecycle.pop();
                 self.facts.settings_are_valid();
             }
@@ -100,13 +117,31 @@ impl App {
                 self.enqueue_synchronization(now);
                 self.become_task(Task::Enable(EnableAt::Synchronization));
             }
-            (task @ (Task::Enable(EnableAt::Startup(_)) | Task::GlobalHook(..)), _) => {
-                self.become_task(task.past_hook())
+            (
+                task @ (Task::Enable(EnableAt::Startup(_))
+                | Task::GlobalHook(..)
+                | Task::Rollback(RollbackAt::BeforeApply(..))),
+                _,
+            ) => self.become_task(task.past_hook()),
+            (Task::Run { at, applies, changed }, answer) => {
+                self.run_answered(at, applies, changed, &answer);
+                // An earlier process may have ended before it reported the failure.
+                if matches!(&answer, Answer::Rendered(it) if it.released.as_ref().is_some_and(|last| !last.deployed)) {
+                    self.report_failure(None, now);
+                }
             }
-            (Task::Run { at, applies, changed }, answer) => self.run_answered(at, applies, changed, &answer),
+            (Task::Rollback(RollbackAt::Apply(revision)), Answer::NeedsPackage(version)) => {
+                self.load_for_rollback(revision, version, now)
+            }
+            (Task::Rollback(RollbackAt::Admit(revision)), Answer::Revision(_)) => {
+                self.become_task(Task::Rollback(RollbackAt::BeforeApply(revision, 0)))
+            }
+            (Task::Rollback(RollbackAt::Admit(revision)), _) => {
+                self.become_task(Task::Rollback(RollbackAt::Apply(revision)))
+            }
             (Task::Rollback(RollbackAt::Pin), Answer::Revision(revision)) => {
                 self.rollback = Some(revision);
-                self.become_task(Task::Rollback(RollbackAt::Apply(revision)));
+                self.become_task(Task::Rollback(self.first_rollback_step(revision)));
             }
             (Task::Rollback(RollbackAt::Apply(revision)), _) => {
                 self.release = true;
@@ -131,7 +166,7 @@ impl App {
                 Task::Load { .. }
                 | Task::Requirements
                 | Task::Enable(EnableAt::Synchronization | EnableAt::Schedules | EnableAt::Webhooks)
-                | Task::Rollback(RollbackAt::Pin),
+                | Task::Rollback(RollbackAt::Pin | RollbackAt::Prepare(_)),
                 answer,
             ) => {
                 let message = format!("unexpected response {answer:?}");
@@ -157,11 +192,14 @@ impl App {
     fn run_answered(&mut self, at: RunAt, applies: u32, changed: bool, answer: &Answer) {
         let next = match (at, answer) {
             (RunAt::Before(index), _) => Task::Run { at: RunAt::Before(index + 1), applies, changed },
+            (RunAt::Admit, _) => Task::Run { at: RunAt::BeforeApply(0), applies, changed },
+            (RunAt::BeforeApply(index), _) => Task::Run { at: RunAt::BeforeApply(index + 1), applies, changed },
             (RunAt::Render, Answer::Rendered(rendered)) => match self.needed(rendered) {
                 Needed::Apply if self.defers_apply(rendered) => {
                     self.facts.is_change_pending = true;
                     Task::Run { at: RunAt::Before(0), applies: 0, changed: false }
                 }
+                Needed::Apply if self.runs_before_apply(rendered) => Task::Run { at: RunAt::Admit, applies, changed },
                 Needed::Apply => {
                     self.facts.applying();
                     Task::Run { at: RunAt::Apply, applies, changed }
@@ -275,13 +313,18 @@ impl App {
         let ended_well = !matches!(answer, Answer::Failed(_) | Answer::Refused(_) | Answer::Cancelled);
         match task {
             Task::Enable(EnableAt::Bindings)
+            | Task::StartBindings
             | Task::Disable(DisableAt::Bindings)
             | Task::Remove { at: RemoveAt::Bindings, .. } => {
                 // Whatever was known of their snapshots was about others; what is wrong with these is told after this.
-                if !ended_well {
+                if !ended_well || self.are_bindings_outdated {
                     self.no_bindings();
                 }
+                if ended_well {
+                    self.finish_rebinding();
+                }
                 self.bindings = ended_well;
+                self.are_bindings_for_rollback = *task == Task::StartBindings && !self.is_for_action();
                 self.synchronised = false;
             }
             Task::Enable(EnableAt::Startup(index)) if ended_well => {
@@ -333,6 +376,9 @@ impl App {
 
     pub(super) fn task_failed(&mut self, task: &Task, mut failure: Failure, now: Time) {
         self.postponement.task_failed();
+        if self.fail_rollback_instead(task, &failure, now) {
+            return;
+        }
         if self.postpone_suspension(task, &failure, now) || self.await_approval(task, &failure, now) {
             return;
         }
@@ -367,6 +413,7 @@ impl App {
         let restart = match task {
             Task::Enable(EnableAt::Startup(_)) => Task::Enable(EnableAt::Startup(0)),
             Task::Run { .. } => Task::Run { at: RunAt::Before(0), applies: 0, changed: false },
+            Task::Rollback(at) => Task::Rollback(at.pending_revision().map_or(*at, |it| self.first_rollback_step(it))),
             Task::Disable(DisableAt::Before(_)) => Task::Disable(DisableAt::Before(0)),
             // The hooks get another chance to remove what holds the objects.
             Task::Disable(DisableAt::After(_) | DisableAt::Gone) => Task::Disable(DisableAt::After(0)),

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use super::{App, Task};
+use crate::effect::Effect;
 use crate::queue::{Position, Time};
+use crate::status::throttled::Throttle;
 
 /// From a change that a watch reports to the check, so that one `kubectl delete` of many objects is one check.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -21,7 +23,7 @@ pub(super) struct Alerts {
 }
 
 impl App {
-    pub(super) fn objects_touched(&mut self, now: Time) {
+    pub(super) fn objects_touched(&mut self, now: Time, out: &mut Vec<Effect>) {
         let Alerts { due, refilled } = &mut self.drift_alerts;
         let due = *due.get_or_insert_with(|| {
             *refilled = now.max(*refilled).after(INTERVAL);
@@ -29,6 +31,9 @@ impl App {
             now.after(owed.max(SETTLE))
         });
         self.next_drift = self.next_drift.map(|at| at.min(due));
+        if self.next_drift.is_some_and(|at| at > now.after(SETTLE)) {
+            self.report_delay(Throttle::DriftChecks, Vec::new(), due, out);
+        }
     }
 
     /// Regular checks are spread by the name of the application.

@@ -1,6 +1,6 @@
 //! A rollback that fails. It is retried ahead of every other change, so its failure must say what it is and how to end it.
 
-use super::{App, RollbackAt, Task};
+use super::{App, Task};
 use crate::approval::APPROVAL_REQUIRED;
 use crate::event::Failure;
 use crate::request::ROLLBACK_TO;
@@ -8,11 +8,12 @@ use crate::request::ROLLBACK_TO;
 impl App {
     /// Names the rollback in the failure of its task. Other failures stay as they are.
     pub(super) fn name_rollback(&self, task: &Task, failure: Failure) -> Failure {
-        let Task::Rollback(RollbackAt::Apply(revision)) = task else { return failure };
+        let Task::Rollback(at) = task else { return failure };
+        let Some(revision) = at.pending_revision() else { return failure };
         if failure.reason == APPROVAL_REQUIRED {
             return failure;
         }
-        let is_automatic = self.intent().is_rollback_automatic(*revision);
+        let is_automatic = self.intent().is_rollback_automatic(revision);
         let kind = if is_automatic { "automatic rollback" } else { "rollback" };
         let remedy = if is_automatic {
             "change spec.packageVersion".to_owned()

@@ -67,6 +67,6 @@ impl App {
     }
 
     pub(super) fn are_hooks_held(&self) -> bool {
-        *self.paused || self.frozen().is_some()
+        *self.paused || self.frozen().is_some() || self.is_rebinding()
     }
 }

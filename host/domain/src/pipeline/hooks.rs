@@ -12,6 +12,7 @@ use crate::limits;
 use crate::queue::{Entry, OnFailure, Queue, Time};
 use crate::reason::Code;
 use crate::status::Condition;
+use crate::status::throttled::Throttle;
 
 /// Reason of a failure for want of a snapshot.
 pub const NOT_SYNCHRONISED: &str = Code::BindingNotSynchronised.as_str();
@@ -43,7 +44,7 @@ fn looked() {
 
 impl App {
     pub(super) fn hook_due(&mut self, hook: &str, trigger: Trigger, now: Time) {
-        if !self.bindings {
+        if !self.bindings || self.are_bindings_for_rollback {
             return;
         }
         if self.is_skipped(hook) {
@@ -113,7 +114,7 @@ impl App {
     }
 
     /// One dirty flag for each hook and kind of trigger: what waits already takes the new changes along.
-    fn enqueue_hook(&mut self, queue: String, task: HookTask, start: Time) {
+    pub(super) fn enqueue_hook(&mut self, queue: String, task: HookTask, start: Time) {
         let on_failure =
             if self.id.is_module() { OnFailure::Block } else { OnFailure::BlockUntil(limits::BREAKER_FAILURES) };
         let queue = self.hooks.entry(queue).or_insert_with(|| Queue::new(self.intervals.hooks, on_failure));
@@ -134,11 +135,13 @@ impl App {
 
     pub(super) fn pump_hooks(&mut self, now: Time, out: &mut Vec<Effect>) {
         let idle = self.hooks.iter().filter(|(_, queue)| queue.is_idle());
-        let names: Vec<String> = idle.map(|(name, _)| name.clone()).collect();
+        let mut names: Vec<String> = idle.map(|(name, _)| name.clone()).collect();
         if names.is_empty() || self.are_hooks_held() {
             return;
         }
         let mut busy = self.busy();
+        // The queues share the budget, so the run that has waited longest is first.
+        names.sort_by_cached_key(|name| self.hooks.get(name).and_then(|queue| self.picks_at(queue, &busy)));
         for name in names {
             while let Some(task) = self.pick_hook(&name, &busy, now) {
                 // A repetition has waited for its pause already.
@@ -150,8 +153,16 @@ impl App {
                         if let Some(head) = self.hooks.get_mut(&name).and_then(Queue::head_mut) {
                             head.not_before = next;
                         }
+                        self.report_delay(Throttle::RateLimit, vec![task.hook], next, out);
                         continue;
                     }
+                }
+                if self.delays_run(now, out) {
+                    return;
+                }
+                // There are only as many first synchronization runs as there are bindings.
+                if repeats || !matches!(task.trigger, Trigger::Synchronization(_)) {
+                    self.budget.runs.spend(&task.hook, 1, now);
                 }
                 busy.running.insert(task.hook.clone());
                 self.start_hook(&name, task, now, out);
@@ -202,7 +213,7 @@ impl App {
     fn is_free(&self, task: &HookTask, busy: &Busy) -> bool {
         looked();
         let early = matches!(task.trigger, Trigger::Events(_)) && busy.synchronising.contains(&task.hook);
-        !early && !busy.running.contains(&task.hook) && !self.lacks_snapshot(task)
+        !early && !busy.running.contains(&task.hook) && !self.lacks_snapshot(task) && !self.is_behind_action(task)
     }
 
     /// Whether a task waits for a snapshot. It lets others pass even if it has failed: a run that is under way when a snapshot
@@ -221,10 +232,13 @@ impl App {
         let mut idle = self.hooks.values().filter(|queue| queue.is_idle()).peekable();
         idle.peek().filter(|_| !self.are_hooks_held())?;
         let busy = self.busy();
-        idle.filter_map(|queue| {
-            queue.picks_at_passing(|task| self.is_free(task, &busy), |task| self.lacks_snapshot(task))
-        })
-        .min()
+        let due = idle.filter_map(|queue| self.picks_at(queue, &busy)).min()?;
+        // A delay has to be reported when it begins.
+        Some(if self.is_run_delay_reported() { due.max(self.budget.next_run_at()) } else { due })
+    }
+
+    fn picks_at(&self, queue: &Queue<HookTask>, busy: &Busy) -> Option<Time> {
+        queue.picks_at_passing(|task| self.is_free(task, busy), |task| self.lacks_snapshot(task))
     }
 
     /// Whether an operator wants a hook not to run.
@@ -300,6 +314,7 @@ impl App {
 
     pub(super) fn enqueue_synchronization(&mut self, now: Time) {
         self.synchronised = true;
+        self.are_bindings_for_rollback = false;
         let hooks = self.loaded.as_ref().map(|loaded| loaded.hooks.clone()).unwrap_or_default();
         let mut ordered: Vec<&HookDeclaration> = hooks.iter().collect();
         ordered.sort_by(|a, b| a.name.cmp(&b.name));
@@ -337,6 +352,9 @@ impl App {
         let awaited = head.task.awaited;
         let trigger = head.task.trigger.clone();
         let dropped = head.cancelled;
+        if let Trigger::Action(call) = &trigger {
+            return self.action_answered(&call.id, answer, now, out);
+        }
         let skipped = self.is_skipped(&hook);
         let policy = self.declaration(&hook).map_or(FailurePolicy::Retry, |it| it.on_failure(&trigger));
         if policy == FailurePolicy::NotReady && !dropped {
@@ -350,7 +368,7 @@ impl App {
             }
             Some(_) if skipped => {
                 queue.pop();
-                self.missed.insert(hook);
+                self.missed.insert(hook.clone());
             }
             Some(failure) => {
                 let allowed = policy != FailurePolicy::Retry;
@@ -391,7 +409,7 @@ impl App {
         let read_later =
             awaited || (!self.postponement.is_retrying() && self.lifecycle.iter().skip(1).any(will_render));
         if values_changed && (!read_later || self.id.is_global()) {
-            self.reschedule(Cause::HookValuesChanged, now, out);
+            self.reconcile_values(&hook, now, out);
         }
     }
 }

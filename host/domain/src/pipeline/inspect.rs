@@ -76,6 +76,8 @@ fn name_of(task: &Task) -> &'static str {
         Task::Rollback(_) => "Rollback",
         Task::GlobalHook(..) => "GlobalHookRun",
         Task::CheckDrift => "CheckDrift",
+        Task::StartBindings => "Enable",
+        Task::ReportFailure(_) => "ReportFailure",
         Task::Remove { .. } => "Remove",
     }
 }

@@ -4,7 +4,7 @@ use super::App;
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 use crate::effect::{Cause, Effect};
 use crate::event::Failure;
-use crate::limits;
+
 use crate::queue::Time;
 use crate::reason::Code;
 use crate::status::Condition;
@@ -18,7 +18,6 @@ impl App {
     pub(super) fn push_update(&mut self, now: Time) {
         let Some(input) = self.input.as_ref() else { return };
         let version = input.version().to_owned();
-        self.values_loop = 0;
         self.candidate = None;
         if self.facts.target.replace(version.clone()).as_ref() != Some(&version) {
             self.facts.unapproved = None;
@@ -26,14 +25,16 @@ impl App {
         self.push(Task::Deploy { version: version.clone() }, now);
         self.push(Task::Load { version }, now);
         self.push(Task::Switch(SwitchAt::Stop), now);
-        // Those of modules are the business of their scheduler.
-        if !self.id.is_module() {
+        if self.is_for_action() {
+            self.push(Task::StartBindings, now);
+        } else if !self.id.is_module() {
+            // Those of modules are the business of their scheduler.
             self.push(Task::Requirements, now);
         }
     }
 
     pub(super) fn reschedule(&mut self, cause: Cause, now: Time, out: &mut Vec<Effect>) {
-        if self.id.is_module() && self.defers(cause, out) {
+        if self.is_for_action() || (self.id.is_module() && self.defers(cause, out)) {
             return;
         }
         // An update ends in a reconciliation of its own, which reads the newest settings.
@@ -43,24 +44,11 @@ impl App {
             }
             return;
         }
-        let mut start = now;
-        if cause == Cause::HookValuesChanged {
-            if self.values_changed.after(limits::VALUES_QUIET) <= now {
-                self.values_loop = 0;
-            }
-            self.values_changed = now;
-            self.values_loop = self.values_loop.saturating_add(1);
-            if let Some(over) = self.values_loop.checked_sub(limits::VALUES_LOOP).filter(|over| *over > 0) {
-                start = now.after(self.intervals.lifecycle.wait(over, None));
-            }
-        } else if cause != Cause::DriftDetected {
-            self.values_loop = 0;
-        }
         if cause == Cause::SettingsChanged && self.facts.configured == Condition::True {
             self.facts.configured = Condition::no(Code::SettingsChanged.as_str(), "the settings are not applied yet");
         }
         self.interrupt(cause, out);
-        self.begin_reconciliation(start);
+        self.begin_reconciliation(now);
     }
 
     pub(super) fn begin_reconciliation(&mut self, start: Time) {
@@ -89,9 +77,16 @@ impl App {
         }
         // The next render shows whether anything is left to wait for.
         self.facts.is_change_pending = false;
+        // The hooks of the rollback get a deadline of their own.
+        if !self.lifecycle.iter().any(|it| matches!(it.task, Task::ReportFailure(_))) {
+            self.facts.waiting = None;
+        }
         let update = self.loaded.is_none() || self.updating();
-        self.stop_lifecycle(Cause::RollbackRequested, |_| false, out);
-        self.push(Task::Rollback(if revision == 0 { RollbackAt::Pin } else { RollbackAt::Apply(revision) }), now);
+        self.stop_lifecycle(Cause::RollbackRequested, |task| matches!(task, Task::ReportFailure(_)), out);
+        self.push(
+            Task::Rollback(if revision == 0 { RollbackAt::Pin } else { self.first_rollback_step(revision) }),
+            now,
+        );
         self.begin_again(update, now);
     }
 
@@ -128,7 +123,7 @@ impl App {
     /// The request for a rollback is gone before it was done: the release becomes again what the package renders.
     pub(super) fn withdraw_rollback(&mut self, now: Time, out: &mut Vec<Effect>) {
         let update = self.loaded.is_none() || self.updating();
-        self.stop_lifecycle(Cause::RollbackWithdrawn, |_| false, out);
+        self.stop_lifecycle(Cause::RollbackWithdrawn, |task| matches!(task, Task::ReportFailure(_)), out);
         self.begin_again(update, now);
     }
 
@@ -193,7 +188,11 @@ impl App {
     /// Stops what the lifecycle queue is doing, apart from a suspension and a rollback: half a removal is no state to
     /// build on, and an operator who wants another revision wants it whatever else changes.
     pub(super) fn interrupt(&mut self, cause: Cause, out: &mut Vec<Effect>) {
-        self.stop_lifecycle(cause, |task| matches!(task, Task::Disable(_) | Task::Rollback(_)), out);
+        self.stop_lifecycle(
+            cause,
+            |task| matches!(task, Task::Disable(_) | Task::Rollback(_) | Task::ReportFailure(_)),
+            out,
+        );
     }
 
     fn stop_lifecycle(&mut self, cause: Cause, stays: fn(&Task) -> bool, out: &mut Vec<Effect>) {

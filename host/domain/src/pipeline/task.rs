@@ -87,6 +87,12 @@ pub enum Task {
     Rollback(RollbackAt),
     /// One global hook of a stage, by index.
     GlobalHook(Stage, usize),
+    /// Internal. Start the bindings for hooks that run outside a reconciliation.
+    #[doc(hidden)]
+    StartBindings,
+    /// Internal. Run the `onFailure` hooks, if the last revision has failed and they have not run for it.
+    #[doc(hidden)]
+    ReportFailure(ReportAt),
     /// Look for missing objects.
     CheckDrift,
     /// Deletion.
@@ -103,6 +109,10 @@ impl Task {
     pub(super) fn stage(&self) -> Option<(Stage, usize)> {
         match *self {
             Self::GlobalHook(stage, index) => Some((stage, index)),
+            Self::Run { at: RunAt::BeforeApply(index), .. } | Self::Rollback(RollbackAt::BeforeApply(_, index)) => {
+                Some((Stage::BeforeApply, index))
+            }
+            Self::ReportFailure(ReportAt::Hooks(_, index)) => Some((Stage::OnFailure, index)),
             Self::Enable(EnableAt::Startup(index)) => Some((Stage::OnStartup, index)),
             Self::Run { at: RunAt::Before(index), .. } => Some((Stage::BeforeHelm, index)),
             Self::Run { at: RunAt::After(index), .. } => Some((Stage::AfterHelm, index)),
@@ -123,7 +133,9 @@ impl Task {
         let mut task = self.clone();
         match &mut task {
             Self::Enable(EnableAt::Startup(index))
-            | Self::Run { at: RunAt::Before(index) | RunAt::After(index), .. }
+            | Self::Run { at: RunAt::Before(index) | RunAt::BeforeApply(index) | RunAt::After(index), .. }
+            | Self::Rollback(RollbackAt::BeforeApply(_, index))
+            | Self::ReportFailure(ReportAt::Hooks(_, index))
             | Self::Disable(DisableAt::Before(index) | DisableAt::After(index))
             | Self::Remove { at: RemoveAt::Act(index), .. } => *index = index.saturating_add(1),
             Self::GlobalHook(_, index) => *index = usize::MAX,
@@ -166,6 +178,12 @@ pub enum RunAt {
     Before(usize),
     /// Rendering.
     Render,
+    /// Internal. The plan passes the gate before its hooks run.
+    #[doc(hidden)]
+    Admit,
+    /// Internal. beforeApply hooks, by index.
+    #[doc(hidden)]
+    BeforeApply(usize),
     /// Applying.
     Apply,
     /// Making the objects of this revision again what they were, because a rollback to it holds.
@@ -202,10 +220,44 @@ pub enum DisableAt {
 pub enum RollbackAt {
     /// The number of "the revision before the last" is found out and written down.
     Pin,
+    /// Internal. What the hooks of a rollback to this revision need is queued.
+    #[doc(hidden)]
+    Prepare(u32),
+    /// Internal. The plan passes the gate before its hooks run.
+    #[doc(hidden)]
+    Admit(u32),
+    /// Internal. beforeApply hooks, by revision and index.
+    #[doc(hidden)]
+    BeforeApply(u32, usize),
     /// The objects become those of this revision.
     Apply(u32),
     /// The request for this revision is taken off the `Application`.
     Settle(u32),
+}
+
+impl RollbackAt {
+    /// The revision whose objects are yet to be restored, once it is known.
+    pub(super) fn pending_revision(self) -> Option<u32> {
+        match self {
+            Self::Prepare(revision)
+            | Self::Admit(revision)
+            | Self::BeforeApply(revision, _)
+            | Self::Apply(revision) => Some(revision),
+            Self::Pin | Self::Settle(_) => None,
+        }
+    }
+}
+
+/// How far the report of a failed revision has come.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq)]
+pub enum ReportAt {
+    /// The release records are read. It has the reason code of the attempt, if this process has just made one.
+    Find(Option<String>),
+    /// onFailure hooks, by revision and index.
+    Hooks(u32, usize),
+    /// The record of this revision is marked as reported.
+    Mark(u32),
 }
 
 /// How far a step of [`Task::Remove`] has come.

@@ -11,16 +11,19 @@ use serde_json::json;
 
 use super::*;
 use crate::event::{Desired, Failure, Released, Rendered};
-use crate::fixtures::{at, desired, hook, objects, released};
+use crate::fixtures::{at, desired, hook, objects, released, schedule};
 use crate::hook::{Binding, Change, WatchEventType};
 use crate::limits;
 use crate::status::Status;
 
+mod actions;
+mod budget;
 mod depends_on;
 mod drift;
 mod hooks;
 mod input;
 mod policies;
+mod revision_hooks;
 mod rollback;
 mod rollout;
 mod suspension;
@@ -122,7 +125,7 @@ impl World {
             Effect::PersistSuspension { step, .. } => Answer::Persisted(*step),
             Effect::CheckDrift { .. } => Answer::Missing(0),
             Effect::ClearApproval { .. } => Answer::ApprovalCleared,
-            Effect::PinRollback { .. } => Answer::Revision(1),
+            Effect::PinRollback { .. } | Effect::Admit { .. } | Effect::FindFailure { .. } => Answer::Revision(1),
             Effect::Rollback { revision, .. } => match self.released.take() {
                 None => Answer::Refused(Failure::new("NoSuchRevision", "there is no release")),
                 Some(last) => {
@@ -563,6 +566,8 @@ enum Move {
     Drift,
     Retry(u8),
     Rollback(Option<u32>),
+    Action(u8),
+    Rebind(usize),
     Wait,
     Delete,
 }
@@ -582,6 +587,8 @@ fn moves() -> impl Strategy<Value = Vec<Move>> {
         1 => Just(Move::Drift),
         1 => any::<u8>().prop_map(Move::Retry),
         1 => proptest::option::of(0u32..3).prop_map(Move::Rollback),
+        1 => (0u8..4).prop_map(Move::Action),
+        2 => any::<usize>().prop_map(Move::Rebind),
         2 => Just(Move::Wait),
         1 => Just(Move::Delete),
     ];
@@ -638,6 +645,15 @@ fn play(world: &mut World, wanted: &mut Desired, play: Move) {
             world.now = world.now.after(std::time::Duration::from_secs(7));
             world.send(Event::Tick);
         }
+        Move::Action(id) => actions::request(world, &id.to_string()),
+        Move::Rebind(index) => finish(world, index, |world, effect| match effect {
+            Effect::Configure { .. } => {
+                let mut hooks = world.hooks.clone();
+                hooks[0].bindings.extend([Binding::FromSettings, schedule(&world.seen.len().to_string(), "* * * * *")]);
+                Answer::Bound(hooks)
+            }
+            other => world.answer_of(other),
+        }),
         Move::Delete => wanted.deleting = true,
     }
 }
@@ -647,8 +663,13 @@ proptest! {
 
     /// Whatever happens: no deadlock, no lost event, every effect answered, and a deletion ends when the ports succeed.
     #[test]
-    fn every_life_comes_to_rest_and_every_deletion_ends(moves in moves()) {
+    fn every_life_comes_to_rest_and_every_deletion_ends(moves in moves(), has_revision_hooks: bool) {
         let mut world = World::new();
+        world.hooks.push(actions::backup());
+        if has_revision_hooks {
+            let watch = Binding::Kubernetes(objects("objects"));
+            world.hooks.push(hook("e", vec![at(Stage::BeforeApply, 0), at(Stage::OnFailure, 0), watch]));
+        }
         let mut wanted = desired("1.0.0");
         let mut sent = None;
         for next in moves {

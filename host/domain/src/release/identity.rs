@@ -103,6 +103,10 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uninstall_work: Option<UninstallWork>,
+    /// Internal. Its `beforeApply` and `onFailure` hooks. A rollback loads the package for them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revision_hooks: Vec<String>,
     /// Internal. The attachments that the objects of this revision were made with.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "AppliedAttachments::is_empty")]
@@ -164,6 +168,7 @@ impl ReleaseIdentity {
             is_standalone: false,
             uninstall_needs_package: false,
             uninstall_work: None,
+            revision_hooks: Vec::new(),
             attachments: AppliedAttachments::default(),
             after_render_seed: None,
             integer_settings: BTreeSet::new(),

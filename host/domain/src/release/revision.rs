@@ -54,6 +54,8 @@ pub struct RevisionSource<'a> {
     pub uses_helm_values: bool,
     /// The names of all hooks.
     pub hooks: Vec<String>,
+    /// The names of the `beforeApply` and `onFailure` hooks.
+    pub revision_hooks: Vec<String>,
     /// Whether the objects of those hooks get a name prefix.
     pub object_names: ObjectNames,
     /// Whether it has a delete hook or `orphanResources`.
@@ -106,6 +108,7 @@ pub fn rendered_identity(
     identity.is_standalone = intent.mode == ReconcileMode::Once;
     identity.uninstall_needs_package = identity.is_standalone && source.uninstall_work != UninstallWork::Nothing;
     identity.uninstall_work = Some(source.uninstall_work);
+    identity.revision_hooks.clone_from(&source.revision_hooks);
     if identity.is_standalone {
         identity.helm_values = without_taken_back(&identity.helm_values, intent.input.settings());
     }

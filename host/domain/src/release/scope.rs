@@ -181,6 +181,9 @@ impl PlanScope {
             Trigger::Synchronization(_)
             | Trigger::Lifecycle(Stage::OnStartup | Stage::BeforeHelm | Stage::AfterHelm) => is_of_render,
             Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm) => !is_of_render,
+            Trigger::Lifecycle(Stage::BeforeApply) => true,
+            // An operator runs actions beside the plan that it has been given.
+            Trigger::Action(_) => self.applied_by != ReleaseOwner::Operator,
             _ => false,
         };
         is_previewed && !self.writes.contains(&GuardedWrite::without_preview(hook, trigger))

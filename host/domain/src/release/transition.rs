@@ -2,7 +2,9 @@
 //!
 //! It follows from the records, so a restart between the apply and an `afterHelm` hook loses nothing.
 
-use serde_json::{Value, json};
+use serde_json::Value;
+
+use crate::run::facts::{ReleaseChange, RevisionAction};
 
 /// The version and the effective settings of a revision that was applied successfully.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,23 +45,33 @@ impl Transition {
 
     /// The document for a run with this version and these settings.
     #[must_use]
-    pub fn describe(&self, version: &str, settings_digest: &str) -> Value {
+    pub fn describe(&self, version: &str, settings_digest: &str) -> ReleaseChange {
         let is = |state: &Option<AppliedState>| state.as_ref().is_some_and(|it| it.is(version, settings_digest));
         let (action, is_applied, previous) = match &self.current {
-            None => ("Install", false, &None),
+            None => (RevisionAction::Install, false, &None),
             _ if self.is_rollback && (is(&self.current) || (self.holds && is(&self.previous))) => {
-                ("Rollback", true, &self.previous)
+                (RevisionAction::Rollback, true, &self.previous)
             }
-            current if !is(current) => ("Upgrade", false, current),
-            _ if self.previous.is_none() => ("Install", true, &None),
-            _ => ("Upgrade", true, &self.previous),
+            current if !is(current) => (RevisionAction::Upgrade, false, current),
+            _ if self.previous.is_none() => (RevisionAction::Install, true, &None),
+            _ => (RevisionAction::Upgrade, true, &self.previous),
         };
-        json!({
-            "action": action,
-            "applied": is_applied,
-            "previousVersion": previous.as_ref().map(|it| &it.version),
-            "previousSettings": previous.as_ref().map(|it| &it.public_settings),
-        })
+        change(action, is_applied, previous.as_ref())
+    }
+
+    /// The change of a revision that is about to be made.
+    #[must_use]
+    pub fn before(&self, action: RevisionAction) -> ReleaseChange {
+        change(action, false, self.current.as_ref())
+    }
+}
+
+fn change(action: RevisionAction, applied: bool, previous: Option<&AppliedState>) -> ReleaseChange {
+    ReleaseChange {
+        action,
+        applied,
+        previous_version: previous.map(|it| it.version.clone()),
+        previous_settings: previous.map(|it| it.public_settings.clone()),
     }
 }
 
@@ -77,6 +89,8 @@ pub fn without_masked(settings: &Value, masked: &Value) -> Option<Value> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -89,7 +103,7 @@ mod tests {
                 transition.record(state, is_rollback, is_rollback && version != desired);
             }
             let told = transition.describe(desired, "");
-            json!([told["action"], told["applied"], told["previousVersion"]])
+            json!([told.action, told.applied, told.previous_version])
         };
         assert_eq!(after(None, "1"), json!(["Install", false, null]));
         assert_eq!(after(Some(("1", false)), "1"), json!(["Install", true, null]));

@@ -38,7 +38,11 @@ impl RunOutcome {
             RunEnd::HookError(error) => (error.code.as_str(), error.retry_after_ms),
             other => (other.reason(), None),
         };
-        let message = format!("hook '{hook}': {}", self.end);
+        let message = match &self.end {
+            // Its code is the reason, which is shown beside the message.
+            RunEnd::HookError(error) if !self.end.is_not_yet() => format!("hook '{hook}': {}", error.message),
+            end => format!("hook '{hook}': {end}"),
+        };
         RunEffects {
             operations: self
                 .operations
@@ -75,9 +79,11 @@ impl RunEnd {
             Self::TooManyCalls { .. } => {
                 "make fewer host calls, for example by reading a whole snapshot or document at once"
             }
+            Self::BadOutput { .. } => {
+                "correct the hook; if the message names a limit, do less in one run or raise that limit"
+            }
             Self::Ok
             | Self::Denied { .. }
-            | Self::BadOutput { .. }
             | Self::OperationRefused { .. }
             | Self::Unsettled { .. }
             | Self::Cancelled { .. }

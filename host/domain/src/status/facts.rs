@@ -1,9 +1,10 @@
 //! What is known of an application beside its queues, and what each step of its life makes of that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::availability::Availability;
+use super::throttled::Throttle;
 use super::{Condition, is_denial};
 use crate::application::ApplicationInput;
 use crate::approval::APPROVAL_REQUIRED;
@@ -100,6 +101,8 @@ pub struct Facts {
     pub(crate) deletion: Option<DeletionStep>,
     pub(crate) removed_without_package: Option<Failure>,
     pub(crate) dropped: Option<String>,
+    /// What has delayed work recently, with the hooks that caused it.
+    pub(crate) throttled: BTreeMap<Throttle, BTreeSet<String>>,
     /// Why the rollback that an operator asked for is not done.
     pub(crate) refused_rollback: Option<Failure>,
     /// A rollback holds; the version whose objects it brought back.
@@ -281,9 +284,12 @@ impl Facts {
                 self.loaded = Condition::failed(reason_or(Code::LoadFromFilesystemFailed.as_str(), failure), failure);
             }
             Task::Configure => self.configured = Condition::failed(Code::SettingsInvalid.as_str(), failure),
-            Task::Enable(_) => self.hooks = Condition::failed(Code::HookInitializationFailed.as_str(), failure),
-            Task::Run { at: RunAt::Before(_) | RunAt::After(_), .. }
+            Task::Enable(_) | Task::StartBindings => {
+                self.hooks = Condition::failed(Code::HookInitializationFailed.as_str(), failure)
+            }
+            Task::Run { at: RunAt::Before(_) | RunAt::BeforeApply(_) | RunAt::After(_), .. }
             | Task::GlobalHook(..)
+            | Task::ReportFailure(_)
             | Task::Disable(DisableAt::Before(_) | DisableAt::After(_)) => {
                 self.hooks = Condition::failed(Code::HookFailed.as_str(), failure);
             }

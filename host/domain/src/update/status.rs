@@ -122,6 +122,8 @@ impl UpdateStatus {
         input.spec.package_version.clone_from(&selection.version);
         let rollback = selection.rollback.as_ref().filter(|it| it.generation == input.observed.generation);
         input.observed.automatic_rollback = rollback.and_then(|it| it.revision);
+        let failed = rollback.and_then(|rollback| self.failed.iter().rfind(|it| it.version == rollback.from));
+        input.observed.rollback_cause = failed.map(|it| it.message.clone()).unwrap_or_default();
         if let Some(Rollback { from, .. }) = selection.overrules(spec) {
             let message = format!("version {from} failed and was rolled back to {}", selection.version);
             let failure = Failure::new(super::ROLLED_BACK, message)

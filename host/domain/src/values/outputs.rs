@@ -41,6 +41,13 @@ pub(super) fn refuse(name: &str, value: Option<&Value>, is_module: bool) -> Opti
 }
 
 impl ValuesChange {
+    /// Internal. The pointer under which an output is kept.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn output_pointer(name: &str) -> String {
+        format!("{PREFIX}{name}")
+    }
+
     /// Internal. Whether it sets or removes an output.
     #[doc(hidden)]
     #[must_use]

@@ -85,6 +85,17 @@ pub struct Trigger {
     pub events: Option<Vec<TriggerEvent>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub review: Option<TriggerReview>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub action: Option<TriggerAction>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct TriggerAction {
+    pub name: String,
+    pub id: String,
+    pub user: String,
+    pub parameters: Value,
 }
 
 /// It has no contents of the object, which may be secret.

@@ -24,6 +24,8 @@ const MAINTENANCE: Gauge = ("deckhouse_application_maintenance", "Applications i
 const LENGTH: Gauge =
     ("barbless_queue_length", "Tasks that are waiting or running in a lifecycle queue or a hook queue");
 const FAILURES: Gauge = ("barbless_queue_failures", "Highest number of consecutive failures of any task in the queue");
+const BUDGET: Gauge =
+    ("barbless_hook_budget_exceeded", "Hooks that have used up a limit of their application's budget");
 const PAUSED: Gauge = ("barbless_marketplace_paused", "1 while applications wait for modules");
 
 /// The series of all applications; those of one gauge have to be written together.
@@ -55,6 +57,9 @@ impl Gauges {
                 ("state", Code::NoResourceReconciliation.as_str()),
             ];
             self.add(MAINTENANCE, &labels, 1.0);
+        }
+        for (resource, hook) in app.exceeded_budget() {
+            self.add(BUDGET, &[application, ("hook", hook), ("limit", resource.limit().key())], 1.0);
         }
         self.queue(&[application, ("queue", name)], app.lifecycle());
         for (queue, tasks) in app.hook_queues() {

@@ -31,7 +31,7 @@ use self::selection::{Selection, Sharing};
 use self::snapshot_memory::SnapshotMemory;
 use super::environment::clock::{SLEEP_MAX, now};
 use super::environment::{Environment, locked};
-use super::package::{LoadedPackage, Packages};
+use super::package::{LoadedPackage, Packages, settings_bindings};
 use crate::redaction::secrets::output::is_sensitive;
 
 mod filter_retries;
@@ -135,7 +135,7 @@ async fn begin(
     token: &CancellationToken,
     tasks: &mut JoinSet<()>,
 ) -> Result<EventBarrier, Answer> {
-    let package = bindings.packages.current()?;
+    let package = settings_bindings::refresh(&bindings.packages).await?;
     let (open, opened) = watch::channel(false);
     let mut waiting = Vec::new();
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();

@@ -12,6 +12,7 @@ use barbless_domain::queue::Time;
 use self::steps::Steps;
 use super::bindings::Bindings;
 use super::environment::instance::Instance;
+use super::environment::meter::UsageMeter;
 use super::environment::services::Services;
 use super::environment::{Environment, inbox};
 use super::gate::Gate;
@@ -22,6 +23,7 @@ use super::release::Release;
 use super::webhooks::Webhooks;
 use crate::state::Changes;
 
+mod actions;
 mod derived_request;
 pub(crate) mod draft;
 pub(crate) mod dry_run;
@@ -77,7 +79,8 @@ struct Parts {
 impl Parts {
     fn new(services: Arc<Services>, instance: Instance, events: inbox::EventSender) -> Arc<Self> {
         let (id, cluster) = (instance.id.clone(), services.cluster.clone());
-        let env = Arc::new(Environment { id, cluster, services, instance, events, access: Arc::default() });
+        let meter = Arc::new(Mutex::new(UsageMeter::new(services.sandbox.overrides())));
+        let env = Arc::new(Environment { meter, id, cluster, services, instance, events, access: Arc::default() });
         let gate = Arc::new(Gate::new(env.clone()));
         let packages = Arc::new(Packages::new(env.clone(), gate.clone()));
         let bindings = Arc::new(Bindings::new(env.clone(), packages.clone()));

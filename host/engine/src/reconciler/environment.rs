@@ -22,13 +22,14 @@ pub(crate) mod instance;
 pub(crate) mod launch;
 pub(crate) mod library;
 pub(crate) mod log;
+pub(crate) mod meter;
 pub(crate) mod offline;
 pub(crate) mod registrar;
 pub(crate) mod seed;
 pub(crate) mod services;
 pub(crate) mod stop;
 
-/// Apart from `access`, it has no state of the reconciliation. Each part keeps its own.
+/// Apart from `access` and `meter`, it has no state of the reconciliation. Each part keeps its own.
 pub(crate) struct Environment {
     pub(crate) id: ApplicationId,
     /// That of `services`.
@@ -38,6 +39,8 @@ pub(crate) struct Environment {
     pub(crate) events: inbox::EventSender,
     /// Shared with the environments of attachments.
     pub(crate) access: Arc<Mutex<ReleaseAccess>>,
+    /// Shared with the environments of attachments.
+    pub(crate) meter: Arc<Mutex<meter::UsageMeter>>,
 }
 
 impl Environment {
@@ -55,6 +58,7 @@ impl Environment {
             instance,
             events: self.events.clone(),
             access: Arc::clone(&self.access),
+            meter: Arc::clone(&self.meter),
         }
     }
 
@@ -68,7 +72,7 @@ impl Environment {
 
     pub(crate) fn notice(&self, mut notice: Notice) {
         self.instance.redactor.redact_notice(&mut notice);
-        log::notice(&self.id, &notice);
+        log::notice(&self.id, &notice, &self.meter);
         self.services.notices.send(&self.id.to_string(), notice);
     }
 

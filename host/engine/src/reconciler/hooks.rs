@@ -16,13 +16,11 @@ use barbless_domain::external::Exchange;
 use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
-use barbless_domain::hook::{RELEASE_SNAPSHOT, Stage, Trigger};
+use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
 use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
 use barbless_domain::reason::Code;
-use barbless_domain::run::{
-    InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Snapshot, SnapshotItem, SnapshotState, Usage,
-};
+use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
 use barbless_domain::values::Computed;
 use barbless_domain::values::unfinished::UnfinishedRun;
 use futures::future::BoxFuture;
@@ -48,6 +46,7 @@ pub(crate) mod after_render;
 pub(crate) mod data_loss;
 pub(crate) mod denial;
 pub(crate) mod external;
+mod facts;
 mod foreground;
 mod generated;
 mod interrupted;
@@ -184,12 +183,10 @@ fn input_with(
     let host = runner.packages.current().ok().filter(|_| package.attached.is_some());
     let host = host.as_ref().map_or(&package.package, |it| &it.package);
     let mut snapshots = runner.bindings.snapshots_of(package, hook);
-    if matches!(trigger, Trigger::Lifecycle(stage) if stage.knows_release()) && !runner.env.id.is_module() {
-        let version = host.manifest.version.to_string();
-        let release = runner.packages.data().transition.describe(&version, &computed.settings_digest);
-        let item = SnapshotItem::new(String::new(), runner.env.id.name().to_owned(), release, None);
-        let snapshot = Snapshot::new(vec![Arc::new(item)]);
-        snapshots.insert(RELEASE_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::new(snapshot)));
+    if let Trigger::Lifecycle(stage) = trigger
+        && !runner.env.id.is_module()
+    {
+        snapshots.extend(facts::of_stage(runner, package, stage, host, &computed));
     }
     let computed = visible_to(&runner.packages, package, computed);
     let mut seed = [0u8; 32];
@@ -610,6 +607,9 @@ pub(crate) fn record(
 ) -> Arc<RunRecord> {
     let env = &runner.env;
     let mut said = RunOutput::of(&outcome);
+    if let Trigger::Action(call) = &input.trigger {
+        said.add(&json!(call.parameters).to_string());
+    }
     if end != outcome.end {
         said.end(&end);
     }

@@ -13,10 +13,11 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::adoption::without_helm_values;
 use barbless_domain::release::object_names::ObjectNames;
 use barbless_domain::release::transition::Transition;
+use barbless_domain::release::{Plan, ReleaseIdentity};
+use barbless_domain::run::facts::{RevisionFailure, RevisionPlan};
 use barbless_domain::values::{Computed, Patches, Values, digest};
 use barbless_sandbox::Prepared;
 use serde_json::Value;
@@ -37,6 +38,7 @@ pub(crate) mod provisional;
 pub(crate) mod renamed;
 pub(crate) mod requirements;
 pub(crate) mod settings;
+pub(crate) mod settings_bindings;
 pub(crate) mod transition;
 pub(crate) mod unrecorded;
 pub(crate) mod values;
@@ -83,6 +85,10 @@ pub(crate) struct PackageData {
     pub(crate) found_no_records_at: Option<tokio::time::Instant>,
     /// The last change of the release's version or settings.
     pub(crate) transition: Transition,
+    /// The plan that `beforeApply` hooks read.
+    pub(crate) next_revision: Option<(RevisionPlan, Arc<Plan>)>,
+    /// The failure that `onFailure` hooks read.
+    pub(crate) failed_revision: Option<RevisionFailure>,
     /// The objects that lifecycle hooks have written since the last apply.
     pub(crate) written_by_hooks: BTreeSet<ObjectRef>,
 }

@@ -34,6 +34,7 @@ pub(crate) mod remaining;
 pub(crate) mod removal;
 mod rename;
 pub(crate) mod repair;
+pub(crate) mod revision_hooks;
 pub(crate) mod rollback;
 mod stored;
 pub(crate) mod terminating;

@@ -8,8 +8,10 @@ use super::Capability;
 use crate::contract::external::barbless::hooks::http::{self as wit, HttpError};
 use crate::state::State;
 
-pub(super) const CAPABILITY: Capability =
-    Capability { link: |linker| wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state), record: |_, _| {} };
+pub(super) const CAPABILITY: Capability = Capability {
+    link: |linker| super::link(linker, "http", wit::add_to_linker_instance::<State, HasSelf<State>>),
+    record: |_, _| {},
+};
 
 impl wit::Host for State {
     async fn send(&mut self, request: wit::Request) -> Result<std::result::Result<wit::Response, HttpError>> {

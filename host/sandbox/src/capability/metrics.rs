@@ -12,7 +12,7 @@ use crate::outcome::Stop;
 use crate::state::State;
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| metrics::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
+    link: |linker| super::link(linker, "metrics", metrics::add_to_linker_instance::<State, HasSelf<State>>),
     record: |state, outcome| outcome.metrics = state.metrics.take(),
 };
 
@@ -51,6 +51,16 @@ impl metrics::Host for State {
 
     fn group_gauge_set(&mut self, group: String, name: String, value: f64, labels: metrics::Labels) -> Result<()> {
         self.measure(MetricKind::Gauge, &group, name, value, labels)
+    }
+
+    fn group_histogram_observe(
+        &mut self,
+        group: String,
+        name: String,
+        value: f64,
+        labels: metrics::Labels,
+    ) -> Result<()> {
+        self.measure(MetricKind::Histogram, &group, name, value, labels)
     }
 
     fn group_expire(&mut self, group: String) -> Result<()> {

@@ -3,6 +3,7 @@
 use barbless_domain::identity::{BadName, Gvk, ObjectRef};
 use barbless_domain::limits::Limit;
 use barbless_domain::operation::{Action, Operation, Propagation, Subresource};
+use barbless_domain::package::document::Document;
 use barbless_domain::run::{RunEnd, RunOutcome};
 use serde_json::Value;
 use wasmtime::Result;
@@ -10,13 +11,16 @@ use wasmtime::component::{HasSelf, Resource};
 
 use super::Capability;
 use crate::contract::barbless::hooks::patch_collector as wit;
+use crate::contract::full_kind;
 use crate::contract::handles::PatchCollector;
 use crate::outcome::Stop;
 use crate::state::State;
 use crate::text::shown;
 
-pub(super) const CAPABILITY: Capability =
-    Capability { link: |linker| wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state), record };
+pub(super) const CAPABILITY: Capability = Capability {
+    link: |linker| super::link(linker, "patch-collector", wit::add_to_linker_instance::<State, HasSelf<State>>),
+    record,
+};
 
 fn record(state: &mut State, outcome: &mut RunOutcome) {
     let (operations, malformed) = std::mem::take(&mut state.patches).read();
@@ -31,6 +35,8 @@ fn record(state: &mut State, outcome: &mut RunOutcome) {
 pub(crate) struct Patches {
     asked: Vec<Asked>,
     bytes: u64,
+    /// Whether short kinds and YAML are accepted. Contract 0.1 has neither.
+    pub(crate) accepts_short_forms: bool,
 }
 
 /// One operation as the guest wrote it.
@@ -191,7 +197,8 @@ impl Patches {
         let mut operations = Vec::with_capacity(self.asked.len());
         for (number, asked) in (1..).zip(self.asked) {
             let verb = asked.act.verb();
-            match asked.read() {
+            let asked = if self.accepts_short_forms { asked.expanded() } else { Ok(asked) };
+            match asked.and_then(Asked::read) {
                 Ok(operation) => operations.push(operation),
                 Err(what) => {
                     wrong.get_or_insert_with(|| format!("operation {number} ({verb}): {what}"));
@@ -203,6 +210,24 @@ impl Patches {
 }
 
 impl Asked {
+    fn expanded(mut self) -> std::result::Result<Self, String> {
+        if let Some(target) = &mut self.target {
+            (target.api_version, target.kind) = full_kind(&target.api_version, &target.kind)?;
+        }
+        if let Act::Create(text)
+        | Act::CreateIfNotExists(text)
+        | Act::CreateOrUpdate(text)
+        | Act::Apply(text)
+        | Act::MergePatch(text)
+        | Act::JsonPatch(text) = &mut self.act
+            && text.starts_with('"')
+            && let Ok(yaml) = serde_json::from_str::<String>(text)
+        {
+            *text = Document::parse_lenient("", &yaml).map_or(Value::Null, |it| it.value).to_string();
+        }
+        Ok(self)
+    }
+
     fn read(self) -> std::result::Result<Operation, String> {
         let (target, action) = match self.act {
             Act::Create(text) => object(&text).map(|(target, object)| (target, Action::Create { object }))?,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use barbless_domain::hook::RENDERED_SNAPSHOT;
 use barbless_domain::limits::Limit;
 use barbless_domain::run::{Snapshot, SnapshotItem, SnapshotState};
 use serde::Serialize;
@@ -20,7 +21,10 @@ const INDEX_MASK: u32 = (1 << INDEX_BITS) - 1;
 const OPENED_MAX: usize = 1 << (32 - INDEX_BITS);
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| snapshots::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
+    link: |linker| {
+        super::release::link(linker)?;
+        super::link(linker, "snapshots", snapshots::add_to_linker_instance::<State, HasSelf<State>>)
+    },
     record: |_, _| {},
 };
 
@@ -98,6 +102,10 @@ impl snapshots::Host for State {
             return Err(Stop::Denied(format!("snapshot '{binding}' has too many objects for a guest")).into());
         }
         self.open_snapshot(snapshot).map(Ok)
+    }
+
+    fn rendered(&mut self) -> Result<Option<Resource<SnapshotHandle>>> {
+        Ok(self.open(RENDERED_SNAPSHOT.to_owned())?.ok())
     }
 
     fn changed(&mut self) -> Result<Resource<SnapshotHandle>> {

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::run::ValuesChange;
 use serde_json::{Map, Value};
 use wasmtime::Result;
 use wasmtime::component::HasSelf;
 
 use super::Capability;
-use crate::contract::barbless::hooks::values as wit;
+use crate::contract::barbless::hooks::{outputs, values as wit};
 use crate::outcome::Stop;
 use crate::state::State;
 
@@ -20,7 +21,10 @@ const CHANGES_MAX: usize = 10_000;
 const CHANGES_FACTOR: u64 = 8;
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
+    link: |linker| {
+        outputs::add_to_linker::<State, HasSelf<State>>(linker, |state| state)?;
+        super::link(linker, "values", wit::add_to_linker_instance::<State, HasSelf<State>>)
+    },
     record: |state, outcome| outcome.values = state.values.take_changes(),
 };
 
@@ -52,15 +56,37 @@ impl wit::Host for State {
     }
 
     fn set(&mut self, pointer: String, json: String) -> Result<std::result::Result<(), wit::ValuesError>> {
-        self.run("values.set")?;
+        self.begin_change("values.set")?;
         let max = self.limits.values_bytes;
         answer(self.values.set(pointer, &json, max))
     }
 
     fn remove(&mut self, pointer: String) -> Result<std::result::Result<(), wit::ValuesError>> {
-        self.run("values.remove")?;
+        self.begin_change("values.remove")?;
         let max = self.limits.values_bytes;
         answer(self.values.remove(pointer, max))
+    }
+}
+
+impl outputs::Host for State {
+    fn set_output(&mut self, name: String, value: Option<String>) -> Result<()> {
+        let result = wit::Host::set(self, ValuesChange::output_pointer(&name), Value::from(value).to_string())?;
+        let invalid = |_| {
+            Stop::BadOutput(format!("output '{}' has an invalid name, or is too long", crate::text::shown(&name, 64)))
+        };
+        Ok(result.map_err(invalid)?)
+    }
+}
+
+impl State {
+    fn begin_change(&mut self, function: &'static str) -> std::result::Result<(), Stop> {
+        match self.run(function)?.trigger {
+            Trigger::Lifecycle(stage @ (Stage::BeforeApply | Stage::OnFailure)) => Err(Stop::BadOutput(format!(
+                "values and outputs cannot be set in {}; set them in beforeHelm or afterHelm, or write an object",
+                stage.as_str()
+            ))),
+            _ => Ok(()),
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::INTERFACE;
 use crate::component::Component;
+use crate::contract::v0_1;
 use crate::prepared::Prepared;
 
 /// Internal. What a `process-hooks` component has to know about its package and release. A replay needs the same.
@@ -42,14 +43,11 @@ impl Component {
         self.process_version() == Some("0.1.1")
     }
 
-    /// Internal. Whether it exports a later `process-hooks`, and was not written with the JavaScript SDK. Only that SDK imports
-    /// `review` beside it.
+    /// Internal. Whether it exports a later `process-hooks`, and was not written with the JavaScript SDK of 0.1.2.
     #[doc(hidden)]
     #[must_use]
     pub fn follows_addon_operator(&self) -> bool {
-        self.process_version().is_some()
-            && !self.has_first_process_contract()
-            && !self.imports().iter().any(|it| it.starts_with("barbless:hooks/review@"))
+        self.process_version().is_some() && !self.has_first_process_contract() && !v0_1::is_javascript(self.imports())
     }
 
     fn process_version(&self) -> Option<&str> {

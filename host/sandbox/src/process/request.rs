@@ -120,7 +120,9 @@ fn contexts(hook: &HookDeclaration, input: &RunInput) -> Vec<Value> {
             }
             vec![context]
         }
-        Trigger::Schedule(name) => vec![json!({"binding": name, "type": "Schedule"})],
+        // A program cannot declare one.
+Trigger::Action(_) => Vec::new(),
+Trigger::Schedule(name) => vec![json!({"binding": name, "type": "Schedule"})],
         Trigger::Synchronization(names) => Vec::from_iter(
             names.iter().map(|name| group(name).unwrap_or_else(|| json!({"binding": name, "type": "Synchronization"}))),
         ),

@@ -320,7 +320,7 @@ impl Guest {
 pub(crate) fn component(module: &[u8], world: &str) -> Vec<u8> {
     let mut resolve = Resolve::default();
     // The released contract, so that these tests also show that its components keep running.
-    let wit = if world == "current" { "../../wit" } else { "../../wit/released/0.1.0" };
+    let wit = if world == "current" { "../../wit/released/0.1.2" } else { "../../wit/released/0.1.0" };
     let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join(wit);
     let (package, _) = resolve.push_dir(wit).expect("the contract parses");
     let package = match world {

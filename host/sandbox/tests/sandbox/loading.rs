@@ -82,7 +82,7 @@ fn what_is_wrong_with_a_component_has_a_name() {
         ("a function at the top", text(r#"(component (import "f" (func)))"#), "ComponentUnknownImport"),
         ("the http of WASI", importing("wasi:http/types@0.2.3"), "ComponentUnknownImport"),
         ("WASI 0.3", importing("wasi:io/poll@0.3.0"), "ComponentUnknownImport"),
-        ("a newer minor", importing("barbless:hooks/log@0.2.0"), "ComponentNewerContract"),
+        ("a newer minor", importing("barbless:hooks/log@0.3.0"), "ComponentNewerContract"),
         ("a newer major", importing("barbless:hooks/log@1.0.0"), "ComponentNewerContract"),
         ("a newer patch with something new", importing("barbless:hooks/files@0.1.7"), "ComponentNewerContract"),
     ] {

@@ -13,12 +13,12 @@ use barbless_domain::reason::Code;
 use barbless_domain::shard::Shard;
 use barbless_engine::documents::{self, List};
 use barbless_engine::report::Report;
-use barbless_engine::review::DraftRequest;
+
 use barbless_engine::setup::{self, Authentication};
 use barbless_inspect::endpoint::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME, TUNNEL_PATH, TUNNEL_PROTOCOL};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::leader::NO_SUCH_HOOK;
-use barbless_inspect::query::{ANSWER_BYTES, Options, Query, Scope, decode_error, plan_path};
+use barbless_inspect::query::{ANSWER_BYTES, Options, Query, Scope, decode_error};
 use barbless_inspect::routing;
 use barbless_inspect::runs::keep_tail;
 use hyper_util::rt::TokioIo;
@@ -52,7 +52,8 @@ fn no_operator(namespace: &str, message: &str) -> Report {
 #[derive(Clone, Copy)]
 enum ApiRequest<'a> {
     View(&'a Query),
-    Plan(&'a ApplicationId, &'a DraftRequest),
+    /// A path and a body.
+    Post(&'a str, &'a Value),
 }
 
 async fn shard_count(session: &Session) -> Result<u32, Report> {
@@ -62,11 +63,11 @@ async fn shard_count(session: &Session) -> Result<u32, Report> {
     }
 }
 
-/// Asks the replica that would reconcile a draft for its plan.
-pub(super) async fn plan(session: &Session, id: &ApplicationId, draft: &DraftRequest) -> Result<Value, Report> {
+/// Posts to the replica that reconciles an application, or would.
+pub(super) async fn post(session: &Session, id: &ApplicationId, path: &str, body: &Value) -> Result<Value, Report> {
     let config = configuration(session).await?;
     let lease = routing::lease_of(Some(id.namespace()), shard_count(session).await?);
-    ask_holder(session, &config, &lease, ApiRequest::Plan(id, draft)).await
+    ask_holder(session, &config, &lease, ApiRequest::Post(path, body)).await
 }
 
 pub(super) async fn ask(session: &Session, query: &Query) -> Result<Value, Report> {
@@ -150,9 +151,9 @@ async fn ask_as(
     let builder = Request::builder().header(header::HOST, SERVER_NAME);
     let request = match request {
         ApiRequest::View(query) => builder.uri(query.uri()).body(Body::empty()),
-        ApiRequest::Plan(id, draft) => {
-            let builder = builder.method("POST").uri(plan_path(id)).header(header::CONTENT_TYPE, "application/json");
-            builder.body(Body::from(json!(draft).to_string()))
+        ApiRequest::Post(path, body) => {
+            let builder = builder.method("POST").uri(path).header(header::CONTENT_TYPE, "application/json");
+            builder.body(Body::from(body.to_string()))
         }
     };
     let mut request = request.map_err(|error| Report::of(Code::BadArguments.as_str(), &error))?;

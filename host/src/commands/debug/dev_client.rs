@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use axum::body::Body;
-use axum::http::{Request, header};
+use axum::http::{Request, header, request};
 use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use barbless_inspect::query::Query;
@@ -28,10 +28,18 @@ impl DevClient {
     }
 
     pub(super) async fn ask(&self, query: &Query) -> Result<Value, Report> {
-        let request = Request::get(query.uri())
+        self.send(Request::get(query.uri()), Body::empty()).await
+    }
+
+    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Value, Report> {
+        self.send(Request::post(path), body.to_string().into()).await
+    }
+
+    async fn send(&self, request: request::Builder, body: Body) -> Result<Value, Report> {
+        let request = request
             .header(header::HOST, self.address.to_string())
             .header(header::AUTHORIZATION, format!("Bearer {}", self.token))
-            .body(Body::empty());
+            .body(body);
         let request = request.map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &error))?;
         let stream = TcpStream::connect(self.address).await;
         let stream = stream

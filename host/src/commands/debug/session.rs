@@ -6,20 +6,20 @@ use std::sync::Arc;
 use barbless_cluster::Cluster;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
-use barbless_engine::documents::{self, Diagnosis, List, OperatorStatus, Redacted, SessionInfo};
+use barbless_engine::documents::{self, ActionRequest, Diagnosis, List, OperatorStatus, Redacted, SessionInfo};
 use barbless_engine::format::MODULE;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::{DraftRequest, DraftResponse};
 use barbless_engine::run_store::Recording;
-use barbless_inspect::errors::not_found;
-use barbless_inspect::query::{Options, Query, Scope, View, bad_name};
+use barbless_inspect::errors::{not_found, refusal};
+use barbless_inspect::query::{Options, Query, Scope, View, bad_name, plan_path};
 use barbless_inspect::releases::{self, Release};
 use barbless_inspect::replica::Replica;
 use barbless_inspect::standalone::StandaloneRelease;
 use barbless_inspect::status::{Credentials, Operator, Reader};
-use barbless_inspect::{leader, why};
+use barbless_inspect::{actions, leader, why};
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::dev_client::DevClient;
 use super::{client, text};
@@ -161,7 +161,24 @@ impl Session {
 
     /// The operator's plan of an Application that is not written yet.
     pub(crate) async fn plan(&self, id: &ApplicationId, draft: &DraftRequest) -> Result<DraftResponse, Report> {
-        documents::parse(&self.within(client::plan(self, id, draft)).await?)
+        documents::parse(&self.within(client::post(self, id, &plan_path(id), &json!(draft))).await?)
+    }
+
+    /// Sends a request for an action to whoever reconciles the application.
+    pub(crate) async fn action(&self, id: &ApplicationId, request: &ActionRequest) -> Result<Value, Report> {
+        self.within(async {
+            match (&self.local, DevClient::of(&self.config)) {
+                (Some(replica), _) => Box::pin(actions::serve(&**replica, id, &self.user_name().await?, request)).await,
+                (None, Some(dev)) => Box::pin(dev.post(&actions::path(id), &json!(request))).await,
+                (None, None) => Box::pin(client::post(self, id, &actions::path(id), &json!(request))).await,
+            }
+        })
+        .await
+    }
+
+    /// The user of the kubeconfig, as the API server names them.
+    pub(crate) async fn user_name(&self) -> Result<String, Report> {
+        self.within(async { self.cluster.own_user_name().await.map_err(refusal) }).await
     }
 
     /// The cluster, for the head of a plan that the operator has made.

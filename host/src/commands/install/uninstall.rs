@@ -15,12 +15,10 @@ use serde_json::{Value, json};
 
 use self::preview::{LocalUninstall, UninstallPlan};
 use super::release::{self, Reconciler, Release};
-use super::{ask, ask_if_allowed, confirmation, operator, standalone, terminal};
+use super::{ask, ask_if_allowed, confirmation, installed, operator, standalone, terminal};
 use crate::cli::Uninstall;
 use crate::commands::debug::Session;
-use crate::source::{self, Resolved};
-use crate::ui::Ui;
-use crate::{local_package, output};
+use crate::output;
 
 mod preview;
 
@@ -159,7 +157,7 @@ async fn bind_operator(
 async fn in_this_process(session: &Session, args: &Uninstall, release: &Release, last: &Record) -> Result<(), Report> {
     let (name, version) = &last.package;
     let identity = last.identity();
-    let package = Box::pin(package(args, last)).await?;
+    let package = Box::pin(installed::package(args.package.as_ref(), &args.source, last)).await?;
     // An operator's record does not say whether its package has delete hooks.
     let has_own_hooks = identity.as_ref().is_some_and(|it| it.uninstall_needs_package || !it.is_standalone);
     let has_hooks_outside = delete_hooks(last).any(|it| it.namespace != release.id.namespace());
@@ -184,7 +182,7 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     }
     let plan_again = async |current: &Release| local.plan(session, args, current).await;
     Box::pin(confirm(session, args, release, &plan.scope, plan_again)).await?;
-    let application = preview::application(release);
+    let application = installed::application(release);
     let input = local.input(args, release)?;
     let instance = local.instance(&session.cluster, release).within(plan.scope);
     let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default());
@@ -196,22 +194,4 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
         false => report,
     })?;
     output::print(&format!("\n{release} is uninstalled\n"))
-}
-
-/// The package of `--package`, in the installed version.
-async fn package(args: &Uninstall, last: &Record) -> Result<Option<Resolved>, Report> {
-    let (Some(reference), (name, version)) = (&args.package, &last.package) else { return Ok(None) };
-    let mut flags = args.source.clone();
-    flags.version = flags.version.or_else(|| (!reference.exists()).then(|| version.clone()));
-    let package = Box::pin(source::resolve(reference, &flags)).await?;
-    let manifest = local_package::manifest(&package.path)?;
-    if manifest.name != *name || manifest.version.to_string() != *version {
-        let message =
-            format!("--package is {} {}, and the release is of {name} {version}", manifest.name, manifest.version);
-        return Err(Report::new(Code::VersionMismatch.as_str(), message).hint("pass the installed version"));
-    }
-    if !package.is_downloaded() {
-        local_package::build_hooks(&package.path, &Ui::new(true))?;
-    }
-    Ok(Some(package))
 }

@@ -3,22 +3,23 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use barbless_domain::action::ActionCall;
+use barbless_domain::event::Failure;
 use barbless_domain::hook::{
-    Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelSelector, RELEASE_SNAPSHOT,
-    RENDERED_SNAPSHOT, Stage, Trigger,
+    Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelSelector, Trigger,
 };
 use barbless_domain::identity::Gvk;
 use barbless_domain::json::{KeyOrder, SelectorMatch, SelectorRequirement, TreeDiff};
 use barbless_domain::package::document::{Document, join};
 use barbless_domain::package::{Problem, nearest};
 use barbless_domain::reason::Code;
-use barbless_domain::release::transition::Transition;
 use barbless_domain::run::{RunInput, Snapshot, SnapshotItem, SnapshotState, ValuesChange};
 use barbless_domain::values::Values;
 use barbless_engine::reconciler::HookTestRunner;
 use serde_json::Value;
 
-use super::case::{Case, Given};
+use super::case::{Case, Given, TEST_CALLER};
+use super::facts;
 
 #[cfg(test)]
 mod tests;
@@ -42,6 +43,13 @@ pub(super) async fn prepare(
     trial: &HookTestRunner,
 ) -> Result<Prepared, Vec<Problem>> {
     let at = |key: &str| join(&case.pointer, key);
+    let failed =
+        |key: &str, it: Failure| Problem { hint: it.hint, ..document.problem(&it.reason, &at(key), it.message) };
+    let values = values_of(case, trial);
+    let trial = match &values {
+        Ok(values) => &trial.with_bindings_for(values).await.map_err(|it| vec![failed("settings", it)])?,
+        Err(_) => trial,
+    };
     let names: Vec<&str> = trial.hooks().map(|hook| hook.name.as_str()).collect();
     let Some(hook) = trial.hooks().find(|hook| hook.name == case.hook) else {
         let problem = document.problem(
@@ -53,12 +61,20 @@ pub(super) async fn prepare(
         return Err(vec![Problem { hint: Some(hint), ..problem }]);
     };
     let mut problems = Vec::new();
-    let trigger = case.trigger.clone().unwrap_or_else(|| first_trigger(hook));
+    let mut trigger = case.trigger.clone().unwrap_or_else(|| first_trigger(hook));
     if let Some((message, hint)) = unfit_trigger(hook, &trigger) {
         let problem = document.problem(Code::BadTrigger.as_str(), &at("trigger"), message);
         problems.push(Problem { hint: Some(hint), ..problem });
     }
-    let values = match values_of(case, trial) {
+    if let Trigger::Action(call) = &mut trigger
+        && let Some(action) = hook.actions().find(|it| it.name == call.name)
+    {
+        match action.complete(call.parameters.clone()) {
+            Ok(parameters) => Arc::make_mut(call).parameters = parameters,
+            Err(failure) => problems.push(failed("trigger", failure)),
+        }
+    }
+    let values = match values {
         Ok(values) => Some(values),
         Err((key, found)) => {
             problems.extend(found.into_iter().map(|found| Problem {
@@ -117,7 +133,13 @@ fn changes_to(values: &Value, wanted: &Value) -> Vec<ValuesChange> {
 
 /// Why a hook runs if nobody says it: for its first binding.
 fn first_trigger(hook: &HookDeclaration) -> Trigger {
-    match hook.bindings.first().map(Binding::plain) {
+    match hook.bindings.iter().find(|it| **it != Binding::FromSettings).map(Binding::plain) {
+        Some(Binding::Action(action)) => Trigger::Action(Arc::new(ActionCall {
+            name: action.name.clone(),
+            id: TEST_CALLER.to_owned(),
+            user: TEST_CALLER.to_owned(),
+            ..ActionCall::default()
+        })),
         Some(Binding::Lifecycle { stage, .. }) => Trigger::Lifecycle(*stage),
         Some(Binding::Schedule(schedule)) => Trigger::Schedule(schedule.name.clone()),
         // A request cannot be made up.
@@ -142,6 +164,15 @@ fn unfit_trigger(hook: &HookDeclaration, trigger: &Trigger) -> Option<(String, S
             (!schedules.contains(&name.as_str())).then(|| {
                 let message = format!("hook '{}' has no schedule '{name}'", hook.name);
                 (message, like(name, &schedules, "its schedules are"))
+            })
+        }
+        Trigger::Action(call) => {
+            let actions = Vec::from_iter(hook.actions().map(|it| it.name.as_str()));
+            (!actions.contains(&call.name.as_str())).then(|| {
+                (
+                    format!("hook '{}' has no action '{}'", hook.name, call.name),
+                    like(&call.name, &actions, "its actions are"),
+                )
             })
         }
         Trigger::Review(review) => {
@@ -171,18 +202,13 @@ async fn snapshots_of(
     problems: &mut Vec<Problem>,
 ) -> BTreeMap<String, SnapshotState> {
     let pointer = join(&case.pointer, "snapshots");
-    let reserved = match trigger {
-        Trigger::Lifecycle(Stage::AfterRender) => Some(RENDERED_SNAPSHOT),
-        Trigger::Lifecycle(stage) if stage.knows_release() && !trial.instance().is_module => Some(RELEASE_SNAPSHOT),
-        _ => None,
-    };
+    let mut snapshots = facts::snapshots(case, document, trigger, &trial.instance(), problems);
     let known: Vec<&str> = hook.kubernetes().map(|binding| binding.name.as_str()).collect();
-    for name in case.snapshots.keys().filter(|name| !known.contains(&name.as_str()) && reserved != Some(name)) {
+    for name in case.snapshots.keys().filter(|name| !known.contains(&name.as_str()) && !snapshots.contains_key(*name)) {
         let message = format!("hook '{}' has no kubernetes binding '{name}'", hook.name);
         let problem = document.problem(Code::UnknownBinding.as_str(), &join(&pointer, name), message);
         problems.push(Problem { hint: Some(like(name, &known, "its kubernetes bindings are")), ..problem });
     }
-    let mut snapshots = BTreeMap::from_iter(reserved.map(|name| (name.to_owned(), reserved_snapshot(case, name))));
     for binding in hook.kubernetes() {
         let pointer = join(&pointer, &binding.name);
         let items = match case.snapshots.get(&binding.name) {
@@ -203,22 +229,6 @@ async fn snapshots_of(
         snapshots.insert(binding.name.clone(), SnapshotState::Ready(Arc::new(snapshot)));
     }
     snapshots
-}
-
-/// The rendered objects in the order of the case, or the release. By default, that is an installation.
-fn reserved_snapshot(case: &Case, name: &str) -> SnapshotState {
-    let item = |object: &Value| {
-        let (namespace, name) = barbless_domain::snapshot::key_of(object);
-        SnapshotItem::new(namespace, name, object.clone(), None)
-    };
-    let items = match case.snapshots.get(name) {
-        Some(Given::Objects(objects)) => objects.iter().map(item).collect(),
-        Some(Given::Projections(items)) => items.clone(),
-        Some(Given::NotSynchronised(reason)) => return SnapshotState::NotSynchronised(reason.clone()),
-        None if name == RELEASE_SNAPSHOT => vec![item(&Transition::default().describe("", ""))],
-        None => Vec::new(),
-    };
-    SnapshotState::Ready(Arc::new(Snapshot::new(items.into_iter().map(Arc::new).collect())))
 }
 
 async fn projected(

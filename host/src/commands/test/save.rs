@@ -154,6 +154,9 @@ pub(super) fn excerpt(values: &Value, changes: &[ValuesChange]) -> Value {
 fn trigger_of(trigger: &Trigger) -> Value {
     match trigger {
         Trigger::Lifecycle(stage) => json!(stage.as_str()),
+        Trigger::Action(call) => {
+            json!({"action": {"name": call.name, "id": call.id, "user": call.user, "parameters": call.parameters}})
+        }
         Trigger::Schedule(name) => json!({ "schedule": name }),
         Trigger::Synchronization(bindings) => json!({ "synchronization": bindings }),
         Trigger::Review(review) => {

@@ -13,6 +13,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::scope::PlanScope;
 use barbless_engine::documents::{ApplicationRow, List};
 use barbless_engine::report::{Exit, Report};
+use barbless_inspect::actions;
 use barbless_inspect::query::{Options, Query, Scope, View, encode_error};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -60,12 +61,14 @@ enum Action {
 
 pub(super) fn router(session: Session, is_dev: bool, stopped: CancellationToken) -> Router {
     let inspect = async |api, uri: Uri| answer(api, async move |api| api.inspect(&uri).await).await;
+    let run_action =
+        async |api, uri: Uri, body: Bytes| answer(api, async move |api| api.run_action(&uri, &body).await).await;
     let review = async |api, extract::Query(query)| answer(api, async move |api| api.review(&query).await).await;
     let object = async |api, extract::Query(query)| {
         answer(api, async move |api| api.session.within(object::document(&api.session, &query)).await).await
     };
     Router::new()
-        .route("/api/v1/{*path}", get(inspect))
+        .route("/api/v1/{*path}", get(inspect).post(run_action))
         .route("/api/ui/session", get(async |State(api): State<Arc<Api>>| Json(api.session.describe(api.is_dev))))
         .route("/api/ui/modules", get(async |api| answer(api, Api::modules).await))
         .route("/api/ui/operator", get(async |api| answer(api, async |api| Ok(api.session.operator().await)).await))
@@ -106,6 +109,13 @@ impl Api {
                 .exit(Exit::Denied));
         }
         self.session.ask(&query).await
+    }
+
+    async fn run_action(&self, uri: &Uri, body: &[u8]) -> Result<Value, Report> {
+        let id = actions::parse_path(uri)
+            .ok_or_else(|| Report::new(Code::NoSuchRoute.as_str(), "there is no such path for POST"))?;
+        let request = serde_json::from_slice(body).map_err(|error| Report::of(Code::BadQuery.as_str(), &error))?;
+        self.session.action(&id, &request).await
     }
 
     async fn modules(&self) -> Result<Value, Report> {

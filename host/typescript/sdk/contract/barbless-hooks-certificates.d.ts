@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/certificates@0.1.2 **/
+/** @module Interface barbless:hooks/certificates@0.2.0 **/
 /**
  * Returns `existing` if it is still good, and otherwise creates or renews what is needed.
  *

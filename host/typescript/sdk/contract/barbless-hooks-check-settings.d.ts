@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/check-settings@0.1.2 **/
+/** @module Interface barbless:hooks/check-settings@0.2.0 **/
 /**
  * Validates settings (JSON text, with defaults applied).
  */

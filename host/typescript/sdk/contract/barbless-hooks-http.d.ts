@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/http@0.1.2 **/
+/** @module Interface barbless:hooks/http@0.2.0 **/
 /**
  * Sends a request and waits for the response.
  *

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/log@0.1.2 **/
+/** @module Interface barbless:hooks/log@0.2.0 **/
 /**
  * Writes a line with fields.
  */

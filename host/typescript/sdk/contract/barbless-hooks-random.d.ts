@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/random@0.1.2 **/
+/** @module Interface barbless:hooks/random@0.2.0 **/
 /**
  * The next 64 bits.
  */

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/types@0.1.2 **/
+/** @module Interface barbless:hooks/types@0.2.0 **/
 /**
  * Why a hook failed. Shown to users verbatim.
  */

@@ -281,3 +281,28 @@ async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked
         fixture.check(&alice, line, 6, "Forbidden").await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_action_needs_a_permission_of_its_own() {
+    let fixture = InspectApiFixture::new(&[]).await;
+    let alice = json!({"token": "of-alice"});
+    let denied = (6, "cannot create applications/actions");
+    // The package of `web` does not exist.
+    let permitted = (1, "ActionUnavailable");
+    for (resource, verb, flags, (code, part)) in [
+        ("applications", "*", "", denied),
+        ("applications/inspect", "*", "", denied),
+        ("applications/actions/restore", "create", "", denied),
+        ("applications/actions/backup", "create", "", permitted),
+        ("applications/actions", "create", "", permitted),
+        ("applications/actions", "create", "--dry-run", (6, "cannot get applications/inspect")),
+        ("applications/actions", "create", "--allow-data-loss", (6, "cannot patch applications")),
+    ] {
+        let role = json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": "support"},
+            "rules": [{"apiGroups": ["deckhouse.io"], "resources": [resource], "verbs": [verb]}],
+        });
+        fixture.cluster.apply_object("test", "default", &role).await.unwrap();
+        fixture.check(&alice, &format!("run web backup {flags}"), code, part).await;
+    }
+}

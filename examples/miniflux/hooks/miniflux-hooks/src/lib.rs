@@ -129,14 +129,14 @@ fn feeds(ctx: &mut Context) -> Result<()> {
     feeds.dedup_by(|a, b| a.url == b.url);
     ctx.metrics().gauge_set("feeds", feeds.len() as f64, &[]);
     if ctx.values().set_if_changed("/internal/feeds", &feeds)? {
-        log::info!(count = feeds.len(), changed = changed(ctx.trigger()), "the list of feeds changed");
+        log::info!(count = feeds.len(), changed = changed(ctx.cause()), "the list of feeds changed");
     }
     Ok(())
 }
 
 /// The ConfigMaps whose change led to a run, for the log.
-fn changed(trigger: &Trigger) -> String {
-    let Trigger::Events(changes) = trigger else { return "all".to_owned() };
+fn changed(cause: &Cause) -> String {
+    let Cause::Events(changes) = cause else { return "all".to_owned() };
     let names: Vec<&str> = changes.iter().map(|Change { name, .. }| name.as_str()).collect();
     names.join(", ")
 }

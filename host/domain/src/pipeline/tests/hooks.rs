@@ -5,7 +5,7 @@ use crate::hook::RateLimit;
 use crate::queue::Backoff;
 
 /// A world whose package has these hooks, installed and at rest.
-fn installed_with(hooks: Vec<HookDeclaration>) -> World {
+pub(super) fn installed_with(hooks: Vec<HookDeclaration>) -> World {
     let mut world = World::new();
     world.hooks = hooks;
     world.send(Event::Observed(desired("1.0.0")));
@@ -14,11 +14,11 @@ fn installed_with(hooks: Vec<HookDeclaration>) -> World {
     world
 }
 
-fn due(hook: &str) -> Event {
+pub(super) fn due(hook: &str) -> Event {
     Event::ScheduleDue { hook: hook.into(), schedule: "s".into() }
 }
 
-fn changed(hook: &str, name: &str) -> Event {
+pub(super) fn changed(hook: &str, name: &str) -> Event {
     let change = Change {
         binding: "objects".into(),
         event: WatchEventType::Modified,
@@ -35,7 +35,7 @@ fn state_of(problem: Option<&str>) -> Event {
 }
 
 /// Until the next moment at which something wants to happen.
-fn wait(world: &mut World) {
+pub(super) fn wait(world: &mut World) {
     world.now = world.app.wake().expect("something waits");
     world.send(Event::Tick);
 }
@@ -96,25 +96,6 @@ fn a_lone_change_runs_at_once_and_one_that_follows_it_waits_for_more() {
         world.answer();
         assert_eq!(world.take_log(), ["event a"]);
     }
-}
-
-#[test]
-fn a_hook_that_always_changes_values_is_paced() {
-    let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
-    world.settle();
-    for _ in 0..=limits::VALUES_LOOP {
-        world.send(Event::ScheduleDue { hook: "b".into(), schedule: "s".into() });
-        let ticket = *world.flying.keys().next_back().unwrap();
-        world.flying.remove(&ticket);
-        world.send(Event::Answered(ticket, Answer::HookRan { values_changed: true }));
-        if world.app.wake().is_some_and(|at| at > world.now) {
-            break;
-        }
-        world.settle();
-    }
-    let wait = world.app.wake().unwrap();
-    assert_eq!(wait, world.now.after(limits::RETRY_FIRST));
 }
 
 #[test]
@@ -471,24 +452,6 @@ fn startup_hooks_that_have_succeeded_are_not_repeated_with_one_that_fails() {
     let log = world.take_log();
     let started: Vec<&String> = log.iter().filter(|word| word.starts_with("onStartup")).collect();
     assert_eq!(started, ["onStartup a", "onStartup b", "onStartup b"]);
-}
-
-#[test]
-fn values_that_change_now_and_then_are_no_loop() {
-    let mut world = installed();
-    for _ in 0..2 * limits::VALUES_LOOP {
-        world.now = world.now.after(limits::VALUES_QUIET);
-        world.send(due("b"));
-        while !world.flying.values().any(|effect| word(effect) == "schedule b") {
-            assert!(world.answer());
-        }
-        let ticket = *world.flying.iter().find(|(_, effect)| word(effect) == "schedule b").expect("the run").0;
-        world.flying.remove(&ticket);
-        world.send(Event::Answered(ticket, Answer::HookRan { values_changed: true }));
-        assert_eq!(world.log.last().map(String::as_str), Some("Configure"), "at once");
-        world.settle();
-        world.take_log();
-    }
 }
 
 #[test]

@@ -10,6 +10,7 @@ fn source() -> RevisionSource<'static> {
         hooks: Vec::new(),
         object_names: ObjectNames::Undecided,
         uninstall_work: UninstallWork::DeleteHooks,
+        revision_hooks: Vec::new(),
         requested: &[],
         attachments: &[],
         attachments_have_delete_hooks: false,

@@ -18,12 +18,12 @@ use super::selection::{Selection, Sharing};
 use super::snapshot_memory::SnapshotMemory;
 use super::{Bindings, Trouble, is_cluster_wide, not_synchronised, project};
 use crate::reconciler::environment::{Environment, locked};
-use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::package::{LoadedPackage, settings_bindings};
 use crate::reconciler::templates::read_crds;
 
 /// Fills the snapshots of all bindings with what is there now.
 pub(crate) async fn snapshots(bindings: &Bindings) -> Result<(), Failure> {
-    let package = bindings.packages.current()?;
+    let package = settings_bindings::refresh(&bindings.packages).await?;
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();
     for (package, Hook { declaration: hook, .. }) in package.all_hooks() {
         for binding in hook.kubernetes() {

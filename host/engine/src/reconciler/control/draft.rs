@@ -119,7 +119,8 @@ impl OperatorDraft<'_> {
             Ok(manifest) => manifest,
             Err(problems) => return Ok(failed(failure_of(&problems))),
         };
-        let has_http = !self.instance.http().0.hosts.is_empty() && !requested_hosts(&source).is_empty();
+        let has_http = (!self.instance.http().0.hosts.is_empty() && !requested_hosts(&source).is_empty())
+            || self.instance.grants.attachments().grants_http();
         let mut outcome = Box::pin(self.predict(&source, &manifest, has_http)).await;
         let failure = match &mut outcome {
             Ok(prediction) => prediction.run.failure.as_ref(),

@@ -38,10 +38,11 @@ use crate::reconciler::hooks::preview::{self, DryRunHook};
 use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_requirements;
 use crate::reconciler::release::planning::{Planned, planned};
-use crate::reconciler::release::{crds, drift, rollback};
+use crate::reconciler::release::{crds, drift, revision_hooks, rollback};
 use crate::reconciler::webhooks;
 use crate::state::{Changes, State};
 
+pub(super) mod hooks_only;
 mod late_hooks;
 mod uninstall;
 
@@ -54,6 +55,8 @@ pub struct DryRun {
     pub runs: Vec<DryRunHook>,
     /// What their operations would have written. The dry run of the plan starts from that.
     pub writes: PredictedWrites,
+    /// The runs of `onFailure` hooks, for the case that the revision fails. They cannot fail the plan.
+    pub if_failed: Vec<DryRunHook>,
     /// The `afterHelm` hooks that could not be run.
     pub after: Vec<String>,
     /// The plan is carried out: there is something to apply.
@@ -90,6 +93,8 @@ pub(super) enum Goal {
     Plan,
     /// Predict the deletion of an application. A hook that fails does not end it.
     Uninstall,
+    /// Predict the hooks of an action or a rollback. Nothing is rendered.
+    Hooks,
     /// Reach every hook and template, despite failing hooks and unmet requirements. A module's CRDs are installed.
     Survey,
     /// Activate the package. A module's CRDs are installed.
@@ -205,6 +210,10 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
     {
         result.pending_deletion = Some(deletion);
     }
+    if let Some(planned) = result.planned.as_ref().filter(|_| result.applies) {
+        let version = &planned.proposal.origin.version;
+        result.if_failed = Box::pin(late_hooks::if_failed(&parts, &run.state, planned.last.as_ref(), version)).await;
+    }
     preview::withhold_provisional(&parts.packages, &mut result.runs);
     result.hooks = run.state.read(|app| app.loaded().map(|it| it.hooks.clone()).unwrap_or_default());
     result.attachments = parts.packages.current().map(|it| it.attachments.resolved.to_vec()).unwrap_or_default();
@@ -224,6 +233,7 @@ impl Performer for DryRunPerformer {
         let ticket = effect.ticket()?;
         let answer = match self.goal {
             Goal::Uninstall => Box::pin(self.answer_in_uninstall(effect, state)).await,
+            Goal::Hooks => Box::pin(self.answer_for_hooks(effect, state)).await,
             Goal::Plan | Goal::Survey | Goal::Load => Box::pin(self.answer(effect, state)).await,
         };
         let answer = answer.unwrap_or_else(Some)?;
@@ -256,6 +266,8 @@ impl DryRunPerformer {
             | Effect::Load { .. }
             | Effect::Adopt { .. }
             | Effect::Configure { .. }
+            | Effect::Admit { rollback: Some(_), .. }
+            | Effect::FindFailure { .. }
             | Effect::CheckEnabled { .. } => act(Arc::clone(&parts), intent, effect, Stop::default()).await,
             Effect::CheckRequirements { .. } => match check_requirements(packages).0 {
                 _ if goal == Goal::Load => return Ok(None),
@@ -291,7 +303,7 @@ impl DryRunPerformer {
             Effect::RunHook { trigger: Trigger::Schedule(_), .. } if goal == Goal::Survey => Answer::Done,
             Effect::RunHook { hook, trigger, attempt, .. } => {
                 let rule = match goal {
-                    Goal::Plan | Goal::Uninstall => data_loss::rule(env, &intent, &trigger),
+                    Goal::Plan | Goal::Uninstall | Goal::Hooks => data_loss::rule(env, &intent, &trigger),
                     Goal::Survey | Goal::Load => DeletionRule::Allowed,
                 };
                 let mut check = PreviewCheck::new(rule);
@@ -306,9 +318,24 @@ impl DryRunPerformer {
                 (self.result.planned, self.result.applies, self.result.failure) = (Some(planned), is_install, None);
                 if is_install && goal == Goal::Plan {
                     self.result.after = state.read(|app| hooks_at(app, Stage::AfterHelm));
-                    return Ok(None);
+                    if !state.read(has_revision_hooks) {
+                        return Ok(None);
+                    }
                 }
                 Answer::Rendered(facts)
+            }
+            // The gate has its turn when the dry run has ended.
+            Effect::Admit { rollback: None, .. } => {
+                let Some(planned) = &self.result.planned else { return Ok(None) };
+                self.result.applies = true;
+                Box::pin(revision_hooks::keep_rendered(release, &intent, planned)).await?
+            }
+            Effect::MarkFailure { .. } => Answer::Done,
+            Effect::Apply { .. }
+                if goal == Goal::Plan
+                    && self.result.planned.as_ref().is_some_and(|it| it.plan.action == ReleaseAction::Install) =>
+            {
+                return Ok(None);
             }
             Effect::Apply { .. } => {
                 // An `afterHelm` hook can cause another render, which replaces this plan.
@@ -360,6 +387,8 @@ impl DryRunPerformer {
                 self.result.after.push(run.hook);
                 return Answer::HookRan { values_changed: false };
             }
+            // Its failure stops nothing.
+            Some(_) if run.trigger == Trigger::Lifecycle(Stage::OnFailure) => return Answer::Done,
             Some(failure) => Answer::Failed(failure.clone()),
         };
         self.result.runs.push(run);
@@ -379,4 +408,8 @@ impl DryRunPerformer {
 
 pub(super) fn hooks_at(app: &App, stage: Stage) -> Vec<String> {
     app.loaded().map(|loaded| loaded.hooks_at(stage)).unwrap_or_default()
+}
+
+pub(super) fn has_revision_hooks(app: &App) -> bool {
+    app.loaded().is_some_and(|it| it.hooks.iter().any(HookDeclaration::is_revision_hook))
 }

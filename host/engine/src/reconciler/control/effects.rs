@@ -19,9 +19,9 @@ use crate::reconciler::gate::clear_approval;
 use crate::reconciler::hooks::ValueStorage;
 use crate::reconciler::package::requirements::check_enabled;
 use crate::reconciler::package::values::configure;
-use crate::reconciler::package::{load, unrecorded};
+use crate::reconciler::package::{load, settings_bindings, unrecorded};
 use crate::reconciler::release::{
-    apply, comparison, crds, drift, remaining, removal, repair, rollback, terminating, unavailable,
+    apply, comparison, crds, drift, remaining, removal, repair, revision_hooks, rollback, terminating, unavailable,
 };
 use crate::reconciler::{bindings, hooks, webhooks};
 
@@ -56,7 +56,10 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             release.cache().planned = None;
             Box::pin(ready(done(load::adopt(packages, intent))))
         }
-        Effect::Configure { settings, .. } => Box::pin(configure(packages, intent, settings).map(done)),
+        Effect::Configure { settings, .. } => Box::pin(
+            configure(packages, intent, settings)
+                .map_ok_or_else(Answer::Failed, |()| settings_bindings::answer(packages)),
+        ),
         Effect::StartBindings { .. } => Box::pin(bindings::start(bindings, token)),
         Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),
         Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
@@ -78,6 +81,14 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
                 .await
                 .map_or_else(Answer::Failed, Answer::Rendered)
         }),
+        Effect::Admit { rollback: None, .. } => Box::pin(apply::admit(release, intent, token).unwrap_or_else(identity)),
+        Effect::Admit { rollback: Some(revision), .. } => {
+            Box::pin(rollback::admit(release, intent, revision, token).unwrap_or_else(identity))
+        }
+        Effect::FindFailure { reason, .. } => {
+            Box::pin(revision_hooks::find_failure(release, intent, reason).unwrap_or_else(Answer::Failed))
+        }
+        Effect::MarkFailure { revision, .. } => Box::pin(revision_hooks::mark_failure(env, revision).map(done)),
         Effect::Apply { .. } => {
             packages.data().written_by_hooks.clear();
             Box::pin(apply::apply(release, intent, token).map(done))
@@ -165,6 +176,9 @@ pub(super) fn words(effect: &Effect) -> String {
         Effect::StopBindings { .. } => "stop schedules and watches".to_owned(),
         Effect::RunHook { hook, trigger, .. } => crate::progress::describe_hook_run(hook, trigger),
         Effect::Render { .. } => "render templates".to_owned(),
+        Effect::Admit { .. } => "check the plan".to_owned(),
+        Effect::FindFailure { .. } => "look up the failed revision".to_owned(),
+        Effect::MarkFailure { .. } => "record that the onFailure hooks have run".to_owned(),
         Effect::Apply { .. } => "apply objects".to_owned(),
         Effect::CheckDrift { .. } => "check for missing objects".to_owned(),
         Effect::CorrectDrift { .. } => "correct edited objects".to_owned(),

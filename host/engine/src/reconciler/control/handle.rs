@@ -101,7 +101,7 @@ pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
         Arc::make_mut(&mut services).cluster = services.cluster.with_application_uid(uid);
     }
     let (events, inbox) = inbox::channel(EVENTS);
-    let (state, changes) = State::new(instance.initial_state());
+    let (state, changes) = State::new(instance.initial_state().with_budget(services.sandbox.overrides()));
     let exported = services.metrics.begin(&instance.id.to_string(), state.clone());
     let parts = Parts::new(services, instance, events.clone());
     let (stop, drain, told) = Default::default();

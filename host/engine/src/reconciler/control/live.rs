@@ -167,7 +167,9 @@ impl Performer for LivePerformer {
         }
         // Before the event, which may be the end of the pause in which it changed. The beginning of one comes first.
         if !follows || event == Event::Paused(true) || !self.platform.borrow().has_changed() {
-            return Some(event);
+            let Some(usage) = locked(&self.parts.env.meter).take() else { return Some(event) };
+            self.ready.push_back(event);
+            return Some(Event::Spent(usage));
         }
         let before = std::mem::replace(&mut self.known_platform, self.platform.borrow_and_update().clone());
         let (unmet, unknown) = check_requirements(&self.parts.packages);
@@ -204,6 +206,8 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
             | Effect::PersistSuspension { .. }
             | Effect::CheckDrift { .. }
             | Effect::ClearApproval { .. }
+            | Effect::FindFailure { .. }
+            | Effect::MarkFailure { .. }
     );
     let describes_package = matches!(effect, Effect::Deploy { .. } | Effect::Adopt { .. } | Effect::Load { .. });
     if shown {

@@ -22,6 +22,7 @@ use crate::report::Report;
 use crate::review::{Review, resizes};
 use crate::run_store::shown;
 
+pub(crate) mod action;
 mod recorded;
 pub(crate) mod rollback;
 pub(crate) mod uninstall;

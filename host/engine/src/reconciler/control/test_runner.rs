@@ -8,7 +8,7 @@ use std::sync::Arc;
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Scope;
-use barbless_domain::hook::{HookDeclaration, KubernetesBinding, RENDERED_SNAPSHOT};
+use barbless_domain::hook::{HookDeclaration, KubernetesBinding, RENDERED_SNAPSHOT, Stage, Trigger};
 use barbless_domain::identity::Gvk;
 use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::package::Problem;
@@ -27,8 +27,8 @@ use crate::reconciler::environment::services::Services;
 use crate::reconciler::gate::permissions;
 use crate::reconciler::hooks::after_render;
 use crate::reconciler::hooks::external::Granted;
-use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::values::with_global;
+use crate::reconciler::package::{LoadedPackage, settings_bindings};
 use crate::reconciler::{bindings, hooks};
 use crate::report;
 
@@ -62,6 +62,15 @@ impl HookTestRunner {
         run.proceed(Order::EnsureCrds).await?;
         let parts = run.performer.parts;
         Ok(Self { package: parts.packages.current()?, parts })
+    }
+
+    /// Internal. The runner whose hooks also have their bindings for these settings.
+    #[doc(hidden)]
+    pub async fn with_bindings_for(&self, values: &Values) -> Result<Self, Failure> {
+        let package =
+            Box::pin(settings_bindings::bind(&self.parts.packages, Arc::clone(&self.package), values.computed()))
+                .await?;
+        Ok(Self { parts: Arc::clone(&self.parts), package })
     }
 
     /// For whom hooks run.
@@ -118,7 +127,9 @@ impl HookTestRunner {
     ) -> Result<HookTestResult, Failure> {
         let hook = &input.hook;
         let component = self.package.component(hook)?;
-        if let Some(SnapshotState::Ready(rendered)) = input.snapshots.get(RENDERED_SNAPSHOT) {
+        if let Some(SnapshotState::Ready(rendered)) = input.snapshots.get(RENDERED_SNAPSHOT)
+            && input.trigger != Trigger::Lifecycle(Stage::BeforeApply)
+        {
             let (outcome, _) = component.prepared.run_with(input, &after_render::NoRequests).await;
             let operations = if outcome.end.is_ok() { outcome.operations.clone() } else { Vec::new() };
             let mut results = operations.iter().map(|it| (it.clone(), OperationResult::Skipped)).collect();

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use barbless_domain::attachment::Resolved;
+use barbless_domain::attachment::grant::AttachmentGrant;
 use barbless_domain::attachment::policy::AttachmentPolicy;
 use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::effect::Signal;
@@ -194,12 +196,20 @@ impl Instance {
 
     /// The HTTP destinations. What a package requests is never enough: it could send a cluster's Secrets to its author.
     pub(crate) fn http(&self) -> (HttpGrant, HttpTransport) {
-        let trust = match &self.grants {
+        self.explicit_trust().map(|it| (it.http().clone(), it.http_transport().clone())).unwrap_or_default()
+    }
+
+    pub(crate) fn attachment_grant(&self, attachment: &Resolved) -> AttachmentGrant {
+        self.explicit_trust().map(|it| it.attachments().grant_of(attachment)).unwrap_or_default()
+    }
+
+    /// The grant that somebody has written down.
+    fn explicit_trust(&self) -> Option<&Trust> {
+        match &self.grants {
             Grants::Configured(trust) => Some(trust),
             Grants::AsAsked => self.dev_grant.as_ref(),
             Grants::Fixed(_) => None,
-        };
-        trust.map(|it| (it.http().clone(), it.http_transport().clone())).unwrap_or_default()
+        }
     }
 
     /// Adds the imported interfaces that `grant` lacks to a remedy. Without a configured grant, it lists all that one needs.

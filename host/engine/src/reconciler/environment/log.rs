@@ -4,12 +4,15 @@
 //! cannot forge another key, or a line.
 
 use std::cell::LazyCell;
+use std::sync::Mutex;
 
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::metrics::result_of;
 use barbless_domain::run::{LogLevel, RunRecord};
 use tracing::Level;
 
+use super::locked;
+use super::meter::UsageMeter;
 use crate::progress::Notice;
 use crate::run_store::shown;
 
@@ -19,7 +22,7 @@ pub(crate) const APPLICATION: &str = "barbless::application";
 const HOOK: &str = "barbless::hook";
 
 /// Logs a notice.
-pub(crate) fn notice(application: &ApplicationId, notice: &Notice) {
+pub(crate) fn notice(application: &ApplicationId, notice: &Notice, meter: &Mutex<UsageMeter>) {
     match notice {
         Notice::Ended { what, ms, outcome } => {
             tracing::debug!(target: APPLICATION, %application, duration_ms = ms, "{}", one_line(&format!("{what}: {outcome}")));
@@ -28,18 +31,29 @@ pub(crate) fn notice(application: &ApplicationId, notice: &Notice) {
             tracing::warn!(target: APPLICATION, %application, error.code = failure.reason, error.message = failure.message,
                 hint = failure.hint.as_deref(), "{} failed", one_line(what));
         }
-        Notice::Ran(record) => run(record),
+        Notice::Ran(record) => run(record, meter),
         Notice::Began { .. } | Notice::Progress { .. } | Notice::Status(_) => {}
     }
 }
 
-fn run(record: &RunRecord) {
+fn is_logged(level: LogLevel) -> bool {
+    match level {
+        LogLevel::Debug => tracing::event_enabled!(target: HOOK, Level::DEBUG),
+        LogLevel::Info => tracing::event_enabled!(target: HOOK, Level::INFO),
+        LogLevel::Warn => tracing::event_enabled!(target: HOOK, Level::WARN),
+        LogLevel::Error => tracing::event_enabled!(target: HOOK, Level::ERROR),
+    }
+}
+
+fn run(record: &RunRecord, meter: &Mutex<UsageMeter>) {
     let RunRecord { application, hook, id: run_id, attempt, .. } = record;
     let (package, binding) = (&record.input.instance.package_name, record.trigger.as_str());
     tracing::Span::current().record("faas.invocation_id", tracing::field::display(run_id));
     // Looked for only if a line passes the filter.
     let secrets = LazyCell::new(|| shown::secrets_of(record, false));
-    for line in &record.log {
+    let lines = Vec::from_iter(record.log.iter().filter(|it| is_logged(it.level)));
+    let (admitted, dropped) = lines.split_at(locked(meter).charge(record, &lines));
+    for line in admitted {
         let fields = || {
             let pairs: Vec<_> = line.fields.iter().map(|(name, value)| format!("{name}={value}")).collect();
             (!pairs.is_empty()).then(|| secrets.mask_text(&pairs.join(" ")))
@@ -57,6 +71,10 @@ fn run(record: &RunRecord) {
             LogLevel::Warn => at!(Level::WARN),
             LogLevel::Error => at!(Level::ERROR),
         }
+    }
+    if !dropped.is_empty() {
+        tracing::warn!(target: APPLICATION, application, hook, run_id, dropped_lines = dropped.len(),
+            "log lines exceed limits.logSizePerMinute; the run record has them");
     }
     tracing::info!(target: APPLICATION, application, package, hook, binding, run_id, attempt, result = result_of(&record.end),
         operations = record.operations.len(), duration_us = record.usage.wall_us, "hook ran");

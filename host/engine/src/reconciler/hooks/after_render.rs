@@ -69,7 +69,7 @@ pub(crate) async fn run(
     objects: &[Rendered],
 ) -> Result<Edits, EditError> {
     let (runner, component) = (&runner.of_package(package), package.component(hook).map_err(EditError::Unavailable)?);
-    let (env, (snapshot, hidden)) = (&runner.env, view(&runner.env, package, objects));
+    let (env, (snapshot, hidden)) = (&runner.env, view(&runner.env, package, objects.iter().map(|it| &it.object)));
     let trigger = Trigger::Lifecycle(Stage::AfterRender);
     let (mut input, outline) = input_with(runner, package, hook, (trigger, 1), render.computed.clone());
     let is_synchronised = input.snapshots.values().all(|it| matches!(it, SnapshotState::Ready(_)));
@@ -104,14 +104,14 @@ pub(crate) async fn run(
 }
 
 /// The objects as the hook sees them, and the secrets of those that it does not see whole.
-fn view(
+pub(super) fn view<'a>(
     env: &Environment,
     package: &LoadedPackage,
-    objects: &[Rendered],
+    objects: impl Iterator<Item = &'a serde_json::Value>,
 ) -> (Arc<Snapshot>, BTreeMap<usize, HiddenValues>) {
     let secrets = (!sees_secrets(env, package, None)).then(|| env.instance.redactor.secrets());
     let (mut items, mut hidden) = (Vec::new(), BTreeMap::new());
-    for (index, Rendered { object, .. }) in objects.iter().enumerate() {
+    for (index, object) in objects.enumerate() {
         let [namespace, name] = ["namespace", "name"].map(|it| object["metadata"][it].as_str().unwrap_or_default());
         let is_local = namespace.is_empty() || namespace == env.id.namespace();
         let is_readable = || object["kind"] == "Secret" && is_local && sees_secrets(env, package, Some(name));

@@ -22,7 +22,10 @@ use crate::reconciler::package::jq::JqPatches;
 
 /// What happens if a run destroys data. A delete hook has the rule of its removal.
 pub(crate) fn rule(env: &Environment, intent: &Intent, trigger: &Trigger) -> DeletionRule {
-    gate::deletion_rule(env, intent, action_of(trigger))
+    match trigger {
+        Trigger::Action(call) if call.allows_data_loss => DeletionRule::Allowed,
+        _ => gate::deletion_rule(env, intent, action_of(trigger)),
+    }
 }
 
 fn action_of(trigger: &Trigger) -> ReleaseAction {

@@ -15,6 +15,7 @@ use crate::reconciler::environment::{Environment, locked};
 use crate::reconciler::gate::permissions;
 use crate::reconciler::package::LoadedPackage;
 
+mod attachment;
 mod http;
 
 /// Denied reads that are remembered of one run.
@@ -59,10 +60,18 @@ impl<'a> Granted<'a> {
         };
         let wanted = grant::Request::Read { gvk, namespace, name, scope };
         let source = format!("{} of {gvk}", if name.is_some() { "read" } else { "list" });
-        let missing = MissingPermission::of_request(id, &self.package.grant, wanted, &source);
-        let grant = self.package.grant.extended(&missing);
-        let decision = grant::allows_hook_read(id, &grant, wanted).into_result();
-        decision.map_err(|denial| Response::Denied(format!("{denial}; {}", denial.hint)))?;
+        let (grant, missing) = match &self.package.attached {
+            Some(attached) if kind.namespaced && namespace != id.namespace() => {
+                (attachment::read_grant(attached, gvk, namespace, name).map_err(Response::Denied)?, Vec::new())
+            }
+            _ => {
+                let missing = MissingPermission::of_request(id, &self.package.grant, wanted, &source);
+                let grant = self.package.grant.extended(&missing);
+                let decision = grant::allows_hook_read(id, &grant, wanted).into_result();
+                decision.map_err(|denial| Response::Denied(format!("{denial}; {}", denial.hint)))?;
+                (grant, missing)
+            }
+        };
         if let Err(failure) = permissions::require(self.env, &self.package.requested, &missing) {
             let mut denied = locked(&self.denied_reads);
             let room = DENIED_READS_MAX.saturating_sub(denied.len());
@@ -82,11 +91,12 @@ impl<'a> Granted<'a> {
     }
 
     async fn http(&self, request: &Request, http: &HttpRequest) -> Result<Response, String> {
-        if self.env.instance.runs_attachments() {
-            return Err("an attachment cannot send HTTP requests".to_owned());
-        }
         check_request(http, self.dry_run)?;
         let url = http::parse(http)?;
+        if let Some(attached) = &self.package.attached {
+            let (grant, transport) = attachment::http_grant(attached, http::destination(&url)?)?;
+            return Ok(Box::pin(http::send(http, url, &grant, &transport)).await);
+        }
         let (destination, requested) = (http::destination(&url)?, requested_hosts(&self.package.package.source));
         let (grant, transport) = self.env.instance.http();
         if self.test_case.is_some() && self.env.instance.grants == Grants::AsAsked {

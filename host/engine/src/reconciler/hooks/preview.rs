@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use barbless_cluster::ForeseenOperation;
 use barbless_domain::event::Failure;
-use barbless_domain::hook::Trigger;
+use barbless_domain::external::{Request, Response};
+use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::run::{LogLine, RunEnd, RunInput};
 use serde_json::Value;
@@ -101,7 +102,13 @@ pub(crate) async fn run(
     if failure.is_none() {
         note_run(&runner.packages, &input, &outcome);
     }
-    let waiting = failure.take_if(|_| outcome.end.is_not_yet()).map(|it| it.message);
+    // These hooks set nothing that the plan depends on, so a request that only a real run sends does not end it.
+    let lacks_request = matches!(trigger, Trigger::Lifecycle(Stage::BeforeApply) | Trigger::Action(_))
+        && exchanges.iter().any(|it| matches!((&it.request, &it.response), (Request::Http(_), Response::Denied(_))));
+    let waiting = failure.take_if(|_| outcome.end.is_not_yet() || lacks_request).map(|it| match lacks_request {
+        true => format!("hook '{hook}' needs the response to an HTTP request that this plan does not send"),
+        false => it.message,
+    });
     for (_, fate) in &operations {
         match fate {
             PredictedResult::Denied(failure) => said.add(&failure.message),

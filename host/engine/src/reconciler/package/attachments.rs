@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Record};
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
+use barbless_domain::attachment::grant::AttachmentGrant;
 use barbless_domain::attachment::{self, Attachment, AttachmentSpec, Content, Resolved, ScriptSource};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::grant::{Grant, Interface};
@@ -27,7 +28,7 @@ use crate::reconciler::gate::{self, Gate};
 use crate::report::failure_of;
 
 /// The attachments of a loaded package, in the order in which they apply.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Attachments {
     /// What they were loaded from.
     spec: AttachmentSpec,
@@ -39,7 +40,7 @@ pub(crate) struct Attachments {
     bundles: Vec<Arc<dyn Bundles>>,
 }
 
-#[derive(Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 enum Origin {
     #[default]
     Spec,
@@ -50,8 +51,11 @@ enum Origin {
 /// What the package of an attachment runs with, in place of the application's.
 pub(crate) struct AttachedAs {
     pub(crate) name: String,
+    pub(crate) digest: String,
     pub(crate) env: Arc<Environment>,
     pub(crate) gate: Arc<Gate>,
+    /// What it may reach outside its namespace.
+    pub(crate) grant: AttachmentGrant,
     /// The effective settings of an extension. An inline hook sees those of the application.
     pub(crate) settings: Option<Arc<Value>>,
 }
@@ -66,6 +70,10 @@ struct Fetched {
 impl Attachments {
     pub(crate) fn packages(&self) -> impl Iterator<Item = &Arc<LoadedPackage>> {
         self.packages.iter().flatten()
+    }
+
+    pub(super) fn packages_mut(&mut self) -> impl Iterator<Item = &mut Arc<LoadedPackage>> {
+        self.packages.iter_mut().flatten()
     }
 
     /// Each attachment, with its package unless it is a patch.
@@ -105,7 +113,11 @@ pub(super) async fn load(
         return Ok(Attachments::default());
     }
     let spec = intent.input.attachments();
-    if !intent.input.observed.is_deleting && intent.input.version() == package.manifest.version.to_string() {
+    let has_no_spec = intent.input.observed.is_for_action && intent.mode == ReconcileMode::Once;
+    if !has_no_spec
+        && !intent.input.observed.is_deleting
+        && intent.input.version() == package.manifest.version.to_string()
+    {
         return Ok(Attachments { spec: spec.clone(), ..load_all(packages, package, spec.parse()?).await? });
     }
     let applied = history.iter().rfind(|it| it.is_authentic()).and_then(Record::identity).map(|it| it.attachments);
@@ -225,14 +237,21 @@ async fn open(
         }
         Content::Hook(_) | Content::Patch(_) => None,
     };
-    // Each read is checked against the permissions, and each HTTP request is denied with its reason.
+    // Each read is checked against the permissions, and each HTTP request against the grant of the attachment.
     let mut grant = Grant {
         operator_namespace: env.instance.operator_namespace.clone(),
         ..Grant::with(resolved.permissions.clone())
     };
     grant.interfaces.extend([Interface::Cluster, Interface::Http]);
     let name = resolved.attachment.name.clone();
-    let attached = AttachedAs { name, env: Arc::clone(env), gate: Arc::clone(gate), settings: settings.clone() };
+    let attached = AttachedAs {
+        name,
+        digest: resolved.digest.clone(),
+        grant: packages.env.instance.attachment_grant(resolved),
+        env: Arc::clone(env),
+        gate: Arc::clone(gate),
+        settings: settings.clone(),
+    };
     let loaded =
         link(packages, (compiled, loan), (resolved.permissions.clone(), grant), Some(Arc::new(attached))).await?;
     if loaded.hooks.is_empty() && settings.is_none() {

@@ -20,7 +20,7 @@ use barbless_template as template;
 use serde_json::{Map, Value};
 
 use super::load::transient;
-use super::{LoadedPackage, Packages, renamed};
+use super::{LoadedPackage, Packages, renamed, settings_bindings};
 use crate::reconciler::environment::Environment;
 use crate::reconciler::records;
 use crate::report::failure_of;
@@ -114,6 +114,7 @@ async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<
             check_settings(&attached.env, attachment, &visible).await?;
         }
     }
+    let bound = Box::pin(settings_bindings::bind(packages, Arc::clone(&package), values.computed())).await?;
     let _one_at_a_time = packages.committing.lock().await;
     // A hook may have set values while the checks ran; they stay.
     let (values, unfit) = compute().map_err(|problems| failure_of(&problems))?;
@@ -121,6 +122,10 @@ async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<
     let mut data = packages.data();
     data.values = Some(with_global(&packages.env, values));
     data.helm_values.clone_from(helm_values);
+    // An inspection can render while another package is activated.
+    if let Some(current) = data.current.as_mut().filter(|it| Arc::ptr_eq(it, &package)) {
+        *current = bound;
+    }
     data.unrestored = None;
     Ok(())
 }

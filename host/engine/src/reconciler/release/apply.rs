@@ -1,6 +1,7 @@
 //! Applies a plan as a new revision.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use barbless_cluster::{DeployError, NewRevision};
 use barbless_domain::application::Intent;
@@ -16,8 +17,9 @@ use jiff::Timestamp;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
+use super::planning::Planned;
 use super::progress::{MANAGER, reporting_options};
-use super::{Release, executor, lasting};
+use super::{Release, executor, lasting, revision_hooks};
 use crate::reconciler::package::{transition, unrecorded};
 use crate::reconciler::{gate, health, records};
 use crate::redaction::sources::copied_secrets;
@@ -39,9 +41,12 @@ pub(super) struct RevisionContent<'a> {
     pub(super) rules: Vec<conflict::Rule>,
 }
 
-/// Applies the plan that was made last.
-pub(crate) async fn apply(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
-    let package = release.packages.current()?;
+/// Passes the plan that was made last through the gate.
+async fn pass_gate(
+    release: &Release,
+    intent: &Intent,
+    token: &CancellationToken,
+) -> Result<(Arc<Planned>, ReleaseIdentity, AdmittedPlan), Answer> {
     let Some(planned) = release.cache().planned.clone() else {
         return Err(Code::InternalError.failure("nothing was rendered").into());
     };
@@ -52,6 +57,22 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
     check_rbac(release, &planned.plan, token).await?;
     let assessment = Box::pin(planned.assess(release, intent)).await?;
     let admitted = Box::pin(planned.admit(release, intent, assessment.rule, assessment.at_risk)).await?;
+    Ok((planned, assessment.identity, admitted))
+}
+
+/// Makes the checks of [`apply`] before the `beforeApply` hooks. It repeats them, because hooks can wait for long.
+pub(crate) async fn admit(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<Answer, Answer> {
+    let (planned, ..) = Box::pin(pass_gate(release, intent, token)).await?;
+    let rules = planned.conflict_rules(intent)?;
+    Box::pin(gate::check_recreations(&release.env, intent, &planned.plan, &rules, intent.input.requests.take_over))
+        .await?;
+    Ok(Box::pin(revision_hooks::keep_rendered(release, intent, &planned)).await?)
+}
+
+/// Applies the plan that was made last.
+pub(crate) async fn apply(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
+    let package = release.packages.current()?;
+    let (planned, identity, admitted) = Box::pin(pass_gate(release, intent, token)).await?;
     let computed = release.packages.computed();
     let settings = release.packages.documents().settings;
     let patches = release.packages.patches();
@@ -69,7 +90,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         patches: &patches,
         take_over: intent.input.requests.take_over,
         outputs: patches.outputs(),
-        identity: Some(assessment.identity),
+        identity: Some(identity),
         rules: planned.conflict_rules(intent)?,
     };
     deploy(release, intent, &admitted, content, token).await?;
@@ -98,6 +119,7 @@ pub(super) async fn deploy(
     token: &CancellationToken,
 ) -> Result<(), Answer> {
     let plan = admitted.plan();
+    release.packages.data().next_revision = None;
     Box::pin(gate::check_recreations(&release.env, intent, plan, &content.rules, content.take_over)).await?;
     // Without `..`, so that a new field of `spec.release` does not compile until it is applied or ignored here.
     let ReleaseSpec { timeout, kept_revisions, name: _, skips_waiting: _, crds: _, skips_schema_validation: _ } =

@@ -303,6 +303,11 @@ fn source_of<'a>(release: &Release, package: &'a Arc<LoadedPackage>) -> Revision
         version: package.package.manifest.version.to_string(),
         uses_helm_values: package.package.uses_helm_values(),
         hooks: package.all_hooks().map(|(_, it)| it.name().to_owned()).collect(),
+        revision_hooks: package
+            .all_hooks()
+            .filter(|(_, it)| it.declaration.is_revision_hook())
+            .map(|(_, it)| it.name().to_owned())
+            .collect(),
         object_names: package.object_names,
         uninstall_work,
         requested: &package.requested,

@@ -6,7 +6,7 @@ use barbless_cluster::Record;
 use barbless_domain::application::Intent;
 use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::event::{Answer, Failure};
-use barbless_domain::gate::DataAtRisk;
+use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
 use barbless_domain::reason::Code;
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::apply::{RevisionContent, check_rbac, deploy};
 use super::planning::Planned;
-use super::{Release, generated, stored};
+use super::{Release, generated, revision_hooks, stored};
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::{self, PlanOrigin, Proposal, approvals, policy, propose};
 use crate::reconciler::records;
@@ -50,11 +50,48 @@ pub(crate) async fn roll_back(release: &Release, intent: &Intent, revision: u32,
     };
     match is_needed(release, intent, &history, revision) {
         Ok(true) => {
+            if let Some(version) = revision_hooks::package_to_load(release, intent, &history) {
+                return Answer::NeedsPackage(version);
+            }
             Box::pin(apply_rollback(release, intent, &history, revision, token)).await.err().unwrap_or(Answer::Done)
         }
         Ok(false) => Answer::Done,
         Err(failure) => Answer::Refused(failure),
     }
+}
+
+/// Makes the checks of [`roll_back`] before the `beforeApply` hooks.
+pub(crate) async fn admit(
+    release: &Release,
+    intent: &Intent,
+    revision: u32,
+    token: &CancellationToken,
+) -> Result<Answer, Answer> {
+    let history = records::history(&release.env, intent).await?;
+    if !is_needed(release, intent, &history, revision).map_err(Answer::Refused)? {
+        return Ok(Answer::Done);
+    }
+    let PreparedRollback { proposal, target, last, .. } =
+        Box::pin(prepare_rollback(release, intent, &history, revision)).await?;
+    Box::pin(pass_gate(release, intent, &proposal, [target, last], token)).await?;
+    Ok(revision_hooks::keep_plan(release, &proposal, &history))
+}
+
+async fn pass_gate(
+    release: &Release,
+    intent: &Intent,
+    proposal: &Proposal,
+    records: [&Record; 2],
+    token: &CancellationToken,
+) -> Result<AdmittedPlan, Answer> {
+    // A rollback can precede the first load of the package, which registers the records.
+    for record in records {
+        release.env.instance.redactor.add_record(record, None);
+    }
+    let data = Box::pin(gate::data_at_risk(&release.env, intent, &proposal.plan, &[], DataAtRisk::default())).await?;
+    let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
+    check_rbac(release, &proposal.plan, token).await?;
+    Ok(admitted)
 }
 
 /// False if the last revision is this rollback already. The error is the reason to refuse it.
@@ -218,14 +255,8 @@ async fn apply_rollback(
 ) -> Result<(), Answer> {
     let PreparedRollback { proposal, target, last, patches, restoring_rules } =
         Box::pin(prepare_rollback(release, intent, history, revision)).await?;
-    // A rollback can precede the first load of the package, which registers the records.
-    for record in [target, last] {
-        release.env.instance.redactor.add_record(record, None);
-    }
     let plan = &proposal.plan;
-    let data = Box::pin(gate::data_at_risk(&release.env, intent, plan, &[], DataAtRisk::default())).await?;
-    let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
-    check_rbac(release, plan, token).await?;
+    let admitted = Box::pin(pass_gate(release, intent, &proposal, [target, last], token)).await?;
     let rules = intent.conflict_rules(
         plan,
         &restoring_rules,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::event::Failure;
-use barbless_domain::grant::Permission;
+
 use barbless_domain::grant::difference::describe;
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::package::PackageSource;
@@ -15,17 +15,17 @@ use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
 use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_engine::bundle::{Bundles, Folder};
 use barbless_engine::documents::ScopedReview;
-use barbless_engine::reconciler::{Grants, InstallRole, Instance, Role, Services, plan_uninstall};
+use barbless_engine::reconciler::{Grants, Instance, Role, Services, plan_uninstall};
 use barbless_engine::report::{Report, printable};
 use barbless_engine::review::Review;
 use barbless_inspect::query::{Options, Query, View};
 use futures::future::BoxFuture;
-use serde_json::Value;
+
 use tokio::sync::watch;
 
-use crate::cli::{AttachFlags, Uninstall};
+use crate::cli::Uninstall;
 use crate::commands::debug::Session;
-use crate::commands::install::preview::{approvals, confirmed_deletion};
+use crate::commands::install::installed::{self, application, permissions};
 use crate::commands::install::release::{self, Reconciler, Release};
 use crate::commands::install::{standalone, terminal};
 use crate::commands::plan;
@@ -106,13 +106,6 @@ async fn ask_operator(session: &Session, args: &Uninstall, release: &Release) ->
     plans.pop().ok_or_else(|| Report::new(Code::BadAnswer.as_str(), "the operator's response has no plan"))
 }
 
-/// The Application of a release that has none.
-pub(super) fn application(release: &Release) -> Value {
-    let mut application = release::skeleton(release.id.namespace(), &release.name);
-    application["metadata"]["generation"] = 1.into();
-    application
-}
-
 /// An uninstall, or the preview of one, with the user's credentials.
 pub(super) struct LocalUninstall<'a> {
     /// Who carries it out.
@@ -146,11 +139,8 @@ impl LocalUninstall<'_> {
     }
 
     pub(super) fn input(&self, args: &Uninstall, release: &Release) -> Result<ApplicationInput, Report> {
-        let version = release.history.last().map(|it| it.package.1.clone()).unwrap_or_default();
-        let mut input = release::parse(&application(release))?.input();
-        input.spec.package_version.clone_from(&version);
-        // Those of the record.
-        input.spec.settings = Some(Value::Null);
+        let mut input = installed::input(release)?;
+        let version = input.spec.package_version.clone();
         input.requests.skip_delete_hooks = args.no_hooks;
         input.observed.is_deleting = true;
         // A package that was given has to load.
@@ -164,25 +154,13 @@ impl LocalUninstall<'_> {
             Some(package) => Arc::new(Folder::new(&package.path)),
             None => Arc::new(NoPackage),
         };
-        let package = release.history.last().map_or("", |it| it.package.0.as_str());
-        let role = InstallRole {
-            approvals: approvals(&release.id, package, &permissions(release)),
-            deletion: confirmed_deletion(),
-            repositories: AttachFlags::default().repositories(cluster),
-            skips_helm_hooks: false,
-            auto_grant: None,
-        };
+        let role = installed::role(cluster, release);
         let role = match self.reconciler {
             Reconciler::Operator => Role::OperatorPreview(role),
             Reconciler::ThisProcess => Role::Standalone(role),
         };
         Instance::launch(role, release.id.clone(), bundles, self.grants.clone())
     }
-}
-
-/// Those that the last revision has requested.
-fn permissions(release: &Release) -> Vec<Permission> {
-    release.history.last().and_then(Record::identity).and_then(|it| it.requested_permissions).unwrap_or_default()
 }
 
 /// The reconciler then removes what the release record lists.

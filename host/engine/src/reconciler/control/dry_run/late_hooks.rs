@@ -1,14 +1,21 @@
 //! Previews the hooks that run after an apply.
 
-use barbless_cluster::ReplacedPredictions;
+use barbless_cluster::{PredictedWrites, Record, ReplacedPredictions};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
+use barbless_domain::gate::DeletionRule;
 use barbless_domain::hook::{Stage, Trigger};
+use barbless_domain::reason::Code;
 use barbless_domain::release::scope::GuardedWrite;
+use barbless_domain::run::facts::RevisionFailure;
 
-use super::DryRun;
+use super::{DryRun, hooks_at};
+use crate::reconciler::control::Parts;
 use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::hooks::data_loss::PreviewCheck;
+use crate::reconciler::hooks::preview::{self, DryRunHook};
 use crate::reconciler::records;
+use crate::state::Changes;
 
 /// The objects as the apply would leave them. Only `afterHelm` hooks see them: a further render and the checks of the gate have to
 /// start from the live objects, because the last plan stands for all applies.
@@ -34,9 +41,45 @@ impl PredictedApply {
     }
 }
 
-/// The `afterHelm` hooks that could not be run, or that wait.
+/// The `afterHelm` hooks that could not be run, and the hooks around the apply that wait.
 pub(super) fn without_preview(run: &DryRun) -> Vec<GuardedWrite> {
-    let trigger = Trigger::Lifecycle(Stage::AfterHelm);
-    let waiting = run.runs.iter().filter(|it| it.waiting.is_some() && it.trigger == trigger).map(|it| &it.hook);
-    run.after.iter().chain(waiting).map(|hook| GuardedWrite::without_preview(hook, &trigger)).collect()
+    let skipped =
+        run.after.iter().map(|hook| GuardedWrite::without_preview(hook, &Trigger::Lifecycle(Stage::AfterHelm)));
+    let waiting = run.runs.iter().filter(|it| {
+        it.waiting.is_some() && matches!(it.trigger, Trigger::Lifecycle(Stage::BeforeApply | Stage::AfterHelm))
+    });
+    skipped.chain(waiting.map(|it| GuardedWrite::without_preview(&it.hook, &it.trigger))).collect()
+}
+
+/// Runs the `onFailure` hooks as if the revision after `last` had failed. No later step sees their writes.
+pub(super) async fn if_failed(parts: &Parts, state: &Changes, last: Option<&Record>, version: &str) -> Vec<DryRunHook> {
+    let hooks = state.read(|app| hooks_at(app, Stage::OnFailure));
+    if hooks.is_empty() {
+        return Vec::new();
+    }
+    parts.packages.data().failed_revision = Some(RevisionFailure {
+        revision: last.map_or(1, |it| it.revision.saturating_add(1)),
+        version: version.to_owned(),
+        reason: Code::ManifestsApplyFailed.as_str().to_owned(),
+        message: "(the cause)".to_owned(),
+    });
+    let writes = parts.env.cluster.predicted_writes();
+    let before = writes.map(PredictedWrites::checkpoint);
+    let mut runs = Vec::new();
+    for hook in hooks {
+        let trigger = Trigger::Lifecycle(Stage::OnFailure);
+        // The real run has its own data check.
+        let mut check = PreviewCheck::new(DeletionRule::Allowed);
+        match Box::pin(preview::run(&parts.runner, &hook, trigger, 1, &mut check)).await {
+            Ok(run) => runs.push(run),
+            Err(failure) => {
+                parts.env.progress(format!("hook '{hook}' (onFailure) is not previewed: {}", failure.reason))
+            }
+        }
+    }
+    if let Some((writes, before)) = writes.zip(before) {
+        writes.restore(&before);
+    }
+    preview::withhold_provisional(&parts.packages, &mut runs);
+    runs
 }

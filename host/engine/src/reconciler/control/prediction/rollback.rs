@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{ApplicationInput, Intent};
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::approval::PendingDeletion;
 use barbless_domain::event::Failure;
+use barbless_domain::pipeline::App;
 use barbless_domain::release::Plan;
 use barbless_domain::release::scope::ReleaseOwner;
 
@@ -13,9 +14,9 @@ use super::PlanSubject;
 use super::recorded::RecordedPlan;
 use crate::difference::{self, Budget};
 use crate::documents::ScopedReview;
-use crate::reconciler::control::dry_run::DryRun;
+use crate::reconciler::control::Parts;
+use crate::reconciler::control::dry_run::hooks_only;
 use crate::reconciler::environment::into_failure;
-use crate::reconciler::release::Release;
 use crate::reconciler::release::rollback::preview;
 use crate::redaction::revisions::RevisionMask;
 use crate::review::{Review, resizes};
@@ -38,15 +39,16 @@ pub struct RollbackPrediction {
     pub pending_deletion: Option<PendingDeletion>,
 }
 
-pub(crate) async fn predict(
-    release: &Release,
-    mut intent: Intent,
+pub(in crate::reconciler::control) async fn predict(
+    parts: &Parts,
+    app: &App,
     request: &RollbackRequest<'_>,
 ) -> Result<RollbackPrediction, Failure> {
     let RollbackRequest { history, target, mask, show_secrets } = *request;
+    let mut intent = app.intent();
     // A request that is in the Application now is replaced by this one.
     intent.input = Arc::new(ApplicationInput::clone(&intent.input).for_preview());
-    let preview = Box::pin(preview::foresee(release, &intent, history, target.revision)).await;
+    let preview = Box::pin(preview::foresee(&parts.release, &intent, history, target.revision)).await;
     let preview = preview.map_err(|answer| into_failure(&answer))?;
     let id = &target.application;
     let subject = PlanSubject {
@@ -61,7 +63,9 @@ pub(crate) async fn predict(
         last: history.last(),
         secrets: mask.secrets(),
     };
-    let mut document = recorded.document(&subject, DryRun::default());
+    let hooks = Box::pin(hooks_only::of_rollback(&parts.env, app, target, history.last())).await?;
+    let writes = &preview.writes | &hooks.guarded_writes;
+    let mut document = recorded.document(&subject, hooks);
     document.revision.to = document.revision.from.filter(|_| preview.is_needed).map(|it| it.saturating_add(1));
     document.reason = Some(format!("restores revision {}", target.revision));
     // An old revision can have a secret that nothing knows any more, which only this mask finds.
@@ -73,7 +77,7 @@ pub(crate) async fn predict(
         let (before, after) = mask.mask_objects(before.as_ref(), after.as_ref());
         object.difference = difference::of(before.as_ref(), after.as_ref(), &mut budget);
     }
-    let mut review = Review::new(document, &preview.writes);
+    let mut review = Review::new(document, &writes);
     review.bookkeeping = resizes::state_secrets(&preview.plan, &preview.foreseen);
     let scope = recorded.scope(id, ReleaseOwner::Operator, &review);
     Ok(RollbackPrediction {

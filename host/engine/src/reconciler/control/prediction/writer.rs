@@ -53,7 +53,7 @@ impl Writer {
             objects.extend(plan.hooks.values().flatten().map(|it| &it.object));
         }
         let mut documents: Vec<&Value> = vec![&dry_run.values, &dry_run.settings];
-        for run in &dry_run.runs {
+        for run in dry_run.runs.iter().chain(&dry_run.if_failed) {
             documents.extend([&*run.before, &*run.after]);
             for (operation, fate) in &run.operations {
                 objects.extend(object_of(operation));
@@ -66,7 +66,7 @@ impl Writer {
             records: dry_run.planned.as_ref().map(|it| it.last.as_slice()).unwrap_or_default(),
             objects,
             documents,
-            of_runs: dry_run.runs.iter().flat_map(|run| &run.told).collect(),
+            of_runs: dry_run.runs.iter().chain(&dry_run.if_failed).flat_map(|run| &run.told).collect(),
             known: Some(known),
         };
         Self { secrets: Arc::new(sources.secrets()), budget: Budget::default() }
@@ -112,7 +112,7 @@ impl Writer {
             Some(last) => self.documents(Some(&last.settings), Some(&dry_run.settings)),
             None => Difference::default(),
         };
-        let hooks: Vec<HookPart> = dry_run.runs.iter().map(|run| self.run(run)).collect();
+        let hooks: Vec<HookPart> = dry_run.runs.iter().chain(&dry_run.if_failed).map(|run| self.run(run)).collect();
         let later = |hook: &String| HookLater { hook: hook.clone(), trigger: "afterHelm".to_owned() };
         let is_held_back = !applies && planned.is_some_and(Planned::is_held_back);
         let not_applied = (!applies).then_some(if is_held_back { ROLLED_BACK } else { MODIFIED });
@@ -130,6 +130,12 @@ impl Writer {
         let plan = planned.map(|planned| &*planned.plan).filter(|_| applies);
         let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
         notes.extend(planned.into_iter().flat_map(|it| &it.plan.notes).map(|note| self.secrets.mask_text(note)));
+        notes.extend(dry_run.if_failed.iter().map(|run| {
+            format!(
+                "hook '{}' runs only if this revision fails, and may do something else for the real cause",
+                run.hook
+            )
+        }));
         let mut problems = self.problems(dry_run, &objects);
         for change in planned.iter().flat_map(|it| &it.changes) {
             let text = self.secrets.mask_text(&change.to_string());

@@ -9,7 +9,7 @@ use generated::exports::barbless::hooks::binding_options as wit;
 
 #[allow(unreachable_pub, reason = "generated")]
 mod generated {
-    wasmtime::component::bindgen!({ path: "wit", world: "with-binding-options", exports: { default: async } });
+    wasmtime::component::bindgen!({ path: "wit/released/0.1.2", world: "with-binding-options", exports: { default: async } });
 }
 
 pub(crate) const INTERFACE: &str = "binding-options";

@@ -1,0 +1,85 @@
+//! A request for an action runs at most once, and at the time that its user has chosen.
+
+use super::hooks::{installed_with, wait};
+use super::*;
+use crate::action::{ActionBinding, ActionCall, ActionState};
+
+pub(super) fn backup() -> HookDeclaration {
+    let action = ActionBinding { name: "backup".into(), description: String::new(), parameters: None };
+    hook("h", vec![Binding::Action(action)])
+}
+
+pub(super) fn request(world: &mut World, id: &str) {
+    if world.app.action(id).is_none() {
+        let call = ActionCall { name: "backup".into(), id: id.into(), ..ActionCall::default() };
+        world.send(Event::ActionPrepared("h".into(), call.into()));
+    }
+    world.send(Event::ActionStarted(id.into()));
+}
+
+fn result(world: &World, id: &str) -> Result<(), String> {
+    match world.app.action(id).unwrap().1 {
+        ActionState::Ended(result) => result.clone().map_err(|it| it.reason),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_repeated_or_unknown_start_runs_nothing() {
+    let mut world = installed_with(vec![backup()]);
+    world.send(Event::ActionStarted("of-an-earlier-process".into()));
+    request(&mut world, "1");
+    request(&mut world, "1");
+    world.settle();
+    request(&mut world, "1");
+    assert_eq!(world.take_log(), ["action h"]);
+    assert_eq!(result(&world, "1"), Ok(()));
+}
+
+#[test]
+fn requests_are_neither_merged_nor_retried() {
+    let mut world = installed_with(vec![backup()]);
+    let before = world.status.clone();
+    for id in ["1", "2", "3"] {
+        request(&mut world, id);
+    }
+    world.fail("HookFailed");
+    world.settle();
+    assert_eq!(world.take_log(), ["action h"; 3]);
+    assert_eq!(["1", "2", "3"].map(|id| result(&world, id)), [Err("HookFailed".into()), Ok(()), Ok(())]);
+    assert_eq!(world.status, before);
+}
+
+#[test]
+fn not_yet_is_repeated_until_the_deadline() {
+    let mut world = installed_with(vec![backup()]);
+    let deadline = world.now.after(limits::APPLY_DEADLINE);
+    request(&mut world, "1");
+    request(&mut world, "behind");
+    while world.now < deadline {
+        match world.flying.values().next() {
+            Some(Effect::RunHook { trigger: Trigger::Action(call), .. }) => {
+                assert_eq!(call.id, "1");
+                world.fail("HookNotYet");
+            }
+            Some(_) => assert!(world.answer()),
+            None => wait(&mut world),
+        }
+    }
+    assert!(world.log.iter().filter(|it| *it == "action h").count() > 1);
+    assert_eq!(result(&world, "behind"), Err("HookWaitTimedOut".into()));
+    assert_eq!(result(&world, "1"), Err("HookWaitTimedOut".into()));
+}
+
+#[test]
+fn a_request_during_a_deletion_is_refused_and_a_queued_one_is_cancelled() {
+    let mut world = installed_with(vec![backup()]);
+    request(&mut world, "running");
+    request(&mut world, "queued");
+    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    request(&mut world, "late");
+    world.settle();
+    assert_eq!(world.log.iter().filter(|it| *it == "action h").count(), 1);
+    assert_eq!(result(&world, "queued"), Err("HookCancelled".into()));
+    assert_eq!(result(&world, "late"), Err("ActionUnavailable".into()));
+}

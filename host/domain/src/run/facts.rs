@@ -1,0 +1,161 @@
+//! What a lifecycle run knows about its release. `RunInput` and stored runs keep each fact as a reserved snapshot.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{RunInput, Snapshot, SnapshotItem, SnapshotState};
+use crate::hook::RELEASE_SNAPSHOT;
+use crate::identity::ObjectRef;
+use crate::release::{Plan, ReleaseAction, ReleaseObject};
+
+/// A part of the input of a run.
+pub trait RunFact: Serialize + DeserializeOwned {
+    /// The snapshot that holds it. No binding can have this name.
+    const SNAPSHOT: &'static str;
+
+    /// The entry for `RunInput::snapshots`.
+    fn entry(&self, application: &str) -> (String, SnapshotState) {
+        let item = SnapshotItem::new(String::new(), application.to_owned(), json!(self), None);
+        (Self::SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::new(Snapshot::new(vec![Arc::new(item)]))))
+    }
+
+    /// The fact, if a run has it.
+    fn of(input: &RunInput) -> Option<Self> {
+        let SnapshotState::Ready(snapshot) = input.snapshots.get(Self::SNAPSHOT)? else { return None };
+        Self::deserialize(&snapshot.items.first()?.projection).ok()
+    }
+}
+
+/// What a revision does.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RevisionAction {
+    /// There was no release before.
+    #[default]
+    Install,
+    /// The release changes.
+    Upgrade,
+    /// The objects of an earlier revision are restored.
+    Rollback,
+}
+
+/// The last change of the version or the settings.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct ReleaseChange {
+    /// What the change is.
+    pub action: RevisionAction,
+    /// Whether its objects have been applied.
+    pub applied: bool,
+    /// The version before it.
+    pub previous_version: Option<String>,
+    /// The settings before it, without the sensitive ones.
+    pub previous_settings: Option<Value>,
+}
+
+/// The revision that is about to be made.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RevisionPlan {
+    /// What it does.
+    pub action: RevisionAction,
+    /// Its number.
+    pub revision: u32,
+    /// The version of the package that its objects are of.
+    pub version: String,
+    /// The objects that differ from those of the release.
+    pub changes: Vec<ObjectChange>,
+}
+
+/// An object that a revision changes.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct ObjectChange {
+    /// What happens to it.
+    pub change: ChangeType,
+    /// Its API version.
+    pub api_version: String,
+    /// Its kind.
+    pub kind: String,
+    /// Empty for a cluster-scoped object.
+    #[serde(default)]
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+}
+
+/// What happens to an object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ChangeType {
+    /// It becomes part of the release.
+    Create,
+    /// Its manifest changes.
+    Update,
+    /// It is deleted.
+    Delete,
+}
+
+/// A revision that has failed.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RevisionFailure {
+    /// Its number.
+    pub revision: u32,
+    /// The version of the package that its objects are of.
+    pub version: String,
+    /// A reason code.
+    pub reason: String,
+    /// The cause.
+    pub message: String,
+}
+
+impl RunFact for ReleaseChange {
+    const SNAPSHOT: &'static str = RELEASE_SNAPSHOT;
+}
+
+impl RunFact for RevisionPlan {
+    const SNAPSHOT: &'static str = "barbless:plan";
+}
+
+impl RunFact for RevisionFailure {
+    const SNAPSHOT: &'static str = "barbless:failure";
+}
+
+impl RevisionPlan {
+    /// `earlier` has the objects of the deployed revision and of the failed ones after it. The cluster may have those of
+    /// any of them, so an object is unchanged only if all agree.
+    #[must_use]
+    pub fn new(plan: &Plan, revision: u32, version: &str, earlier: &[&[ReleaseObject]]) -> Self {
+        let key = |it: &ObjectRef| (it.gvk.group.clone(), it.gvk.kind.clone(), it.namespace.clone(), it.name.clone());
+        let index = |objects: &&'_ [ReleaseObject]| {
+            BTreeMap::from_iter(objects.iter().enumerate().map(|(at, it)| (key(&it.target), at)))
+        };
+        let indexes = Vec::from_iter(earlier.iter().map(index));
+        let written = plan.objects.iter().filter_map(|new| {
+            let key = key(&new.target);
+            let mut versions =
+                earlier.iter().zip(&indexes).map(|(objects, index)| Some(&objects.get(*index.get(&key)?)?.object));
+            if plan.action == ReleaseAction::Install || indexes.first().is_none_or(|it| !it.contains_key(&key)) {
+                return Some((ChangeType::Create, &new.target));
+            }
+            versions.any(|it| it != Some(&new.object)).then_some((ChangeType::Update, &new.target))
+        });
+        let changes =
+            written.chain(plan.prune.iter().map(|it| (ChangeType::Delete, it))).map(|(change, target)| ObjectChange {
+                change,
+                api_version: target.gvk.api_version(),
+                kind: target.gvk.kind.clone(),
+                namespace: target.namespace.clone(),
+                name: target.name.clone(),
+            });
+        let action = match plan.action {
+            ReleaseAction::Install => RevisionAction::Install,
+            ReleaseAction::Rollback => RevisionAction::Rollback,
+            _ => RevisionAction::Upgrade,
+        };
+        Self { action, revision, version: version.to_owned(), changes: changes.collect() }
+    }
+}

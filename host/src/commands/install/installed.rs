@@ -1,0 +1,72 @@
+//! What it takes to run the hooks of an installed release without an operator.
+
+use std::path::PathBuf;
+
+use barbless_cluster::{Cluster, Record};
+use barbless_domain::application::ApplicationInput;
+use barbless_domain::grant::Permission;
+use barbless_domain::reason::Code;
+use barbless_engine::reconciler::InstallRole;
+use barbless_engine::report::Report;
+use serde_json::Value;
+
+use super::preview::{approvals, confirmed_deletion};
+use super::release::{self, Release};
+use crate::cli::{AttachFlags, ChartSource};
+use crate::local_package;
+use crate::source::{self, Resolved};
+use crate::ui::Ui;
+
+/// The Application of a release that has none.
+pub(super) fn application(release: &Release) -> Value {
+    let mut application = release::skeleton(release.id.namespace(), &release.name);
+    application["metadata"]["generation"] = 1.into();
+    application
+}
+
+/// The input with the version and the settings of the last revision.
+pub(super) fn input(release: &Release) -> Result<ApplicationInput, Report> {
+    let mut input = release::parse(&application(release))?.input();
+    input.spec.package_version = release.history.last().map(|it| it.package.1.clone()).unwrap_or_default();
+    // Null stands for those of the record.
+    input.spec.settings = Some(Value::Null);
+    Ok(input)
+}
+
+/// The permissions that the last revision has requested.
+pub(super) fn permissions(release: &Release) -> Vec<Permission> {
+    release.history.last().and_then(Record::identity).and_then(|it| it.requested_permissions).unwrap_or_default()
+}
+
+pub(super) fn role(cluster: &Cluster, release: &Release) -> InstallRole {
+    let package = release.history.last().map_or("", |it| it.package.0.as_str());
+    InstallRole {
+        approvals: approvals(&release.id, package, &permissions(release)),
+        deletion: confirmed_deletion(),
+        repositories: AttachFlags::default().repositories(cluster),
+        skips_helm_hooks: false,
+        auto_grant: None,
+    }
+}
+
+/// The package of `--package`, in the installed version.
+pub(super) async fn package(
+    reference: Option<&PathBuf>,
+    source: &ChartSource,
+    last: &Record,
+) -> Result<Option<Resolved>, Report> {
+    let (Some(reference), (name, version)) = (reference, &last.package) else { return Ok(None) };
+    let mut flags = source.clone();
+    flags.version = flags.version.or_else(|| (!reference.exists()).then(|| version.clone()));
+    let package = Box::pin(source::resolve(reference, &flags)).await?;
+    let manifest = local_package::manifest(&package.path)?;
+    if manifest.name != *name || manifest.version.to_string() != *version {
+        let message =
+            format!("--package is {} {}, and the release is of {name} {version}", manifest.name, manifest.version);
+        return Err(Report::new(Code::VersionMismatch.as_str(), message).hint("pass the installed version"));
+    }
+    if !package.is_downloaded() {
+        local_package::build_hooks(&package.path, &Ui::new(true))?;
+    }
+    Ok(Some(package))
+}

@@ -1,0 +1,22 @@
+/** The imports of the contract that only the engines call. */
+
+import type * as Instance from "../sdk/contract/barbless-hooks-instance.js";
+import type * as Metrics from "../sdk/contract/barbless-hooks-metrics.js";
+import type * as Outputs from "../sdk/contract/barbless-hooks-outputs.js";
+import type * as Release from "../sdk/contract/barbless-hooks-release.js";
+import type * as Settings from "../sdk/contract/barbless-hooks-settings.js";
+import type * as Values from "../sdk/contract/barbless-hooks-values.js";
+import { type Host, host } from "../sdk/host.ts";
+
+export interface Imports extends Host {
+  instance: typeof Instance;
+  metrics: Pick<typeof Metrics, "groupCounterAdd" | "groupGaugeSet" | "groupHistogramObserve" | "groupExpire">;
+  outputs: typeof Outputs;
+  release: typeof Release;
+  settings: typeof Settings;
+  /** `snapshots`, with the JSON text of each item in place of a handle. */
+  projections: { open(binding: string): string[]; changed(): string[]; rendered(): string[] | undefined };
+  values: typeof Values;
+}
+
+export const imports = host as Imports;

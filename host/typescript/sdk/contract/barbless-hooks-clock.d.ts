@@ -1,0 +1,5 @@
+/** @module Interface barbless:hooks/clock@0.2.0 **/
+/**
+ * Milliseconds since 1970-01-01T00:00:00Z.
+ */
+export function nowUnixMs(): bigint;

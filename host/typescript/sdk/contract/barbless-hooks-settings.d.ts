@@ -1,0 +1,5 @@
+/** @module Interface barbless:hooks/settings@0.2.0 **/
+/**
+ * JSON text of the value at a JSON pointer, if there is one.
+ */
+export function get(pointer: string): string | undefined;
