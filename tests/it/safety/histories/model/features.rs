@@ -32,6 +32,7 @@ pub(super) const USER_HISTORIES: &[&str] = &[
     "barbless operator",
     "barbless retry",
     "barbless rollback",
+    "barbless run",
     "barbless skip",
     "barbless ui",
     "barbless uninstall",

@@ -22,6 +22,8 @@ pub(super) const SWITCH: &str = "switch";
 const STAMP: &str = "stamp";
 /// A ConfigMap outside the release, which an inline hook deletes before an uninstall.
 pub(super) const SCRATCH: &str = "scratch";
+/// The ConfigMap that a `beforeApply` hook writes.
+pub(super) const ANNOUNCED: &str = "announced";
 /// The CRD in `crds/`.
 pub(super) const CRD: &str = "gadgets.example.com";
 /// The start of the secret that users pass as a value. Its length is a multiple of three, so base64 keeps it a prefix.
@@ -50,6 +52,22 @@ const SETS_MODE: &str = "ctx.values.set('/mode', 'debug'); \
 const DELETE_SCRIPT: &str = r#"import { hook } from "barbless";
 hook("clean", { beforeDeleteHelm: 10 }, (ctx) => {
   ctx.patches.delete({ apiVersion: "v1", kind: "ConfigMap", name: "scratch" });
+});"#;
+
+const REVISION_SCRIPT: &str = r#"import { hook } from "barbless";
+const object = (name, data) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data });
+const fromSettings = ({ settings }) => ({ kubernetes: [{
+  name: "chosen", kind: "ConfigMap", nameSelector: { matchNames: [settings.chosen] },
+  executeHookOnEvent: [], executeHookOnSynchronization: false,
+}] });
+hook("announce", { beforeApply: 0, fromSettings }, (ctx) => {
+  const { word } = ctx.rendered().find((it) => it.metadata.name === "config").data;
+  ctx.patches.createOrUpdate(object("announced", { word, chosen: ctx.snapshot("chosen")[0].metadata.name }));
+});
+hook("report", { onFailure: 0 }, (ctx) => ctx.patches.createOrUpdate(object("failure", { reason: ctx.failure().reason })));
+hook("note", { actions: [{ name: "note", parameters: { type: "object", properties: { text: { type: "string" } } } }] }, (ctx) => {
+  console.log(ctx.settings.apiKey);
+  ctx.patches.create(object("noted", ctx.action().parameters));
 });"#;
 
 const NOTES: &str = "Log in with {{ (.Values.account).login }} or {{ .Values.apiKey }}.";
@@ -121,6 +139,15 @@ kind: ConfigMap
 metadata:
   name: farewell
   annotations: {helm.sh/hook: pre-delete, helm.sh/hook-delete-policy: hook-succeeded}
+{{- if .Values.fails }}
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  name: migration
+  annotations: {helm.sh/hook: pre-upgrade, devcluster.barbless.dev/run: fail}
+spec: {restartPolicy: Never, containers: [{name: main, image: example.com/migration}]}
+{{- end }}
 {{- if .Values.shared }}
 ---
 apiVersion: v1
@@ -277,6 +304,9 @@ pub(super) struct Desired {
     pub(super) has_given_login: bool,
     pub(super) mode_script: Option<ModeScript>,
     pub(super) has_delete_hook: bool,
+    pub(super) has_revision_hooks: bool,
+    /// Whether the chart has a `pre-upgrade` hook that fails.
+    pub(super) fails: bool,
     pub(super) has_patch: bool,
     pub(super) extensions: BTreeSet<Extension>,
     /// How often the ConfigMap [`SOURCE`] was edited.
@@ -310,6 +340,11 @@ impl Desired {
         if self.kept_crd.is_some() { "Create" } else { "Replace" }
     }
 
+    /// The ConfigMap that the settings select for a binding.
+    fn chosen(&self) -> &'static str {
+        if self.word.is_multiple_of(2) { SOURCE } else { SCRATCH }
+    }
+
     fn api_key(&self) -> String {
         format!("{CANARY}-{}", self.word)
     }
@@ -318,6 +353,8 @@ impl Desired {
         let is_invalid = self.skips_validation || self.mistake == Some(Mistake::InvalidValue);
         let tier = if is_invalid { json!(true) } else { json!("first") };
         let mut values = json!({"word": format!("word-{}", self.word), "apiKey": self.api_key(), "shared": !self.omits_shared, "tier": tier});
+        values["chosen"] = self.chosen().into();
+        values["fails"] = self.fails.into();
         if self.mode_script.is_some() {
             values["account"] = json!({"owner": "sales"});
         }
@@ -341,7 +378,11 @@ impl Desired {
             let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["delete"]});
             json!({"name": "cleanup", "script": DELETE_SCRIPT, "permissions": [permission]})
         });
-        let hooks = Vec::from_iter([password, mode, cleanup].into_iter().flatten());
+        let revisions = self.has_revision_hooks.then(|| {
+            let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["watch", "create", "patch"]});
+            json!({"name": "revisions", "script": REVISION_SCRIPT, "permissions": [permission]})
+        });
+        let hooks = Vec::from_iter([password, mode, cleanup, revisions].into_iter().flatten());
         let resizes = matches!(self.mistake, Some(Mistake::ResizeWithBadPatch | Mistake::ResizeNeighbour));
         let is_replaced = |it: &&Extension| resizes && **it == Extension::ResizeVolumes;
         let mut extensions = Vec::from_iter(self.extensions.iter().filter(|it| !is_replaced(it)).map(|it| it.entry()));
@@ -433,6 +474,8 @@ impl Desired {
         objects.extend((!self.omits_shared).then(|| (SHARED, json!({"user": "app"}))));
         objects.extend((!self.has_switch).then(|| ("extra", json!({}))));
         objects.extend((self.mode_script == Some(ModeScript::SetsMode)).then(|| (STAMP, json!({"mode": "debug"}))));
+        let announced = json!({"word": self.values()["word"], "chosen": self.chosen()});
+        objects.extend(self.has_revision_hooks.then_some((ANNOUNCED, announced)));
         objects.into_iter().map(|(name, fields)| (name.to_owned(), fields)).collect()
     }
 }

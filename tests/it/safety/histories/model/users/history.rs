@@ -3,6 +3,7 @@
 mod changes;
 mod interference;
 mod removal;
+mod revision_hooks;
 mod rollbacks;
 mod routes;
 
@@ -140,6 +141,7 @@ impl<'a> History<'a> {
             Step::KeepCrd(keeps) => next.kept_crd = keeps.then_some(next.version),
             Step::Version => next.version = 3 - next.version,
             Step::DeleteHook => next.has_delete_hook = true,
+            Step::RevisionHooks(is_attached) => next.has_revision_hooks = is_attached,
             Step::Password(name) => next.password_script = name,
             Step::Mode(script) => next.mode_script = Some(script),
             Step::Attach(extension) => next.extensions.extend([extension]),
@@ -158,6 +160,8 @@ impl<'a> History<'a> {
             }
             Step::OverridePassword => return Box::pin(self.override_password()).await,
             Step::RefusePassword => return Box::pin(self.refuse_password(route)).await,
+            Step::RunAction => return Box::pin(self.run_action()).await,
+            Step::FailRevision => return Box::pin(self.fail_revision()).await,
             Step::EditObject => return Box::pin(self.edit_object()).await,
             Step::StalePlan => return Box::pin(self.apply_stale_plan()).await,
             Step::Resize => return Box::pin(self.resize(route)).await,

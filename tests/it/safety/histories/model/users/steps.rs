@@ -41,6 +41,11 @@ pub(super) enum Step {
     Rollback,
     /// Rolls back in the web UI, after a confirmation that somebody else has overtaken.
     UiRollback,
+    /// Attaches or removes a script with `beforeApply`, `onFailure`, an action and a binding from the settings.
+    RevisionHooks(bool),
+    RunAction,
+    /// Makes an upgrade whose Helm hook fails, and then one that succeeds.
+    FailRevision,
     /// Attaches a hook that deletes an object before an uninstall.
     DeleteHook,
     /// Confirms the prompt of `approve` after a tenant has replaced the patch that it showed.
@@ -113,6 +118,7 @@ const SEQUENCES: &[&[Step]] = {
         &[HelmTakesObject],
         &[TenantPatch],
         &[TenantApplication],
+        &[RevisionHooks(true), RunAction, FailRevision, Rollback, RevisionHooks(false)],
     ]
 };
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::super::super::cluster::Snapshot;
 use super::super::super::runner::Violation;
-use super::super::chart::{CRD, Objects};
+use super::super::chart::{ANNOUNCED, CRD, Objects};
 use super::routes::Route;
 use super::{History, difference, is_state_claim};
 
@@ -64,6 +64,11 @@ impl History<'_> {
         target
             .objects
             .extend(self.desired.objects().into_iter().filter(|(name, _)| is_state_claim(name) || name == CRD));
+        // The hooks and settings of the spec announce the objects of that revision.
+        if let Some(mut announced) = self.desired.objects().remove(ANNOUNCED) {
+            announced["word"] = target.objects["config"]["word"].clone();
+            target.objects.insert(ANNOUNCED.to_owned(), announced);
+        }
         Ok(target)
     }
 
