@@ -47,6 +47,34 @@ test("a failing task is retried and skipped from its queue, and the skip is undo
   expect((await cluster.status(application)).skippedHooks).toEqual([]);
 });
 
+test("an action runs once although a response is lost, and its run names the user", async ({ page, cluster, ui }) => {
+  const application = await cluster.install("backup");
+  await cluster.waitForState(application, "Ready");
+  await open(page, ui, `applications/${application}`);
+  await expect(page.locator(".timeline")).toContainText("beforeApply");
+  const steps: string[] = [];
+  await page.route("**/applications/*/actions", async (route) => {
+    const { step } = route.request().postDataJSON();
+    const isLost = step === "start" && !steps.includes(step);
+    steps.push(step);
+    const response = await route.fetch();
+    await route.fulfill(isLost ? { status: 502, body: "" } : { response });
+  });
+
+  await page.getByRole("button", { name: "Run action…" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("label").fill("audit");
+  await expect(dialog).toContainText(`barbless run ${application} backup --param label=audit`);
+  await dialog.getByRole("button", { name: "Run", exact: true }).click();
+  await expect(dialog).toContainText("502");
+  await dialog.getByRole("button", { name: "Wait for the result" }).click();
+  await expect(page.getByText("backup has succeeded")).toBeVisible({ timeout: 60_000 });
+  expect(steps.filter((it) => it === "prepare")).toHaveLength(1);
+
+  await page.locator(".timeline .run").filter({ hasText: "action" }).getByRole("link").first().click();
+  await expect(region(page, "Trigger")).toContainText("requested the action backup");
+});
+
 // No example reads the cluster, calls a server or hits a limit, so these parts of a real run are replaced.
 test("a run shows its requests, a limit that it nears, and what was not kept", async ({ page, cluster, ui }) => {
   const application = await cluster.install("minimal");

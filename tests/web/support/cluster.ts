@@ -27,7 +27,7 @@ export class Cluster extends Workspace {
   }
 
   async startOperator() {
-    for (const name of ["broken", "miniflux", "minimal"]) this.copyExample(name);
+    for (const name of ["backup", "broken", "miniflux", "minimal"]) this.copyExample(name);
     const flags = {
       namespace: "barbless-system",
       config: join(import.meta.dirname, "operator.yaml"),

@@ -7,6 +7,38 @@ export interface List<T> {
   notes?: string[];
 }
 
+/** An action of an application. */
+export interface ActionInfo {
+  description: string;
+  hook: string;
+  name: string;
+  parameters: ActionParameter[];
+}
+
+export interface ActionParameter {
+  default: unknown;
+  description: string;
+  name: string;
+  required: boolean;
+}
+
+/** How far a request is. */
+export interface ActionStatus {
+  hint: string | null;
+  id: string;
+  /** Why it has failed, or what it waits for. */
+  message: string;
+  /** The log lines and operations of that run. */
+  output: string[];
+  phase: string;
+  reason: string;
+  /** The ID of its last run. */
+  run: number | null;
+  /** Whether that run has set values or outputs. */
+  setsValues: boolean;
+  user: string;
+}
+
 /** The result of `retry` and `skip`. */
 export interface AnnotationChange {
   /** Null for one that was removed. */
@@ -690,11 +722,19 @@ export interface TreeObject {
 
 /** Why a hook ran. Exactly one field is present. */
 export interface Trigger {
+  action?: TriggerAction;
   events?: TriggerEvent[];
   lifecycle?: string;
   review?: TriggerReview;
   schedule?: string;
   synchronization?: string[];
+}
+
+export interface TriggerAction {
+  id: string;
+  name: string;
+  parameters: unknown;
+  user: string;
 }
 
 /** It has no contents of the object, which may be secret. */

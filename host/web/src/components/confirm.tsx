@@ -16,7 +16,7 @@ interface Props {
   title: string;
   subject: Subject;
   /** Missing while the form is incomplete. */
-  action?: Action;
+  action?: Action | (() => Promise<void>);
   /** The arguments of the equivalent `barbless` command. */
   words: string[];
   button: string;
@@ -39,7 +39,7 @@ export function Confirm({ title, subject, action, words, button, danger, done, o
     setBusy(true);
     setError(undefined);
     try {
-      await perform(subject, action);
+      await (typeof action === "function" ? action() : perform(subject, action));
       dispatchEvent(new CustomEvent(DONE, { detail: done }));
       dialog.current?.close();
     } catch (thrown) {

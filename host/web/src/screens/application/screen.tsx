@@ -15,6 +15,7 @@ import { QueuesOfSubject } from "../queues/screen";
 import { Conditions } from "./conditions";
 import { Resources } from "./resources";
 import { Revisions } from "./revisions";
+import { RunActionDialog } from "./run-action";
 import { Timeline } from "./timeline";
 import { Values } from "./values";
 import { Why } from "./why";
@@ -111,7 +112,7 @@ export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: str
   const mayDiagnose = useRef(false);
   mayDiagnose.current ||= tab !== "resources" || Boolean(tree.data ?? tree.error);
   const why = useResource<Diagnosis>(mayDiagnose.current ? apiPath(subject, "why") : null);
-  const [dialog, setDialog] = useState<"retry" | "skip" | "unskip">();
+  const [dialog, setDialog] = useState<"retry" | "skip" | "unskip" | "run">();
   const close = () => setDialog(undefined);
   return (
     <>
@@ -138,6 +139,11 @@ export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: str
                 <Icon name="skip" />
                 Skip hooks…
               </button>
+              {subject.namespace !== null && (
+                <button class="button" onClick={() => setDialog("run")}>
+                  Run action…
+                </button>
+              )}
             </>
           )
         }
@@ -162,6 +168,7 @@ export function ApplicationScreen({ subject, tab }: { subject: Subject; tab: str
           </>
         )}
       </Loaded>
+      {dialog === "run" && <RunActionDialog subject={subject} onClose={close} />}
       {dialog === "retry" && <RetryDialog subject={subject} onClose={close} />}
       {dialog === "skip" && <SkipDialog subject={subject} onClose={close} />}
       {dialog === "unskip" && <UnskipDialog subject={subject} onClose={close} />}

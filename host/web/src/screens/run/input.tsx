@@ -8,7 +8,8 @@ import { Truncated } from "../../components/paging";
 import { State } from "../../components/state";
 import { bytes, count, qualified } from "../../format";
 
-function describe({ lifecycle, schedule, synchronization, events, review }: Trigger): string {
+function describe({ lifecycle, schedule, synchronization, events, review, action }: Trigger): string {
+  if (action) return `${action.user} requested the action ${action.name}`;
   if (lifecycle) return `The lifecycle reached ${lifecycle}`;
   if (schedule !== undefined) return `The schedule ${schedule} was due`;
   if (synchronization) return `First synchronization of ${synchronization.join(", ")}`;
@@ -33,6 +34,11 @@ export function TriggerCard({ trigger }: { trigger: Trigger }) {
             </ul>
           )}
         </Truncated>
+      )}
+      {trigger.action && (
+        <Disclosure summary="Parameters">
+          <Yaml value={trigger.action.parameters} />
+        </Disclosure>
       )}
       {trigger.review && (
         <Disclosure summary="Request">
