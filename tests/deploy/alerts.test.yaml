@@ -15,6 +15,8 @@ tests:
       - {series: 'barbless_queue_failures{queue="main"}', values: 0 1 2 3 0x70}
       - {series: 'barbless_hook_runs_total{application="a.b",hook="h",result="success"}', values: 0+9x70}
       - {series: 'barbless_hook_runs_total{application="a.b",hook="h",result="error"}', values: 0+1x70}
+      - {series: 'barbless_hook_runs_total{application="a.b",hook="waiting",result="not-yet"}', values: 0+9x70}
+      - {series: 'barbless_hook_budget_exceeded{application="a.b",hook="h",limit="runsPerMinute"}', values: 1x2 stale}
       - {series: 'barbless_certificate_expiration_timestamp_seconds{job="b"}', values: 2592000x70}
       - {series: 'rest_client_requests_total{job="b",instance="0",code="404"}', values: 0+9x70}
       - {series: 'rest_client_requests_total{job="another-controller",instance="9",code="500"}', values: 0+9x70}
@@ -38,6 +40,7 @@ tests:
       - {series: 'barbless_queue_failures{application="a.b",queue="a.b"}', values: 0+1x70}
       - {series: 'barbless_queue_failures{queue="main"}', values: 0+1x70}
       - {series: 'barbless_hook_runs_total{application="a.b",hook="h",result="denied"}', values: 0+1x70}
+      - {series: 'barbless_hook_budget_exceeded{application="a.b",hook="h",limit="runsPerMinute"}', values: 1x70}
     promql_expr_test:
       - expr: count by (alertname, application) (ALERTS{alertstate="firing"})
         eval_time: 70m
@@ -55,6 +58,7 @@ tests:
           - {labels: '{alertname="ModuleRemovalStuck",application="db"}', value: 1}
           - {labels: '{alertname="ModuleQueueStuck"}', value: 1}
           - {labels: '{alertname="ApplicationHookFailing",application="a.b"}', value: 1}
+          - {labels: '{alertname="ApplicationHookThrottled",application="a.b"}', value: 1}
           - {labels: '{alertname="ApplicationHookDenied",application="a.b"}', value: 1}
     alert_rule_test:
       - alertname: ApplicationDegraded
@@ -62,3 +66,8 @@ tests:
         exp_alerts:
           - exp_labels: {application: a.failed, severity: warning}
             exp_annotations: {summary: a.failed is degraded or has failed., description: 'Run: barbless why a/failed'}
+      - alertname: ApplicationHookThrottled
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {application: a.b, hook: h, limit: runsPerMinute, severity: warning}
+            exp_annotations: {summary: The hook h of a.b exceeds runsPerMinute., description: 'Run: barbless why a/b'}

@@ -90,12 +90,19 @@ groups:
           description: 'Modules that come after it wait. Run: barbless queue list'
       - alert: ApplicationHookFailing
         expr: |-
-          sum by (application, hook) (rate(barbless_hook_runs_total{result!~"success|cancelled"}[10m]))
+          sum by (application, hook) (rate(barbless_hook_runs_total{result!~"success|cancelled|not-yet"}[10m]))
           / sum by (application, hook) (rate(barbless_hook_runs_total[10m])) > 0.5
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'Most runs of the hook {{ $labels.hook }} of {{ $labels.application }} fail.'
+          description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
+      - alert: ApplicationHookThrottled
+        expr: max by (application, hook, limit) (barbless_hook_budget_exceeded) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The hook {{ $labels.hook }} of {{ $labels.application }} exceeds {{ $labels.limit }}.'
           description: 'Run: barbless why {{ $labels.application | reReplaceAll "^[^.]+$" "module/$0" | reReplaceAll "[.]" "/" }}'
       - alert: ApplicationHookDenied
         expr: sum by (application, hook) (increase(barbless_hook_runs_total{result="denied"}[15m])) > 0

@@ -22,6 +22,14 @@ rules:
   - {apiGroups: [deckhouse.io], resources: [applications], verbs: [get, list, watch]}
   - {apiGroups: [deckhouse.io], resources: [applications/inspect], verbs: [get]}
 ---
+# For `barbless run`. No other role includes it.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "barbless.metadata" (list . (print $global ":actions") "") }}
+rules:
+  - {apiGroups: [deckhouse.io], resources: [applications], verbs: [get]}
+  - {apiGroups: [deckhouse.io], resources: [applications/actions], verbs: [create]}
+---
 # For `barbless approve`. Whoever has it can give packages any permission that the operator has.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
