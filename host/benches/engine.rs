@@ -13,6 +13,7 @@ use barbless_devcluster::DevCluster;
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::event::Event;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::limits::LimitOverrides;
 use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::Folder;
 use barbless_engine::progress::Notice;
@@ -68,8 +69,9 @@ async fn main() {
         cluster.apply_object("bench", "default", &pod).await.unwrap();
     }
     let (_platform, platform) = tokio::sync::watch::channel(Platform::default());
-    let services =
-        Services::temporary(cluster, Sandbox::new(Config::new(Compiler::InProcess)).unwrap(), "bench", platform);
+    let budget = LimitOverrides::parse("runsPerMinute", "1000000").unwrap();
+    let sandbox = Sandbox::new(Config::new(Compiler::InProcess)).unwrap().with_overrides(budget);
+    let services = Services::temporary(cluster, sandbox, "bench", platform);
     let instance = Instance::new(id, Arc::new(Folder::new(package.path())), Grants::AsAsked);
     let handle = reconciler::start(Arc::clone(&services), instance);
     handle.send(Event::Input(Box::new(ApplicationInput::of_version("1.0.0", json!({}))))).await;

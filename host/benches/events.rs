@@ -25,6 +25,7 @@ use barbless_cluster::{Observation, WatchSpec};
 use barbless_domain::event::Event;
 use barbless_domain::hook::{Change, HookDeclaration, KubernetesBinding, Projection, Trigger, WatchEventType};
 use barbless_domain::identity::Gvk;
+use barbless_domain::limits::LimitOverrides;
 use barbless_domain::run::SnapshotState;
 use barbless_domain::snapshot::{self, Projected, SnapshotStore};
 use futures::StreamExt as _;
@@ -106,7 +107,10 @@ struct Load {
 
 impl Load {
     async fn new(objects: usize) -> Arc<Self> {
-        let load = Self { engine: TestEngine::new().await, objects, changed: Mutex::default(), last: Mutex::default() };
+        let mut engine = TestEngine::new().await;
+        let services = Arc::make_mut(&mut engine.services);
+        services.sandbox = services.sandbox.with_overrides(LimitOverrides::parse("runsPerMinute", "1000000").unwrap());
+        let load = Self { engine, objects, changed: Mutex::default(), last: Mutex::default() };
         let load = Arc::new(load);
         let api = load.api();
         futures::stream::iter(0..objects)

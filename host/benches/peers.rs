@@ -5,6 +5,8 @@
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]
 #![allow(dead_code, reason = "the modules are shared, and not all of them is needed here")]
 
+#[path = "peers/baseline.rs"]
+mod baseline;
 #[path = "../../tests/it/support/envtest.rs"]
 mod envtest;
 #[path = "peers/events.rs"]
@@ -48,6 +50,8 @@ enum Work {
     },
     /// Installs releases of a chart, and changes their values.
     Releases(releases::Arguments),
+    /// The cost of a run and of an event, beside another build of Barbless.
+    Baseline(baseline::Arguments),
 }
 
 #[tokio::main]
@@ -56,6 +60,7 @@ async fn main() {
         match Arguments::parse().work {
             Work::Events { shell_operator } => Box::pin(events::compare(shell_operator.as_deref())).await,
             Work::Snapshots { objects } => Box::pin(events::scale(&objects)).await,
+            Work::Baseline(arguments) => Box::pin(baseline::compare(&arguments)).await,
             Work::Releases(arguments) => Box::pin(releases::compare(&arguments)).await,
         }
     };

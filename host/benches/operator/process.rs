@@ -1,8 +1,9 @@
 //! `barbless operator` as a process that benchmarks start and measure. Needs Linux.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_barbless");
+const WITHOUT_BUDGET: &str = "runsPerMinute=1000000,operationsPerMinute=1000000,reconciliationsPerMinute=1000000";
 
 /// A component with a beforeHelm, a kubernetes and a schedule hook.
 pub(crate) fn typical_hooks() -> Vec<u8> {
@@ -25,9 +26,19 @@ pub(crate) fn write(path: &Path, bytes: &[u8]) {
     std::fs::write(path, bytes).unwrap();
 }
 
-/// In a folder that has the files `kubeconfig` and `config`. The variable `BARBLESS` names another build to measure.
+/// In a folder that has the files `kubeconfig` and `config`.
 pub(crate) fn start_operator(folder: &Path, flags: &str) -> tokio::process::Child {
-    tokio::process::Command::new(std::env::var("BARBLESS").unwrap_or_else(|_| PROGRAM.to_owned()))
+    operator_command(&program(), folder, flags).env("BARBLESS_LIMITS", WITHOUT_BUDGET).spawn().unwrap()
+}
+
+/// The variable `BARBLESS` names another build to measure.
+pub(crate) fn program() -> PathBuf {
+    std::env::var_os("BARBLESS").unwrap_or_else(|| PROGRAM.into()).into()
+}
+
+pub(crate) fn operator_command(program: &Path, folder: &Path, flags: &str) -> tokio::process::Command {
+    let mut command = tokio::process::Command::new(program);
+    command
         .args([
             "operator",
             "--kubeconfig=kubeconfig",
@@ -37,9 +48,8 @@ pub(crate) fn start_operator(folder: &Path, flags: &str) -> tokio::process::Chil
         ])
         .args(flags.split(' '))
         .current_dir(folder)
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap()
+        .kill_on_drop(true);
+    command
 }
 
 /// User and system time of a process and of its children that have ended.

@@ -45,20 +45,25 @@ pub(crate) async fn scale(counts: &[usize]) {
 
 async fn of_barbless(reads: &str, existing: usize) -> [f64; 4] {
     let plane = Plane::start().await;
-    plane.cluster.establish_crds().await.unwrap();
     let create = async |number| {
         plane.create(MAPS, &config_map(&format!("old-{number}"), json!({"reads": reads, "owner": "known"}))).await;
     };
     futures::stream::iter(0..existing).for_each_concurrent(16, create).await;
-    let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["watch", "patch"]});
-    let manifest = json!({"type": "Application", "name": "labeller", "version": "1.0.0", "permissions": [permission]});
-    write(&plane.path("packages/labeller/package.yaml"), manifest.to_string().as_bytes());
-    write(&plane.path("packages/labeller/hooks/labeller.wasm"), &guest("labeller.wasm"));
-    let id = ApplicationId::new("default", "labeller").unwrap();
-    plane.cluster.create_application(&id, "labeller", "1.0.0", &json!({})).await.unwrap();
+    add_labeller(&plane, "labeller.wasm", &guest("labeller.wasm")).await;
     let operator = plane.start_barbless();
     plane.until_ready("deckhouse.io/v1alpha1", "Application", 1).await;
     measure(&plane, &operator, reads).await
+}
+
+/// Creates the package, with this file in `hooks/`, and its Application.
+pub(crate) async fn add_labeller(plane: &Plane, file: &str, hooks: &[u8]) {
+    plane.cluster.establish_crds().await.unwrap();
+    let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["watch", "patch"]});
+    let manifest = json!({"type": "Application", "name": "labeller", "version": "1.0.0", "permissions": [permission]});
+    write(&plane.path("packages/labeller/package.yaml"), manifest.to_string().as_bytes());
+    write(&plane.path("packages/labeller/hooks").join(file), hooks);
+    let id = ApplicationId::new("default", "labeller").unwrap();
+    plane.cluster.create_application(&id, "labeller", "1.0.0", &json!({})).await.unwrap();
 }
 
 async fn of_shell_operator(program: &Path) -> [f64; 4] {
@@ -78,7 +83,7 @@ fn config_map(name: &str, labels: Value) -> Value {
     object
 }
 
-async fn measure(plane: &Plane, operator: &Child, reads: &str) -> [f64; 4] {
+pub(crate) async fn measure(plane: &Plane, operator: &Child, reads: &str) -> [f64; 4] {
     let (process, mut maps) = (operator.id().unwrap().to_string(), plane.watch("v1", "ConfigMap"));
     let mut label = async |name: String| {
         let begun = Instant::now();

@@ -32,6 +32,10 @@ impl Plane {
         let cluster = Cluster::new(kube::Client::try_from(programs.config().await).unwrap());
         let folder = tempfile::tempdir().unwrap();
         write(&folder.path().join("kubeconfig"), programs.kubeconfig().as_bytes());
+        write(
+            &folder.path().join("config"),
+            b"{kind: OperatorConfiguration, grants: [{packages: ['*'], asRequested: true}]}",
+        );
         Self { cluster, folder, servers, _supervisor }
     }
 
@@ -81,7 +85,6 @@ impl Plane {
 
     /// With the default enforcement, and with a data folder as in the chart.
     pub(crate) fn start_barbless(&self) -> Child {
-        write(&self.path("config"), b"{kind: OperatorConfiguration, grants: [{packages: ['*'], asRequested: true}]}");
         start_operator(self.folder.path(), "--packages=packages --namespace=kube-system")
     }
 
