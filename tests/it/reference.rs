@@ -279,8 +279,8 @@ async fn exported_metrics() -> BTreeMap<String, Metric> {
     let throttled = json!({"packages": ["busy"], "asRequested": true, "limits": {"runsPerMinute": 1}});
     platform
         .grant(&json!([throttled, {"modules": ["*"], "asRequested": true}, {"packages": ["*"], "asRequested": true}]));
-    let script = "import { hook } from 'barbless'; hook('h', { schedule: [{ crontab: '* * * * * *' }] }, () => {});";
-    env.publish(&crate::support::plain("busy", "1.0.0", "").with("hooks/h.js", script));
+    let each_second = [("quiet", "schedule: [{name: often, crontab: '* * * * * *'}]")];
+    env.publish(&with_guest(crate::support::plain("busy", "1.0.0", ""), "scripted", &each_second));
     env.install("busy", "busy", json!({})).await;
     let policy = module("policy", "permissions: [{apiGroups: [''], kinds: [ServiceAccount], verbs: [validate]}]");
     let webhook = "kubernetesValidating: [{name: quiet.example.com, failurePolicy: Ignore, \

@@ -64,7 +64,7 @@ test("an action runs once although a response is lost, and its run names the use
   await page.getByRole("button", { name: "Run action…" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByLabel("label").fill("audit");
-  await expect(dialog).toContainText(`barbless run ${application} backup --param label=audit`);
+  await expect(dialog).toContainText(`barbless run ${application} backup --param 'label=audit'`);
   await dialog.getByRole("button", { name: "Run", exact: true }).click();
   await expect(dialog).toContainText("502");
   await dialog.getByRole("button", { name: "Wait for the result" }).click();

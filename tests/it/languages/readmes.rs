@@ -32,5 +32,5 @@ fn a_hook_needs_only_wit_bindgen() {
 fn the_readme_of_the_sdk_has_a_whole_package() {
     let package = package_of("guest-sdk", "examples/minimal/hooks/minimal-hooks/Cargo.lock");
     let printed = succeeds("dev", &package, &["--once"]);
-    assert!(printed.contains("d8a-shop-census") && printed.contains("Ready"), "{printed}");
+    assert!(printed.contains("apply ConfigMap default/d8a-shop-census: done"), "{printed}");
 }

@@ -337,6 +337,7 @@ impl SchedulerSimulation {
                     let (version, installed) = (status.current_version, status.conditions[0].status == "True");
                     member.recorded = Recorded { generation: 1, version, installed, ..member.recorded };
                 }
+                Effect::Warn(_) => {}
                 effect => member.flying.push(effect),
             }
         }

@@ -287,6 +287,7 @@ impl LimitOverrides {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::budget::{Bucket, Resource};
 
     fn limits(key: &str, value: &str) -> Result<GuestLimits, String> {
         LimitOverrides::parse(key, value).map(|it| it.apply(GuestLimits::default()))
@@ -330,6 +331,11 @@ mod tests {
             changed.extend(fields.filter(|(name, it)| it.as_u64() > defaults[name].as_u64()).map(|it| it.0.clone()));
             if overrides.snapshot_bytes() > LimitOverrides::default().snapshot_bytes() {
                 changed.insert("snapshotBytes".to_owned());
+            }
+            for resource in [Resource::Runs, Resource::Operations, Resource::Reconciliations, Resource::LogBytes] {
+                if Bucket::new(resource, &overrides) != Bucket::new(resource, &LimitOverrides::default()) {
+                    changed.insert(format!("{resource:?}"));
+                }
             }
         }
         assert_eq!(changed.len(), Limit::ALL.len());

@@ -219,7 +219,12 @@ fn every_interface_of_the_contract_has_a_policy() {
                 continue;
             }
             functions += interface.functions.len();
-            let policy = Interface::parse(&name);
+            let policy = match name.as_str() {
+                // Stored grants do not name these two.
+                "release" => Some(Interface::Snapshots),
+                "outputs" => Some(Interface::Values),
+                other => Interface::parse(other),
+            };
             assert!(policy.is_some(), "interface '{name}' has no entry in domain::grant::Interface");
             imported.insert(policy.expect("just checked"));
         }

@@ -63,7 +63,7 @@ async fn without_an_operator(attach: &str) {
     run(&env, &format!("{upgrade} --set text=new"), 0).await;
     assert_eq!((succeeded_jobs(&env, "before-2").await, reported_reason(&env).await), (1, None));
 
-    assert!(run(&env, "run web backup", 1).await.contains("--package"));
+    assert!(run(&env, "run web backup", 2).await.contains("--package"));
     run(&env, &format!("run web backup --param label=audit --package {PACKAGE} --yes --data-dir runs"), 0).await;
     assert_eq!(succeeded_jobs(&env, "audit").await, 1);
     run(&env, "replay 1 --data-dir runs", 0).await;
@@ -104,10 +104,10 @@ async fn each_run_replays(cli: &TestCli) {
     operator.stop().await;
 
     let mut runs = runs["items"].as_array().unwrap().clone();
-    runs.sort_by_key(|it| it["id"].as_u64());
+    runs.sort_by_key(|it| it["run"].as_u64());
     let mut triggers = BTreeSet::new();
-    for recorded in runs.iter().filter(|it| triggers.insert(it["trigger"].to_string())) {
-        run(env, &format!("replay {} {data_dir} --save-fixture {PACKAGE}/tests/saved.yaml", recorded["id"]), 0).await;
+    for recorded in runs.iter().filter(|it| triggers.insert(it["binding"].to_string())) {
+        run(env, &format!("replay {} {data_dir} --save-fixture {PACKAGE}/tests/saved.yaml", recorded["run"]), 0).await;
     }
     assert_eq!(triggers.len(), 4, "{triggers:?}");
     assert!(run(env, &format!("test {PACKAGE}"), 0).await.contains("4 passed"));

@@ -36,13 +36,13 @@ fn failing_job() -> String {
 async fn before_apply_runs_for_no_restart_repair_or_blocked_plan() {
     let (cli, operator) = installed(CLAIM, json!({"driftDetection": {"mode": "Correct"}})).await;
     let env = &cli.env;
-    env.change("web", json!({"packageVersion": "2.0.0"})).await;
-    env.shows("web", "version", json!("2.0.0")).await;
-    env.ready("web").await;
-    let _operator = restart(env, operator).await;
+    operator.stop().await;
     env.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();
-    env.shows("web", "version", json!("2.0.0")).await;
-    env.ready("web").await;
+    let _operator = cli.operator().await;
+    env.shows("web", "version", json!("1.0.0")).await;
+    // A real control plane binds no PVC.
+    env.change("web", json!({"packageVersion": "2.0.0", "release": {"wait": false}})).await;
+    env.wait_for_application("web", "upgraded", |it| it["status"]["currentVersion"]["version"] == "2.0.0").await;
     env.change("web", json!({"packageVersion": "1.0.0"})).await;
     says(env, "ApprovalRequired").await;
     assert_eq!(marks(env).await[1..], ["Upgrade 2.0.0: Update web-config,Create data"]);

@@ -459,6 +459,7 @@ fn an_event_costs_as_much_as_there_are_tasks_and_not_its_square() {
     const HOOKS: usize = 300;
     let hook = |number: usize| HookDeclaration { name: format!("h{number:03}"), ..HookDeclaration::clone(&hooks()[0]) };
     let mut world = installed_with((0..HOOKS).map(hook).collect());
+    world.app = world.app.with_budget(&limits::LimitOverrides::parse("runsPerMinute", "1000").unwrap());
     let looks = |world: &mut World, event: Event| {
         super::super::hooks::LOOKS.with(|looks| looks.set(0));
         world.send(event);
