@@ -122,7 +122,11 @@ async fn the_life_of_an_application_is_in_metrics_logs_and_traces() {
     env.publish(&talkative());
     let _api = env.serve(env.api.router()).await;
     let (url, received) = collector().await;
-    let variables = [("OTEL_EXPORTER_OTLP_ENDPOINT", url.as_str()), ("OTEL_RESOURCE_ATTRIBUTES", "team=a")];
+    let variables = [
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", url.as_str()),
+        ("OTEL_RESOURCE_ATTRIBUTES", "team=a"),
+        ("BARBLESS_LIMITS", "logSizePerMinute=1Ki"),
+    ];
     let mut program = Program::start(&env, "first", &variables);
     let id = env.id("web").to_string();
     let reconciled = async |result: &str, count: u32| {
@@ -150,7 +154,8 @@ async fn the_life_of_an_application_is_in_metrics_logs_and_traces() {
     let failure = program.logged("check settings failed").await;
     env.wait_for_application("web", "stalled", |it| !condition(it, "Stalled").is_empty()).await;
     env.change("web", json!({"settings": {"word": "well"}, "maintenance": "NoResourceReconciliation"})).await;
-    all_that_is_named_is_exported(&reconciled("success", 2).await);
+    reconciled("success", 2).await;
+    all_that_is_named_is_exported(&exceed_log_budget(&env, &program).await);
 
     env.delete("web").await;
     assert_eq!(program.logged("orphan").await["application"], id);
@@ -167,6 +172,19 @@ async fn the_life_of_an_application_is_in_metrics_logs_and_traces() {
     let received = received.lock().unwrap();
     assert!(!format!("{received:?} {}", std::fs::read_to_string(&program.log).unwrap()).contains(SECRET));
     each_reconciliation_is_a_trace(&received, &line, &failure);
+}
+
+/// Makes the hook `told` log until the metrics report it, and returns them.
+async fn exceed_log_budget(env: &OperatorEnv, program: &Program) -> String {
+    let page = eventually("an exceeded budget", async || {
+        let patch = json!({"metadata": {"annotations": {"edited": jiff::Timestamp::now().to_string()}}});
+        env.send("PATCH", "api/v1", "secrets/vault", &patch).await.unwrap();
+        let page = program.serves("/metrics", 200, "").await;
+        if page.contains("barbless_hook_budget_exceeded{") { Ok(page) } else { Err(page) }
+    })
+    .await;
+    assert!(program.logged("log lines exceed").await["dropped_lines"].as_u64() > Some(0));
+    page
 }
 
 fn each_reconciliation_is_a_trace(received: &[ResourceSpans], hook_line: &Value, failure_line: &Value) {
