@@ -137,8 +137,10 @@ fn all_passes() {
     // Compiled once into the shared cache, instead of by every test that finds it missing.
     tokio::runtime::Runtime::new().unwrap().block_on(async { crate::support::sandbox().jq(".").await.unwrap() });
 
-    // The compiler has a low priority and a wall-clock limit, so beside the other tests a large component would time out.
-    let (compiling, tests): (Vec<_>, Vec<_>) = tests.into_iter().partition(|name| name.starts_with("languages::"));
+    // The compiler has a low priority and a wall-clock limit, so beside the other tests a large component would time out. A cargo
+    // build would starve the compilers of the other tests.
+    let (compiling, tests): (Vec<_>, Vec<_>) =
+        tests.into_iter().partition(|name| ["languages::", "std_crates::"].iter().any(|it| name.starts_with(it)));
     let languages = (!compiling.is_empty()).then(|| Pass::run("languages", &compiling, 1, &[(TARGET, "devcluster")]));
     let mut problems = languages.as_ref().map(Pass::problems).unwrap_or_default();
     assert!(problems.is_empty(), "{}", problems.join("\n"));

@@ -101,7 +101,7 @@ async fn no_output_has_a_canary(log_format: &str) {
     env.change("web", json!({"settingsFrom": [source]})).await;
     let (url, spans) = collector().await;
     let mut program = env.program();
-    let data = format!("--data-dir={}", env.path("data").display());
+    let data = env.data_dir_flag();
     program.args(env.arguments(&["--secure-listen=127.0.0.1:0", "--log-level=debug", &data, log_format]));
     program.envs([
         ("OTEL_EXPORTER_OTLP_ENDPOINT", &*url),

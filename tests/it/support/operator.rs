@@ -170,6 +170,17 @@ impl OperatorEnv {
         program
     }
 
+    /// The flag for the data folder of an operator that [`Self::program`] starts. It shares the tests' compiled components: the
+    /// compiler has a low priority, and can starve beside other tests.
+    pub(crate) fn data_dir_flag(&self) -> String {
+        let shared = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("barbless/components");
+        for folder in [&shared, &self.path("data")] {
+            std::fs::create_dir_all(folder).unwrap();
+        }
+        std::os::unix::fs::symlink(shared, self.path("data/components")).unwrap();
+        format!("--data-dir={}", self.path("data").display())
+    }
+
     /// Makes an Application of version 1.0.0 of a package.
     pub(crate) async fn install(&self, name: &str, package: &str, settings: Value) {
         self.cluster.create_application(&self.id(name), package, "1.0.0", &settings).await.unwrap();
