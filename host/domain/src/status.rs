@@ -224,7 +224,8 @@ impl Blocker {
 
 pub(crate) fn of(app: &App) -> Status {
     let mut status = of_lifecycle(app);
-    if let Some(why) = app.frozen() {
+    // Before the installation, nothing exists that could be frozen.
+    if let Some(why) = app.frozen().filter(|_| app.facts().installed || !app.awaits_dependency_output()) {
         frozen::mark(&mut status, why);
     }
     approval::mark(&mut status, app);
@@ -568,7 +569,7 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
 
 /// What is being done now, in words.
 pub(crate) fn progress(app: &App) -> String {
-    if app.frozen().is_some() && app.is_held() {
+    if app.frozen().is_some() && app.is_held() && !app.awaits_dependency_output() {
         if !app.facts().unmet_in_maintenance.is_empty() {
             return "frozen until its requirements are met".to_owned();
         }

@@ -11,12 +11,16 @@ use crate::depends_on::{DependencyState, DependencyStatus};
 use crate::effect::Effect;
 use crate::event::Rendered;
 use crate::queue::{Entry, Time};
+use crate::reason::Code;
 
 impl App {
     /// Internal. Whether an installation or upgrade is due and has to wait for a dependency.
     #[doc(hidden)]
     #[must_use]
     pub fn is_waiting_for_dependencies(&self) -> bool {
+        if self.awaits_dependency_output() {
+            return true;
+        }
         if !self.has_unready_dependency() || self.frozen().is_some() {
             return false;
         }
@@ -24,6 +28,16 @@ impl App {
             |it: &Entry<Task>| it.failure.is_some() || matches!(it.task, Task::Disable(_) | Task::Rollback(_));
         let mut entries = self.lifecycle.iter().filter(|it| !it.cancelled);
         entries.find(|it| self.needs_dependencies(it) || comes_first(it)).is_some_and(|it| self.needs_dependencies(it))
+    }
+
+    /// Whether the settings are incomplete while a dependency that supplies some of them is not ready.
+    pub(crate) fn awaits_dependency_output(&self) -> bool {
+        let is_absent = self.frozen().is_some_and(|it| it.reason == Code::SettingsSourceNotFound);
+        let Some(input) = self.input().filter(|_| is_absent) else { return false };
+        let sources = input.spec.settings_sources();
+        let unready = self.unready_dependencies().into_iter().map(|it| &it.target);
+        let mut local = unready.filter(|it| it.namespace == self.id.namespace());
+        local.any(|dependency| sources.iter().any(|it| it.is_application() && it.name == dependency.name))
     }
 
     pub(super) fn is_held_by_dependencies(&self) -> bool {
