@@ -88,7 +88,8 @@ impl Adoption<'_> {
         let (chart, version) = self.chart;
         format!(
             "adopt with the installed chart ({chart} {version}) and change settings afterwards, and give generated \
-             passwords and certificates their current values in spec.settings; or accept these changes with the annotation \
+             passwords and certificates their current values in spec.settings; move the patches of a post-renderer to \
+             spec.patches or --attach; or accept these changes with the annotation \
              {TAKE_OVER_ALLOW_CHANGES}: \"true\""
         )
     }
