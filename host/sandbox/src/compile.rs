@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::io::{Read as _, Write as _};
 use std::path::PathBuf;
 use std::process::{ExitCode, ExitStatus, Stdio};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_domain::limits::GuestLimits;
@@ -29,6 +29,7 @@ use crate::share::Share;
 use crate::text::shown;
 
 mod cache;
+mod precompiled;
 mod shared;
 pub(crate) mod transfer;
 
@@ -317,9 +318,9 @@ struct Looked {
 impl Tools {
     fn look(&self, mut wasm: Vec<u8>, limits: &GuestLimits) -> Result<Looked, LoadError> {
         if let Some(script) = javascript::bare_script(&wasm) {
-            static DIGEST: LazyLock<String> = LazyLock::new(|| hex::encode(Sha256::digest(javascript::INTERPRETER)));
             let scan = inspect::scan_with_script(javascript::INTERPRETER, script, limits)?;
-            let job = self.job(javascript::INTERPRETER.into(), DIGEST.clone(), self.interpreters.code(&DIGEST))?;
+            let code = self.interpreters.code(&precompiled::DIGEST);
+            let job = self.job(javascript::INTERPRETER.into(), precompiled::DIGEST.clone(), code)?;
             return Ok(Looked { scan, digest: digest_of(&wasm), script: script.into(), job });
         }
         let scan = inspect::scan(&wasm, limits)?;
@@ -336,10 +337,11 @@ impl Tools {
         })
     }
 
-    /// Takes the machine code from the cache if it is not in memory. Bytes that have to be compiled are validated.
+    /// Takes machine code that is built in or cached, if it is not in memory. Bytes that have to be compiled are validated.
     fn job(&self, wasm: Cow<'static, [u8]>, digest: String, code: Code) -> Result<Job, LoadError> {
         if !code.initialized() {
-            match self.cache.as_ref().and_then(|cache| cache.load(&self.engine, &digest)) {
+            let built_in = precompiled::load(&self.engine, self.cache.as_ref(), &wasm);
+            match built_in.or_else(|| self.cache.as_ref()?.load(&self.engine, &digest)) {
                 // It was valid when it was cached. If another load was faster, its code is used.
                 Some(kept) => drop(code.set(kept)),
                 None => inspect::validate(&wasm)?,

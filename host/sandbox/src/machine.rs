@@ -19,6 +19,8 @@ use crate::outcome::Stop;
 use crate::share::{self, BlockingTask};
 use crate::state::State;
 
+mod code_settings;
+
 /// Core instances of one component; interpreters of scripting languages need up to 25.
 const INSTANCES_MAX: u32 = 50;
 /// Memories of one component: adapters bring one or two of their own.
@@ -27,31 +29,9 @@ const MEMORIES_MAX: u32 = 4;
 const TABLES_MAX: u32 = 8;
 
 /// The settings of the engine that decide how code is compiled and checked. The compiling child uses the same.
-///
-/// Garbage collection, exceptions, typed function references, threads and asynchronous components are not even built
-/// in: the features of the engine are chosen in the workspace manifest.
 pub(crate) fn settings(limits: &GuestLimits, strategy: Strategy) -> wasmtime::Config {
-    let mut config = wasmtime::Config::new();
+    let mut config = code_settings::new(strategy);
     config
-        .strategy(strategy)
-        .wasm_component_model(true)
-        .concurrency_support(false)
-        .epoch_interruption(true)
-        .consume_fuel(false)
-        .shared_memory(false)
-        .wasm_memory64(false)
-        .wasm_gc(false)
-        .gc_support(false)
-        .wasm_tail_call(false)
-        .wasm_relaxed_simd(false)
-        .wasm_wide_arithmetic(false)
-        .wasm_custom_page_sizes(false)
-        .cranelift_opt_level(wasmtime::OptLevel::Speed)
-        .memory_init_cow(true)
-        // A pre-initialised heap has gaps. Without an image, its data would be copied for each call.
-        .memory_guaranteed_dense_image_size(64 << 20)
-        .generate_address_map(true)
-        .wasm_backtrace_details(wasmtime::WasmBacktraceDetails::Disable)
         .wasm_backtrace_max_frames(std::num::NonZeroUsize::new(crate::trace::FRAMES_MAX))
         .max_wasm_stack(stack(limits))
         // The host's own frames are on the same stack as the guest's.

@@ -166,8 +166,8 @@ pub(crate) fn admit(
         }
     }
     #[expect(unsafe_code, reason = "the bytes come from our own compiler")]
-    // SAFETY: the bytes were made by our own compiler: in this process, in a child that runs our code, or in a replica that
-    // a `MachineCodeSource` has authenticated.
+    // SAFETY: the bytes were made by our own compiler: in this process, in the build script, in a child that runs our
+    // code, or in a replica that a `MachineCodeSource` has authenticated.
     let loaded = unsafe { Component::deserialize(engine, artefact) };
     loaded.map_err(|error| LoadError::Engine { source: error.into() })
 }
