@@ -1,11 +1,12 @@
 //! Reads the files of `--attach`.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use barbless_catalog::Catalogue;
 use barbless_cluster::Cluster;
-use barbless_domain::attachment::{AttachmentSpec, FIELDS};
+use barbless_domain::attachment::{AttachmentSpec, FIELDS, script};
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::extensions::Repositories;
 use barbless_engine::files;
@@ -14,7 +15,17 @@ use serde_json::{Map, Value, json};
 
 use crate::cli::AttachFlags;
 
-const SCRIPT_EXTENSIONS: [&str; 4] = ["js", "mjs", "ts", "mts"];
+mod imports;
+pub(crate) mod permissions;
+
+/// The files that attachments were read from.
+#[derive(Debug, Default)]
+pub(crate) struct AttachedFiles {
+    /// The script of each inline hook that has a file, by the name of the hook.
+    pub(crate) scripts: BTreeMap<String, PathBuf>,
+    /// Those that are imported, and those that would be if they existed.
+    pub(crate) imports: Vec<PathBuf>,
+}
 
 impl AttachFlags {
     /// The attachments of all files, in their order. `None` without the flag.
@@ -24,7 +35,7 @@ impl AttachFlags {
         }
         let mut all = Map::new();
         for path in &self.attach {
-            let fields = read_file(path)?;
+            let fields = read_file(path, &mut AttachedFiles::default())?;
             checked(&fields).map_err(|report| report.at(path.display().to_string()))?;
             for (field, entries) in fields {
                 if let (Value::Array(list), Value::Array(entries)) = (all.entry(field).or_insert(json!([])), entries) {
@@ -33,6 +44,16 @@ impl AttachFlags {
             }
         }
         checked(&all).map(Some)
+    }
+
+    /// The files that the attached ones name, as far as those can be read.
+    pub(crate) fn files(&self) -> AttachedFiles {
+        let mut found = AttachedFiles::default();
+        for path in &self.attach {
+            // `read` reports the error.
+            let _ = read_file(path, &mut found);
+        }
+        found
     }
 
     /// The cluster's PackageRepositories, and as `local` the folders that hold the files.
@@ -57,11 +78,12 @@ fn checked(fields: &Map<String, Value>) -> Result<AttachmentSpec, Report> {
 }
 
 /// An empty file is an error: it would remove the attachments of a release.
-fn read_file(path: &Path) -> Result<Map<String, Value>, Report> {
+fn read_file(path: &Path, found: &mut AttachedFiles) -> Result<Map<String, Value>, Report> {
     if is_script(path) {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
         let name = stem.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
-        let hook = json!({"name": name.trim_matches('-'), "script": files::read_text(path)?});
+        let mut hook = json!({"name": Some(name.trim_matches('-')).filter(|it| !it.is_empty()).unwrap_or("script")});
+        add_script(&mut hook, path, found)?;
         return Ok(Map::from_iter([("hooks".to_owned(), json!([hook]))]));
     }
     let invalid = |why: String| {
@@ -70,34 +92,72 @@ fn read_file(path: &Path) -> Result<Map<String, Value>, Report> {
             .hint("the file has the lists `patches`, `hooks` and `extensions`; `patches: []` alone removes all attachments")
             .exit(Exit::Usage)
     };
+    let extension = path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    if ["cjs", "cts", "jsx", "tsx", "py", "go", "rs", "sh", "wasm"].contains(&extension.as_str()) {
+        return Err(invalid(format!("a .{extension} file cannot be attached"))
+            .hint("attach a module in a .js, .mjs, .ts or .mts file; a hook in another language can be an extension"));
+    }
     let Value::Object(fields) = files::read_argument(path)? else { return Err(invalid("it is not a map".to_owned())) };
     match fields.iter().find(|(key, value)| !FIELDS.contains(&key.as_str()) || !value.is_array()) {
         Some((key, _)) if FIELDS.contains(&key.as_str()) => Err(invalid(format!("`{key}` is not a list"))),
         Some((key, _)) => Err(invalid(format!("unknown key `{key}`"))),
         None if fields.is_empty() => Err(invalid("it is empty".to_owned())),
-        None => with_script_files(fields, path),
+        None => with_script_files(fields, path, found),
     }
 }
 
-fn is_script(path: &Path) -> bool {
-    path.extension().is_some_and(|it| SCRIPT_EXTENSIONS.iter().any(|known| it == *known))
+pub(crate) fn is_script(path: &Path) -> bool {
+    script::is_script(&path.to_string_lossy())
+}
+
+/// Puts a script into an entry of `hooks`, with the files that it imports.
+fn add_script(hook: &mut Value, path: &Path, found: &mut AttachedFiles) -> Result<(), Report> {
+    let name = hook["name"].as_str().unwrap_or_default().to_owned();
+    found.scripts.insert(name.clone(), path.to_owned());
+    let text = files::read_text(path)?;
+    let imports = imports::read(path, &text, &mut found.imports)?;
+    let file_name = path.file_name().unwrap_or_default().to_string_lossy();
+    hook["script"] = text.into();
+    if file_name != format!("{name}.ts") {
+        hook["fileName"] = file_name.into();
+    }
+    if !imports.is_empty() {
+        hook["imports"] = json!(imports);
+    }
+    Ok(())
 }
 
 /// Replaces the `scriptFile` of each hook, which an Application does not have, with `script`.
-fn with_script_files(mut fields: Map<String, Value>, path: &Path) -> Result<Map<String, Value>, Report> {
+fn with_script_files(
+    mut fields: Map<String, Value>,
+    path: &Path,
+    found: &mut AttachedFiles,
+) -> Result<Map<String, Value>, Report> {
     let hooks = fields.get_mut("hooks").and_then(Value::as_array_mut).into_iter().flatten();
     for (index, hook) in hooks.enumerate() {
-        let Some(file) = hook.as_object_mut().and_then(|it| it.remove("scriptFile")) else { continue };
         let invalid = |why: &str| {
-            let report = Report::new(Code::BadAttachment.as_str(), format!("hooks[{index}].scriptFile {why}"));
+            let report = Report::new(Code::BadAttachment.as_str(), format!("hooks[{index}].{why}"));
             report.at(path.display().to_string()).exit(Exit::Usage)
         };
+        let Some(file) = hook.as_object_mut().and_then(|it| it.remove("scriptFile")) else {
+            match meant_as_file(hook) {
+                Some(key) => return Err(invalid(&format!("{key} has the name of a file")).hint("write `scriptFile`")),
+                None => continue,
+            }
+        };
         let file = file.as_str().map(Path::new).filter(|it| is_script(it));
-        let file = file.ok_or_else(|| invalid("is not the path of a .js, .mjs, .ts or .mts file"))?;
-        if hook.get("script").or(hook.get("scriptFrom")).is_some() {
-            return Err(invalid("cannot be combined with `script` or `scriptFrom`"));
+        let file = file.ok_or_else(|| invalid("scriptFile is not the path of a .js, .mjs, .ts or .mts file"))?;
+        if ["script", "scriptFrom", "fileName", "imports"].iter().any(|key| hook.get(key).is_some()) {
+            return Err(invalid("scriptFile cannot be combined with `script`, `scriptFrom`, `fileName` or `imports`"));
         }
-        hook["script"] = files::read_text(&path.with_file_name("").join(file))?.into();
+        add_script(hook, &path.with_file_name("").join(file), found)?;
     }
     Ok(fields)
+}
+
+/// A key that is used in place of `scriptFile`.
+fn meant_as_file(hook: &Value) -> Option<&String> {
+    let is_path = |text: &str| script::is_script(text) && !text.contains(char::is_whitespace);
+    let mut others = hook.as_object()?.iter().filter(|(key, _)| !["name", "fileName"].contains(&key.as_str()));
+    others.find(|(_, value)| value.as_str().is_some_and(is_path)).map(|(key, _)| key)
 }

@@ -81,12 +81,16 @@ pub enum Command {
     Build(Build),
     /// Check the manifest, schemas, hooks, templates and permissions of a package.
     Lint(authoring::Lint),
+    /// Write the types of the JavaScript SDK, for editors and tsc: barbless.d.ts, and a tsconfig.json if there is none.
+    Types(authoring::Types),
     /// Build, publish and download bundles: packages as OCI images.
     #[command(subcommand)]
     Package(package::Command),
     /// Render the templates of a package, a Helm chart, or an application of a cluster.
     #[command(visible_alias = "template")]
     Render(Render),
+    /// Run patches and afterRender hooks on the manifests of standard input, for Helm, Kustomize and other tools.
+    PostRender(authoring::PostRender),
     /// Show what installing or upgrading a package would do, without doing it; exit code 3 if it would do anything.
     Plan(Plan),
     /// Print the permissions that a package or Helm chart needs, as a block for package.yaml or a grant.
@@ -177,7 +181,8 @@ pub struct Dev {
     /// requests.
     #[arg(long, value_name = "FILE")]
     pub grants: Option<PathBuf>,
-    /// Grant each permission that turns out to be missing, and add it to the manifest of its package.
+    /// Grant each permission that turns out to be missing, and add it to the manifest of its package or to the attached
+    /// script.
     #[arg(long, conflicts_with = "grants")]
     pub write_permissions: bool,
     /// For a platform: the bundle whose modules are enabled. Default: `Default`.

@@ -24,10 +24,12 @@ pub(crate) mod operator;
 mod package;
 mod permissions;
 pub(crate) mod plan;
+mod post_render;
 mod render;
 pub(crate) mod replay;
 mod runs;
 mod test;
+mod types;
 mod web;
 
 /// Does what was typed.
@@ -50,6 +52,8 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Build(args) => build::command(&args),
         Command::Package(command) => runtime()?.block_on(package::run(&command)),
         Command::Render(args) => render::command(&args),
+        Command::PostRender(args) => runtime()?.block_on(post_render::command(&args)),
+        Command::Types(args) => types::command(&args),
         Command::Plan(args) => runtime()?.block_on(plan::command(&args)),
         Command::Permissions(args) => runtime()?.block_on(permissions::command(&args)),
         Command::Health(args) => runtime()?.block_on(health::command(&args)),

@@ -15,7 +15,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::build;
-use crate::cli::ValueFlags;
+use crate::cli::{AttachFlags, ValueFlags};
 use crate::ui::Ui;
 
 /// Version of Kubernetes that the API in this process is like.
@@ -217,8 +217,16 @@ pub(crate) fn manifest(package: &Path) -> Result<Manifest, Report> {
 
 /// On a development cluster a bare chart gets what it needs, unless the user gave a grant.
 pub(crate) fn auto_grant(package: &Path, grants: &Grants) -> Option<AutoGrant> {
-    let is_bare = || bundle::platform::read_package(package).is_ok_and(|it| it.is_bare_chart());
-    (*grants == Grants::AsAsked && is_bare()).then(|| AutoGrant::new(Purpose::BareChart))
+    (*grants == Grants::AsAsked && is_bare_chart(package)).then(|| AutoGrant::new(Purpose::BareChart))
+}
+
+fn is_bare_chart(package: &Path) -> bool {
+    bundle::platform::read_package(package).is_ok_and(|it| it.is_bare_chart())
+}
+
+/// Whether the user works on the package itself, and not only on what they attach to it.
+pub(crate) fn is_authored(package: &Path, attachments: &AttachFlags) -> bool {
+    attachments.attach.is_empty() || (package.is_dir() && !is_download(package) && !is_bare_chart(package))
 }
 
 /// For a command that cannot take a module by itself.

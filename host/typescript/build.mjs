@@ -18,6 +18,7 @@ const [work, tools, prefix] = process.argv.slice(2);
 const here = import.meta.dirname;
 /** The modules of the SDK that call an interface of the same name. */
 const INTERFACES = ["certificates", "cluster", "http", "password-hashes"];
+const MODULES = [...INTERFACES, "base64", "hash", "quantity", "semver", "yaml"];
 /** Uses of the web APIs that only SpiderMonkey has. */
 const SPIDERMONKEY_API =
   /\b(?:new|extends) (Blob|File|FormData|(Custom)?Event|EventTarget|(Readable|Writable|Transform|Compression|Decompression)Stream)\b|\bsubtle\.(sign|verify|importKey)\(|\bnew TextDecoder\(["'](?![uU][tT][fF]-?8)/;
@@ -55,7 +56,7 @@ function sourceLines(code, map) {
 
 /** @type {(contents: string, options: object) => Promise<Bundle>} */
 async function bundle(contents, options) {
-  const esbuild = await installTools(here, tools)("esbuild/lib/main.js");
+  const esbuild = await installTools(here, tools).load("esbuild/lib/main.js");
   const result = await esbuild.build({
     stdin: { contents, resolveDir: process.cwd() },
     bundle: true, format: "esm", platform: "browser", target: "es2022", legalComments: "none",
@@ -72,7 +73,7 @@ async function buildForSpiderMonkey(main, project) {
   const version = /^package barbless:hooks@(.+);/m.exec(fs.readFileSync(path.join(work, "wit", "world.wit"), "utf8"))?.[1];
   // An interface that is imported must be granted.
   const used = INTERFACES.filter((name) => project.used.includes(`barbless/${name}`));
-  const names = ["instance", "log", "metrics", "outputs", "release", "review", "settings", "snapshots", "values", ...used];
+  const names = ["crds", "instance", "log", "metrics", "outputs", "release", "review", "settings", "snapshots", "values", ...used];
   const imports = names.map((name) => [name, name.replace("-h", "H")]);
   const checksSettings = /\bcheckSettings\b/.test(project.code);
   const contents = `
@@ -83,13 +84,13 @@ async function buildForSpiderMonkey(main, project) {
     ${main}
     Object.assign(host, { ${imports.map(([, key]) => key).join()}, projections: projectionsOf(snapshots) });
     export { hooks, ${checksSettings ? "checkSettings" : ""} } from ${JSON.stringify(file("engine/spidermonkey.ts"))};`;
-  const alias = Object.fromEntries([["barbless", file("sdk/index.ts")], ...INTERFACES.map((it) => [`barbless/${it}`, file(`sdk/${it}.ts`)])]);
-  const { code, table } = await bundle(contents, { alias, external: ["barbless:*"] });
+  const alias = Object.fromEntries([["barbless", file("sdk/index.ts")], ...MODULES.map((it) => [`barbless/${it}`, file(`sdk/${it}.ts`)])]);
+  const { code, table } = await bundle(contents, { alias, external: ["barbless:*"], nodePaths: [installTools(here, tools).modules] });
   const items = names.map((name) => `import ${name};`).concat(checksSettings ? ["export check-settings;"] : []);
   fs.appendFileSync(path.join(work, "wit", "world.wit"), `world typescript { import patch-collector; export hooks; ${items.join(" ")} }\n`);
   fs.writeFileSync(path.join(work, "bundle.js"), code + statementOf(table));
 
-  const load = installTools(file("spidermonkey"), tools);
+  const { load } = installTools(file("spidermonkey"), tools);
   // ComponentizeJS reads wit/ through this shim, which gives access to no folder by default.
   (await load("@bytecodealliance/preview2-shim/dist/nodejs/filesystem.js"))._setPreopens({ [work]: work });
   const { componentize } = await load("@bytecodealliance/componentize-js/src/componentize.js");
@@ -109,7 +110,7 @@ if (![undefined, "quickjs", "spidermonkey"].includes(engine)) {
 const installed = installDependencies(manifest);
 const sourcesReadAtMs = installed ? Date.now() + 1 : undefined;
 const main = `import ${JSON.stringify(`./${manifest.main ?? "index.ts"}`)};`;
-const project = await bundle(main, { external: ["barbless", ...INTERFACES.map((name) => `barbless/${name}`)] });
+const project = await bundle(main, { external: ["barbless", ...MODULES.map((name) => `barbless/${name}`)] });
 // A project that names no engine was made when there was only SpiderMonkey.
 if (engine === "spidermonkey" || (engine === undefined && needsSpiderMonkey(project))) {
   await buildForSpiderMonkey(main, project);

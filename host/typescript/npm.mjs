@@ -25,7 +25,7 @@ function npm(cwd, ...args) {
  * Installs the tools that are locked in `source` below `cache`, once.
  * @param {string} source
  * @param {string} cache
- * @returns a function that imports a file of theirs
+ * @returns their folder, and a function that imports a file in it
  */
 export function installTools(source, cache) {
   const lock = fs.readFileSync(path.join(source, "package-lock.json"));
@@ -42,7 +42,8 @@ export function installTools(source, cache) {
       fs.rmSync(scratch, { recursive: true, force: true });
     }
   }
-  return (/** @type {string} */ file) => import(pathToFileURL(path.join(folder, "node_modules", file)).href);
+  const modules = path.join(folder, "node_modules");
+  return { modules, load: (/** @type {string} */ file) => import(pathToFileURL(path.join(modules, file)).href) };
 }
 
 /**

@@ -3,7 +3,7 @@
 //!
 //! An attachment's hooks and queues are named `ATTACHMENT:NAME`. No component can declare a name with a colon.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_api::crd::ApplicationSpec;
 use serde::de::DeserializeOwned;
@@ -18,11 +18,14 @@ use crate::hook::{Binding, HookDeclaration};
 use crate::identity::{ApplicationId, dns_label};
 use crate::reason::Code;
 
+mod built_in_kinds;
 pub mod draft;
 pub mod grant;
 pub mod hidden;
 pub mod patch;
 pub mod policy;
+mod references;
+pub mod script;
 pub mod selector;
 mod strategic_merge;
 #[cfg(test)]
@@ -51,7 +54,7 @@ pub struct AttachmentSpec {
 }
 
 /// An entry of `spec.hooks`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, expecting = "an object")]
 pub struct InlineHook {
     /// Unique among the hooks and extensions of the application.
@@ -62,7 +65,13 @@ pub struct InlineHook {
     /// Where the script is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_from: Option<ScriptSource>,
-    /// What it requests.
+    /// The name of the script's file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_name: Option<String>,
+    /// The files that the script imports, by their path relative to it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub imports: BTreeMap<String, String>,
+    /// What it requests, besides what the script itself does.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub permissions: Vec<Permission>,
 }
@@ -206,6 +215,14 @@ impl AttachmentSpec {
             if hook.script.is_some() == hook.script_from.is_some() {
                 return Err(invalid(&place, "it needs either `script` or `scriptFrom`"));
             }
+            if hook.file_name.as_ref().is_some_and(|it| it.contains('/') || !script::is_script(it)) {
+                return Err(invalid(
+                    &place,
+                    "`fileName` must be a name without a folder that ends in .js, .mjs, .ts or .mts",
+                ));
+            }
+            hook.requested()
+                .map_err(|failure| Failure { message: format!("{place}: {}", failure.message), ..failure })?;
             add(&place, hook.name.clone(), Content::Hook(hook))?;
         }
         for (place, extension) in self.entries::<Extension>("extensions", HOOKS_MAX)? {
@@ -246,6 +263,24 @@ pub fn check_size(attachments: &impl Serialize) -> Result<(), Failure> {
     }
 }
 
+impl InlineHook {
+    /// The name of the script in stack traces. Its extension selects the language.
+    #[must_use]
+    pub fn file(&self) -> String {
+        let key = self.script_from.as_ref().map(|it| &it.key).filter(|it| script::is_script(it));
+        self.file_name.as_ref().or(key).cloned().unwrap_or_else(|| format!("{}.ts", self.name))
+    }
+
+    /// The permissions of the entry, and those that its script requests.
+    ///
+    /// # Errors
+    /// If the request in the script cannot be read.
+    pub fn requested(&self) -> Result<Vec<Permission>, Failure> {
+        let own = script::permissions::read(&self.file(), self.script.as_deref().unwrap_or_default())?;
+        Ok(self.permissions.iter().cloned().chain(own).collect())
+    }
+}
+
 impl Extension {
     /// Its name as an attachment.
     #[must_use]
@@ -271,6 +306,19 @@ impl Attachment {
     #[must_use]
     pub fn is_required(&self) -> bool {
         is_required(&self.name)
+    }
+
+    /// Completes the effective settings of an extension. A built-in one need not match anything if the configuration
+    /// attaches it to many applications, or if it was written for a version that has been rolled back.
+    #[must_use]
+    pub fn with_implied_settings(&self, mut settings: Value, is_version_rolled_back: bool) -> Value {
+        if let Content::Extension(extension @ Extension { package_repository_name: None, .. }) = &self.content
+            && (is_version_rolled_back || (self.is_required() && !extension.settings.contains_key("optional")))
+            && let Some(optional) = settings.get_mut("optional")
+        {
+            *optional = true.into();
+        }
+        settings
     }
 
     /// Names it in a failure.
@@ -300,7 +348,8 @@ impl Resolved {
     pub fn summary(&self, application: &ApplicationId) -> String {
         let what = match &self.attachment.content {
             Content::Patch(_) => return self.attachment.name.clone(),
-            Content::Hook(_) => "inline hook".to_owned(),
+            Content::Hook(it) if it.imports.is_empty() => "inline hook".to_owned(),
+            Content::Hook(it) => format!("inline hook with {}", Vec::from_iter(it.imports.keys().cloned()).join(", ")),
             Content::Extension(it) => {
                 let origin = it.package_repository_name.as_ref().map(|name| format!(" of repository {name}"));
                 format!("extension {} {}{}", it.package_name, it.version(), origin.unwrap_or_default())
@@ -316,14 +365,18 @@ impl Resolved {
     pub fn text(&self) -> String {
         match &self.attachment.content {
             Content::Patch(it) => format!("target: {}\n{}", json!(it.target), it.patch),
-            Content::Hook(it) => it.script.clone().unwrap_or_default(),
+            Content::Hook(it) => {
+                let imports = it.imports.iter().map(|(path, text)| format!("\n--- {path:?}\n{text}"));
+                it.script.iter().cloned().chain(imports).collect()
+            }
             Content::Extension(it) => format!("settings: {}", json!(it.settings)),
         }
     }
 }
 
 /// Whether the operator's configuration attaches the attachment of this name.
-pub(crate) fn is_required(name: &str) -> bool {
+#[must_use]
+pub fn is_required(name: &str) -> bool {
     name.starts_with(REQUIRED_PREFIX)
 }
 
@@ -337,6 +390,13 @@ pub fn qualified(attachment: &str, name: &str) -> String {
 #[must_use]
 pub fn owner(hook: &str) -> Option<&str> {
     hook.split_once(SEPARATOR).map(|(attachment, _)| attachment)
+}
+
+/// The refusal to skip a hook of an attachment.
+#[must_use]
+pub fn not_skippable(hook: &str) -> Failure {
+    let failure = Code::NoSuchHook.failure(format!("'{hook}' belongs to an attachment, and cannot be skipped"));
+    failure.hint("correct or remove the attachment instead; `barbless skip --delete-hooks` lets a deletion proceed")
 }
 
 /// The name by which its component knows a hook.

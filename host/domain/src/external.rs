@@ -34,6 +34,12 @@ pub enum Request {
     Kinds(String),
     /// An HTTP request.
     Http(HttpRequest),
+    /// Internal. How long the next HTTP request with this method and URL takes.
+    #[doc(hidden)]
+    Duration(String, String),
+    /// Internal. The objects in the folder `crds/`.
+    #[doc(hidden)]
+    Crds,
 }
 
 /// The objects of one kind.
@@ -115,6 +121,9 @@ pub enum Response {
     KindNotServed(String),
     /// There is no result for another reason.
     Failed(String),
+    /// Internal. Milliseconds. `u32::MAX` for a request that did not end.
+    #[doc(hidden)]
+    Duration(u32),
 }
 
 /// A request with its response.
@@ -124,6 +133,15 @@ pub struct Exchange {
     pub request: Request,
     /// The response.
     pub response: Response,
+}
+
+impl HttpRequest {
+    /// Internal. The request for its duration.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn duration(&self) -> Request {
+        Request::Duration(self.method.clone(), self.url.clone())
+    }
 }
 
 impl Exchange {
@@ -153,6 +171,8 @@ pub fn replay(recorded: &mut Vec<Exchange>, request: &Request) -> Response {
                 Request::Http(it) => format!("{} {}", it.method, it.url.split('?').next().unwrap_or_default()),
                 Request::Get(it, name) => format!("the read of {} {name}", it.kind),
                 Request::List(it, _) => format!("the list of {}", it.kind),
+                Request::Duration(..) => return Response::Duration(0),
+                Request::Crds => "the read of crds/".to_owned(),
                 Request::ApiVersions | Request::Kinds(_) => "a discovery request".to_owned(),
             };
             Response::Failed(format!("no response to {what} is left in the record or the test case"))

@@ -23,7 +23,7 @@ pub use status::UpdateStatus;
 use policy::Policy;
 use status::{FailedVersion, Rollback, Selection, Upgrade};
 
-const ROLLED_BACK: &str = Code::UpgradeRolledBack.as_str();
+pub(crate) const ROLLED_BACK: &str = Code::UpgradeRolledBack.as_str();
 const UPDATING: &str = "Updating";
 const PAUSED: &str = Code::UpdatesPaused.as_str();
 /// How long the objects must stay Degraded for a rollback.

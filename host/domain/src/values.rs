@@ -571,6 +571,10 @@ impl Values {
         if self.is_setting(&path) && (self.of_chart || !may_hide_settings) {
             let setting = if self.of_chart { shortened(&path.join(".")) } else { root.clone() };
             let message = format!("'{setting}' is a user setting, which a hook cannot change");
+            if self.of_chart {
+                let hint = "remove it from the settings and set the whole value in the hook, or edit the objects in an afterRender hook";
+                return Some(at(Code::SettingOverridden.as_str(), message).hint(hint));
+            }
             return Some(at(Code::SettingOverridden.as_str(), message).hint(format!(
                 "set a value of your own, for example /internal/{root}, declare it in openapi/values.yaml, and let \
                  templates choose"

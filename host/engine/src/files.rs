@@ -14,8 +14,13 @@ pub fn read_document(path: &Path) -> Result<serde_json::Value, Report> {
     let (place, text) = (path.display().to_string(), read_text(path)?);
     barbless_yaml::from_str(&text, serde_saphyr::Options::default()).map_err(|error| Report {
         hint: barbless_domain::package::document::unicode_space(&text),
-        ..Report::new(Code::BadYaml.as_str(), error.to_string()).at(place)
+        ..Report::new(Code::BadYaml.as_str(), describe(&error)).at(place)
     })
+}
+
+/// Some messages of the parser advise its caller, and not the user.
+fn describe(error: &serde_saphyr::Error) -> String {
+    error.render_with_formatter(&serde_saphyr::UserMessageFormatter)
 }
 
 /// The same for a file that an argument names: what is wrong with its contents is wrong usage.

@@ -32,6 +32,7 @@ pub use control::draft::{DraftSubject, OperatorDraft};
 pub use control::dry_run::{DryRun, dry_run};
 pub use control::handle::{Handle, purge_module, start};
 pub use control::inspect::{ADDON_OPERATOR, Inspection};
+pub use control::post_render::post_render;
 pub use control::prediction::action::plan_action;
 pub use control::prediction::rollback::{RollbackPrediction, RollbackRequest};
 pub use control::prediction::uninstall::plan_uninstall;
@@ -42,7 +43,9 @@ pub use control::test_runner::{HookTestResult, HookTestRunner};
 pub use environment::auto_grant::{AutoGrant, Findings, PermissionSink, Purpose};
 pub use environment::clock::{LoopClock, now};
 pub use environment::instance::{ApprovalSource, DeletionApproval, Grants, Instance, KnownApprovals};
-pub use environment::launch::{DevRole, InstallRole, ModuleRole, OperatorRole, RenderRole, Role, ScheduledModule};
+pub use environment::launch::{
+    DevRole, InstallRole, ModuleRole, OperatorRole, PostRenderRole, RenderRole, Role, ScheduledModule,
+};
 pub use environment::library::{Compiled, Library, Loan};
 pub use environment::offline::OfflineRelease;
 pub use environment::registrar::Registrar;

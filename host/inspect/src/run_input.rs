@@ -43,7 +43,8 @@ pub(super) fn add(
         memory_bytes: limits.memory_bytes,
         host_calls: limits.host_calls,
     });
-    document.requests = Some(exchanges.iter().map(|it| request(it, &secrets)).collect());
+    let sent = exchanges.iter().filter(|it| !matches!(it.request, Request::Duration(..)));
+    document.requests = Some(sent.map(|it| request(it, &secrets)).collect());
     // Only a loaded application knows which values its schemas and templates make secret.
     if let Some(inspection) = inspection {
         document.values_diff = values_diff(record, &input, &secrets);
@@ -102,11 +103,14 @@ fn request(Exchange { request, response }: &Exchange, secrets: &Secrets) -> Hook
         Request::ApiVersions => "list API versions".to_owned(),
         Request::Kinds(version) => format!("list the kinds of {version}"),
         Request::Http(it) => format!("{} {}", it.method, it.url),
+        Request::Duration(..) => "duration".to_owned(),
+        Request::Crds => "read crds/".to_owned(),
     };
     let mut outcome = match response {
         Response::Objects(it) => format!("{} found", it.len()),
         Response::ApiVersions(it) => format!("{} found", it.len()),
         Response::Kinds(it) => format!("{} found", it.len()),
+        Response::Duration(ms) => format!("{ms} ms"),
         Response::Http(it) => format!("HTTP {}, {} bytes", it.status, it.body.len()),
         Response::Denied(why) | Response::KindNotServed(why) | Response::Failed(why) => why.clone(),
     };

@@ -1,14 +1,12 @@
-/** `AbortController` and `AbortSignal`. A request blocks the hook, so only a timeout can interrupt one. */
+/** `AbortController` and `AbortSignal`. */
 
-import { timers } from "./event-loop.ts";
+import { setTimeout } from "./timers.ts";
 
 type Listener = (event: { type: string; target: AbortSignal }) => void;
 
-/** The time at which each signal of `AbortSignal.timeout` aborts. */
-export const deadlines = new WeakMap<AbortSignal, number>();
 const listeners = new WeakMap<AbortSignal, Set<Listener>>();
 
-function abort(signal: AbortSignal, reason: unknown = new DOMException("the operation was aborted", "AbortError")): AbortSignal {
+function abort(signal: AbortSignal, reason: unknown = new DOMException("This operation was aborted", "AbortError")): AbortSignal {
   if (signal.aborted) return signal;
   Object.assign(signal, { aborted: true, reason });
   for (const listener of [signal.onabort, ...(listeners.get(signal) ?? [])]) listener?.({ type: "abort", target: signal });
@@ -26,8 +24,7 @@ export class AbortSignal {
 
   static timeout(milliseconds: number): AbortSignal {
     const signal = new AbortSignal();
-    deadlines.set(signal, Date.now() + milliseconds);
-    timers.setTimeout(() => abort(signal, new DOMException("the operation timed out", "TimeoutError")), milliseconds);
+    setTimeout(() => abort(signal, new DOMException("The operation was aborted due to timeout", "TimeoutError")), milliseconds).unref();
     return signal;
   }
 
@@ -37,7 +34,6 @@ export class AbortSignal {
       if (it.aborted) abort(signal, it.reason);
       it.addEventListener("abort", () => abort(signal, it.reason));
     }
-    deadlines.set(signal, Math.min(...signals.map((it) => deadlines.get(it) ?? Infinity)));
     return signal;
   }
 
@@ -45,7 +41,9 @@ export class AbortSignal {
     if (this.aborted) throw this.reason;
   }
 
-  addEventListener(type: string, listener: Listener): void {
+  addEventListener(type: string, listener: Listener, options?: { once?: boolean; signal?: AbortSignal }): void {
+    if (options?.signal?.aborted) return;
+    options?.signal?.addEventListener("abort", () => this.removeEventListener(type, listener));
     if (type === "abort") listeners.set(this, (listeners.get(this) ?? new Set<Listener>()).add(listener));
   }
 

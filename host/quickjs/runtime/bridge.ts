@@ -1,5 +1,6 @@
 /** What the Rust half of the interpreter provides. */
 
+import type * as EventLoop from "../../typescript/sdk/contract/barbless-hooks-event-loop.js";
 import type * as Log from "../../typescript/sdk/contract/barbless-hooks-log.js";
 import type { PatchCollector } from "../../typescript/sdk/contract/barbless-hooks-patch-collector.js";
 import type * as Random from "../../typescript/sdk/contract/barbless-hooks-random.js";
@@ -18,10 +19,16 @@ interface Native {
   parseUrl(text: string, base?: string): [string, string][] | undefined;
   changeUrl(text: string, part: string, value: string): [string, string][] | undefined;
   runJobs(): void;
+  hasLongNumber(text: string): boolean;
+  /** Whether `trackPromise` is called for each new promise. */
+  trackPromises(isOn: boolean): void;
+  /** `null` for a pending promise, and `undefined` for a fulfilled one. */
+  rejectionOf(promise: Promise<unknown>): unknown;
   limitStack(bytes: number): void;
 }
 
 interface Bridge extends Host {
+  eventLoop: typeof EventLoop;
   log: typeof Log;
   /** The collector of the run. */
   patches: PatchCollector;

@@ -42,6 +42,7 @@ function clone(value: unknown, copies: Map<unknown, unknown>): unknown {
   return copy;
 }
 
-export function structuredClone<T>(value: T): T {
+export function structuredClone<T>(value: T, options?: { transfer?: [] }): T {
+  if (options?.transfer?.length) throw new TypeError("structuredClone: the option transfer is not supported");
   return clone(value, new Map()) as T;
 }

@@ -43,7 +43,7 @@ function randomUUID(): string {
   return digits.replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
-async function digest(algorithm: string | { name: string }, data: BufferSource): Promise<ArrayBuffer> {
+async function digest(algorithm: string | { name: string }, data: ArrayBuffer | ArrayBufferView): Promise<ArrayBuffer> {
   const name = typeof algorithm === "string" ? algorithm : algorithm.name;
   const bytes = native.digest(name.toUpperCase(), bytesOf(data));
   if (!bytes) throw new DOMException(`'${name}' is not SHA-1, SHA-256, SHA-384 or SHA-512`, "NotSupportedError");

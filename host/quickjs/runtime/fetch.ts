@@ -1,90 +1,24 @@
-/** `fetch` over the interface `http`. Bodies are whole, not streams. https://fetch.spec.whatwg.org/#fetch-api */
+/** `fetch`, `Request` and `Response`. https://fetch.spec.whatwg.org/#fetch-api */
 
+import { decompressSync } from "fflate";
 import { RequestError } from "../../typescript/sdk/index.ts";
-import { AbortSignal, deadlines } from "./abort.ts";
-import { bridge } from "./bridge.ts";
-import { TextDecoder, bytesOf, encode } from "./encoding.ts";
-import { type Pair, Pairs, type PairsInit, pairsOf } from "./pairs.ts";
-import { URL, URLSearchParams } from "./url.ts";
+import { AbortSignal } from "./abort.ts";
+import { Body, contents } from "./body.ts";
+import { exchange } from "./event-loop.ts";
+import { Headers } from "./headers.ts";
+import type { PairsInit } from "./pairs.ts";
+import { STATUS_TEXTS } from "./status-texts.ts";
+import { URL } from "./url.ts";
 
+/** With a signal, the script decides when to give up. The wall-clock limit of the run still applies. */
+const TIMEOUT_WITH_SIGNAL_MS = 300_000;
+const WITHOUT_BODY = [204, 205, 304];
+/** The signals of requests that were given none. */
+const defaultSignals = new WeakSet<AbortSignal>();
 const REDIRECTS_MAX = 20;
 const REDIRECTS = [301, 302, 303, 307, 308];
 const CREDENTIAL_HEADERS = ["authorization", "cookie", "proxy-authorization"];
 const BODY_HEADERS = ["content-type", "content-encoding", "content-language", "content-location"];
-
-export class Headers extends Pairs {
-  #values = new Map<string, string[]>();
-
-  constructor(init: PairsInit = []) {
-    super();
-    for (const [name, value] of pairsOf(init)) this.append(name, value);
-  }
-
-  append(name: string, value: string): void {
-    const key = name.toLowerCase();
-    if (!/^[\w!#$%&'*+.^`|~-]+$/.test(key)) throw new TypeError(`'${name}' is not a header name`);
-    this.#values.set(key, [...(this.#values.get(key) ?? []), String(value).trim()]);
-  }
-
-  delete(name: string): void {
-    this.#values.delete(name.toLowerCase());
-  }
-
-  get(name: string): string | null {
-    return this.#values.get(name.toLowerCase())?.join(", ") ?? null;
-  }
-
-  getSetCookie(): string[] {
-    return [...(this.#values.get("set-cookie") ?? [])];
-  }
-
-  has(name: string): boolean {
-    return this.#values.has(name.toLowerCase());
-  }
-
-  set(name: string, value: string): void {
-    this.delete(name);
-    this.append(name, value);
-  }
-
-  entries(): IterableIterator<Pair> {
-    return [...this.#values.keys()].sort().map((name): Pair => [name, this.get(name) ?? ""]).values();
-  }
-}
-
-const contents = new WeakMap<Body, Uint8Array>();
-
-class Body {
-  readonly headers: Headers;
-  bodyUsed = false;
-
-  constructor(body: unknown, headers?: PairsInit) {
-    this.headers = new Headers(headers);
-    if (body === undefined || body === null) return;
-    const isBinary = body instanceof ArrayBuffer || ArrayBuffer.isView(body);
-    contents.set(this, isBinary ? bytesOf(body).slice() : encode(body));
-    const type = body instanceof URLSearchParams ? "application/x-www-form-urlencoded" : "text/plain";
-    if (!isBinary && !this.headers.has("content-type")) this.headers.set("content-type", `${type};charset=UTF-8`);
-  }
-
-  async bytes(): Promise<Uint8Array> {
-    if (this.bodyUsed) throw new TypeError("the body has already been read");
-    this.bodyUsed = contents.has(this);
-    return contents.get(this) ?? new Uint8Array();
-  }
-
-  async arrayBuffer(): Promise<ArrayBufferLike> {
-    return (await this.bytes()).buffer;
-  }
-
-  async text(): Promise<string> {
-    return new TextDecoder().decode(await this.bytes());
-  }
-
-  async json(): Promise<unknown> {
-    return JSON.parse(await this.text());
-  }
-}
 
 interface RequestOptions {
   method?: string;
@@ -107,6 +41,9 @@ export class Request extends Body {
     this.method = (options.method ?? base?.method ?? "GET").toUpperCase();
     this.redirect = options.redirect ?? base?.redirect ?? "follow";
     this.signal = options.signal ?? base?.signal ?? new AbortSignal();
+    if (!options.signal && !base) defaultSignals.add(this.signal);
+    const unsupported = ["integrity", "dispatcher"].find((it) => Reflect.get(options, it));
+    if (unsupported) throw new TypeError(`the option ${unsupported} is not supported`);
     if (contents.has(this) && ["GET", "HEAD"].includes(this.method)) throw new TypeError(`a ${this.method} request cannot have a body`);
   }
 
@@ -126,9 +63,11 @@ export class Response extends Body {
   readonly statusText: string;
   url = "";
   redirected = false;
+  type = "default";
 
   constructor(body?: unknown, { status = 200, statusText = "", headers }: ResponseOptions = {}) {
     super(body, headers);
+    if (!(status >= 200 && status <= 599)) throw new RangeError("the status must be from 200 to 599");
     this.status = status;
     this.statusText = statusText;
   }
@@ -144,19 +83,30 @@ export class Response extends Body {
   }
 
   clone(): Response {
-    return Object.assign(new Response(contents.get(this), this), { url: this.url, redirected: this.redirected });
+    if (this.bodyUsed) throw new TypeError("the body has already been read");
+    const { status, statusText, url, redirected, type } = this;
+    return Object.assign(new Response(contents.get(this), { headers: this.headers }), { status, statusText, url, redirected, type });
   }
 }
 
-function send(request: Request): Response {
-  request.signal.throwIfAborted();
+function decoded(body: Uint8Array, headers: Headers): Uint8Array {
+  const codings = (body.length > 0 && headers.get("content-encoding")?.toLowerCase().split(/\s*,\s*/)) || [];
+  return codings.reduceRight((bytes, coding) => {
+    if (["br", "zstd"].includes(coding)) throw new TypeError(`fetch failed: the Content-Encoding ${coding} is not supported`);
+    return ["gzip", "x-gzip", "deflate"].includes(coding) ? decompressSync(bytes) : bytes;
+  }, body);
+}
+
+async function send(request: Request): Promise<Response> {
+  const { method, signal } = request;
+  signal.throwIfAborted();
   const url = request.url.split("#")[0];
-  const remaining = (deadlines.get(request.signal) ?? Infinity) - Date.now();
-  const timeoutMs = remaining < 2 ** 31 ? Math.max(Math.ceil(remaining), 1) : 0;
-  const message = { method: request.method, url, headers: [...request.headers], body: contents.get(request) ?? new Uint8Array(), timeoutMs };
+  const timeoutMs = defaultSignals.has(signal) ? 0 : TIMEOUT_WITH_SIGNAL_MS;
+  const message = { method, url, headers: [...request.headers], body: contents.get(request) ?? new Uint8Array(), timeoutMs };
   try {
-    const response = RequestError.around(() => bridge.http.send(message));
-    return Object.assign(new Response(response.body, response), { url });
+    const { status, headers, body } = await exchange(message, signal);
+    const content = WITHOUT_BODY.includes(status) || method === "HEAD" ? null : decoded(body, new Headers(headers));
+    return Object.assign(new Response(content, { headers }), { status, statusText: STATUS_TEXTS[status] ?? "", url, type: "basic" });
   } catch (error) {
     throw error instanceof RequestError ? new TypeError(`fetch failed: ${error.message}`, { cause: error }) : error;
   }
@@ -175,7 +125,7 @@ function redirected(request: Request, status: number, location: string): Request
 export async function fetch(resource: string | URL | Request, options?: RequestOptions): Promise<Response> {
   let request = new Request(resource, options);
   for (let count = 0; count <= REDIRECTS_MAX; count++) {
-    const response = Object.assign(send(request), { redirected: count > 0 });
+    const response = Object.assign(await send(request), { redirected: count > 0 });
     const location = response.headers.get("location");
     if (!REDIRECTS.includes(response.status) || location === null || request.redirect === "manual") return response;
     if (request.redirect === "error") throw new TypeError("fetch failed: the response is a redirect");

@@ -4,17 +4,15 @@ import { type Call, bindingsFor, describe, hookCall, settingsCall } from "../../
 import { logTrace, summaryOf } from "../../typescript/engine/trace.ts";
 import type { Context } from "../../typescript/sdk/contract/barbless-hooks-hooks.js";
 import { host } from "../../typescript/sdk/host.ts";
-import { AbortController, AbortSignal } from "./abort.ts";
+import { scanner } from "../../typescript/sdk/json.ts";
 import { bridge, native } from "./bridge.ts";
-import { structuredClone } from "./clone.ts";
-import { console } from "./console.ts";
-import { crypto, random, useSeedOfRun } from "./crypto.ts";
-import { TextDecoder, TextEncoder } from "./encoding.ts";
-import { runToCompletion, timers, trackRejection } from "./event-loop.ts";
-import { Headers, Request, Response, fetch } from "./fetch.ts";
+import { random, useSeedOfRun } from "./crypto.ts";
+import { completeErrors, trackPromise } from "./errors.ts";
+import { allowRequests, runToCompletion, trackRejection } from "./event-loop.ts";
+import * as globals from "./globals.ts";
 import { parse } from "./json.ts";
-import { builtIn, importScripts, load, resolve } from "./modules.ts";
-import { URL, URLSearchParams } from "./url.ts";
+import { replaceLocaleMethods } from "./locale.ts";
+import { builtIn, importScripts, isAsync, load, loadAgain, resolve } from "./modules.ts";
 
 /** Plain recursion reaches this before the sandbox's default limit of the stack, and so throws an error with a trace. */
 const STACK_BYTES = 160 * 1024;
@@ -22,6 +20,7 @@ const STACK_BYTES = 160 * 1024;
 function complete<Result>(call: Call<Result>): Result {
   try {
     runToCompletion(importScripts);
+    native.trackPromises(isAsync());
     runToCompletion(call.run);
     return call.succeeded();
   } catch (error) {
@@ -36,18 +35,19 @@ function abort(error: unknown): never {
 }
 
 native.limitStack(STACK_BYTES);
-Object.assign(Error, { stackTraceLimit: 64 });
+completeErrors();
+replaceLocaleMethods();
+scanner.hasLongNumber = native.hasLongNumber;
 Object.assign(JSON, { parse });
 Object.assign(Math, { random });
 Object.assign(host, bridge);
-Object.assign(globalThis, timers, { self: globalThis, console, crypto, fetch, structuredClone });
-// Libraries for browsers read it without a test. The HTML standard fixes the value of `appName`.
-Object.assign(globalThis, { navigator: { appName: "Netscape", userAgent: "Barbless" } });
-Object.assign(globalThis, { AbortController, AbortSignal, Headers, Request, Response, TextDecoder, TextEncoder, URL, URLSearchParams });
+Object.assign(globalThis, globals, { self: globalThis });
 Object.assign(bridge, {
   builtIn,
   load,
+  loadAgain,
   resolve,
+  trackPromise,
   trackRejection,
   describe: () => complete({ run: async () => undefined, succeeded: describe, failed: abort }),
   bindingsFor: ([name, settings]: [string, string]) =>
@@ -55,8 +55,8 @@ Object.assign(bridge, {
   check: (settings: string) => complete(settingsCall(settings)),
   run([name, context]: [string, Context]) {
     useSeedOfRun();
-    const timeOrigin = Date.now();
-    Object.assign(globalThis, { performance: { timeOrigin, now: () => Date.now() - timeOrigin } });
+    allowRequests();
+    globals.performance.timeOrigin = Date.now();
     return complete(hookCall(name, context, bridge.patches));
   },
 });

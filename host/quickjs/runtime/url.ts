@@ -1,6 +1,6 @@
 /** `URL` and `URLSearchParams`. The crate `url` parses. https://url.spec.whatwg.org/#api */
 
-import { wellFormed } from "../../typescript/sdk/context.ts";
+import { wellFormed } from "../../typescript/sdk/text.ts";
 import { native } from "./bridge.ts";
 import { type Pair, Pairs, type PairsInit, pairsOf } from "./pairs.ts";
 
@@ -92,6 +92,13 @@ export class URLSearchParams extends Pairs {
 
 export class URL {
   declare href: string;
+  declare protocol: string;
+  declare username: string;
+  declare password: string;
+  declare host: string;
+  declare hostname: string;
+  declare port: string;
+  declare pathname: string;
   declare search: string;
   declare hash: string;
   readonly searchParams = new URLSearchParams();
@@ -143,6 +150,6 @@ export class URL {
 
 /** The message omits the URL, which can contain a password. */
 function valid(parts: Pair[] | undefined): Record<string, string> {
-  if (!parts) throw new TypeError("Invalid URL");
+  if (!parts) throw Object.assign(new TypeError("Invalid URL"), { code: "ERR_INVALID_URL" });
   return Object.fromEntries(parts);
 }

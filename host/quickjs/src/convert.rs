@@ -3,7 +3,7 @@
 use rquickjs::{Array, Coerced, Ctx, Error, FromJs, IntoJs, Object, Result, TypedArray, Value};
 
 use crate::barbless::hooks::{
-    certificates, cluster, http, instance, log, patch_collector, release, review, snapshots, types, values,
+    certificates, cluster, event_loop, http, instance, log, patch_collector, release, review, snapshots, types, values,
 };
 use crate::exports::barbless::hooks::{check_settings, hooks};
 
@@ -127,6 +127,7 @@ records! {
     certificates::KeyPair { certificate, key }
     certificates::Spec { common_name, dns_names, ip_addresses, lifetime_seconds, ca_lifetime_seconds, renew_before_seconds }
     cluster::Kind { name, plural, namespaced }
+    event_loop::Wakeup { elapsed_ms, ended }
     http::Request { method, url, headers, body, timeout_ms }
     http::Response { status, headers, body }
     hooks::ActionBinding { name, description, parameters }

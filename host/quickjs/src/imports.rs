@@ -8,8 +8,8 @@ use rquickjs::{Object, Result};
 use crate::barbless::hooks::certificates::{Issued, KeyPair, Spec};
 use crate::barbless::hooks::patch_collector::{ObjectRef, Options, PatchCollector, Propagation};
 use crate::barbless::hooks::{
-    certificates, cluster, http, instance, log, metrics, outputs, password_hashes, random, release, review, script,
-    settings, snapshots, values,
+    certificates, cluster, crds, event_loop, http, instance, log, metrics, outputs, password_hashes, random, release,
+    review, script, settings, snapshots, values,
 };
 use crate::convert::functions;
 
@@ -50,6 +50,16 @@ pub(crate) fn add_to(bridge: &Object<'_>) -> Result<()> {
             cluster::list(&version, &kind, &namespace, &labels, &fields);
         "apiVersions"() => cluster::api_versions();
         "kinds"(version: String) => cluster::kinds(&version);
+    });
+    let object = interface("crds")?;
+    functions!(&object, {
+        "read"() => crds::read();
+    });
+    let object = interface("eventLoop")?;
+    functions!(&object, {
+        "start"(request: http::Request) => event_loop::start(&request);
+        "wait"(timeout_ms: u32) => event_loop::wait(timeout_ms);
+        "finish"(number: u32) => event_loop::finish(number);
     });
     let object = interface("http")?;
     functions!(&object, {

@@ -16,7 +16,8 @@ use rquickjs::allocator::RustAllocator;
 use rquickjs::context::EvalOptions;
 use rquickjs::function::IntoArgs;
 use rquickjs::loader::{ImportAttributes, Loader, Resolver};
-use rquickjs::{CatchResultExt as _, Context, Ctx, FromJs, Function, Module, Object, Result, Runtime};
+use rquickjs::promise::PromiseHookType;
+use rquickjs::{CatchResultExt as _, Context, Ctx, Error, FromJs, Function, Module, Object, Result, Runtime};
 
 use barbless::hooks::{clock, log};
 use convert::Wit;
@@ -32,6 +33,7 @@ wit_bindgen::generate!({
             include barbless:hooks/interpreter@0.2.0;
             include barbless:hooks/external@0.2.0;
             include barbless:hooks/credentials@0.2.0;
+            include barbless:hooks/script-runtime@0.2.0;
             export barbless:hooks/check-settings@0.2.0;
         }
     ",
@@ -93,7 +95,8 @@ extern "C" fn initialize() {
         };
         start().catch(&ctx).unwrap_or_else(|error| abort(&error.to_string()));
     });
-    context.runtime().set_gc_threshold(FIRST_COLLECTION_BYTES);
+    let saved_bytes = usize::try_from(context.runtime().memory_usage().malloc_size).unwrap_or_default();
+    context.runtime().set_gc_threshold(saved_bytes + FIRST_COLLECTION_BYTES);
     CONTEXT.with(|it| drop(it.set(context)));
 }
 
@@ -112,6 +115,11 @@ fn context() -> Result<Context> {
     runtime.set_host_promise_rejection_tracker(Some(Box::new(|ctx, promise, reason, is_handled| {
         // It fails when the stack is exhausted. The rejection of the run itself does not depend on it.
         let _ = call_runtime::<()>(&ctx, "trackRejection", (promise, reason, is_handled)).catch(&ctx);
+    })));
+    runtime.set_promise_hook(Some(Box::new(|ctx, event, promise, _| {
+        if event == PromiseHookType::Init && native::tracks_promises() {
+            let _ = call_runtime::<()>(&ctx, "trackPromise", (promise,)).catch(&ctx);
+        }
     })));
     Context::full(&runtime)
 }
@@ -148,6 +156,11 @@ impl Resolver for Modules {
 
 impl Loader for Modules {
     fn load<'js>(&mut self, ctx: &Ctx<'js>, name: &str, _: Option<ImportAttributes<'js>>) -> Result<Module<'js>> {
-        Module::declare(ctx.clone(), name, call_runtime::<String>(ctx, "load", (name,))?)
+        Module::declare(ctx.clone(), name, call_runtime::<String>(ctx, "load", (name,))?).or_else(|error| match error {
+            Error::Exception => {
+                Module::declare(ctx.clone(), name, call_runtime::<String>(ctx, "loadAgain", (name, ctx.catch()))?)
+            }
+            other => Err(other),
+        })
     }
 }

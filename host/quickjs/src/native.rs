@@ -1,8 +1,9 @@
 //! What the runtime needs and JavaScript cannot do, or does slowly. `runtime/bridge.ts` declares the types.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use rquickjs::function::Rest;
+use rquickjs::promise::PromiseState;
 use rquickjs::{Ctx, Error, Object, Result, Value, qjs};
 use sha2::Digest as _;
 use url::{Url, quirks};
@@ -10,8 +11,14 @@ use url::{Url, quirks};
 use crate::convert::{add_function, functions};
 
 static WAITED_MS: AtomicU64 = AtomicU64::new(0);
+static TRACKS_PROMISES: AtomicBool = AtomicBool::new(false);
 
-/// The time that timers have skipped.
+/// Whether the runtime is told of each new promise.
+pub(crate) fn tracks_promises() -> bool {
+    TRACKS_PROMISES.load(Ordering::Relaxed)
+}
+
+/// The time that the run has waited for timers and requests.
 pub(crate) fn waited_us() -> f64 {
     WAITED_MS.load(Ordering::Relaxed) as f64 * 1000.0
 }
@@ -21,6 +28,8 @@ pub(crate) fn functions<'js>(ctx: &Ctx<'js>) -> Result<Object<'js>> {
     functions!(&object, {
         "abort"() => abort();
         "setWaited"(milliseconds: u64) => WAITED_MS.store(milliseconds, Ordering::Relaxed);
+        "trackPromises"(is_on: bool) => TRACKS_PROMISES.store(is_on, Ordering::Relaxed);
+        "hasLongNumber"(text: String) => has_long_number(text.as_bytes());
         "stripTypes"(source: String) => crate::strip::types(source);
         "encode"(text: String) => text.into_bytes();
         "decode"(bytes: Vec<u8>, is_strict: bool) => match String::from_utf8(bytes) {
@@ -32,12 +41,30 @@ pub(crate) fn functions<'js>(ctx: &Ctx<'js>) -> Result<Object<'js>> {
         "changeUrl"(text: String, part: String, value: String) => change_url(&text, &part, &value);
     });
     add_function(&object, "runJobs", run_jobs)?;
+    add_function(&object, "rejectionOf", rejection_of)?;
     add_function(&object, "limitStack", limit_stack)?;
     Ok(object)
 }
 
 fn abort() {
     std::process::abort()
+}
+
+/// Whether a text has 16 digits in a row. Such a run covers one of every 16 positions.
+fn has_long_number(text: &[u8]) -> bool {
+    (0..text.len()).step_by(16).filter(|at| text[*at].is_ascii_digit()).any(|at| {
+        let before = text[..at].iter().rev().take_while(|it| it.is_ascii_digit()).count();
+        before + text[at..].iter().take_while(|it| it.is_ascii_digit()).count() >= 16
+    })
+}
+
+/// The reason of a rejected promise; `null` for a pending one, and `undefined` for a fulfilled one.
+fn rejection_of<'js>(ctx: Ctx<'js>, arguments: Rest<Value<'js>>) -> Result<Value<'js>> {
+    Ok(match arguments.first().and_then(Value::as_promise) {
+        Some(promise) if promise.state() == PromiseState::Pending => Value::new_null(ctx),
+        Some(promise) if matches!(promise.result::<Value<'js>>(), Some(Err(Error::Exception))) => ctx.catch(),
+        _ => Value::new_undefined(ctx),
+    })
 }
 
 /// Runs promise jobs until none is left. Throws what a job throws.

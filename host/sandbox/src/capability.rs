@@ -13,7 +13,9 @@ use crate::state::State;
 
 mod clock;
 mod cluster;
+mod crds;
 mod credentials;
+mod event_loop;
 mod http;
 mod instance;
 pub(crate) mod log;
@@ -72,7 +74,8 @@ fn link(linker: &mut Linker<State>, interface: &str, add: AddToLinker) -> wasmti
 /// The interface whose grant an import needs.
 pub(crate) fn grant_of(import: &str) -> Option<Interface> {
     match import {
-        "release" => Some(Interface::Snapshots),
+        "release" | "crds" => Some(Interface::Snapshots),
+        "event-loop" => Some(Interface::Http),
         "outputs" => Some(Interface::Values),
         other => Interface::parse(other).filter(|it| *it != Interface::Wasi),
     }

@@ -157,11 +157,12 @@ impl Component {
         &self.0.source_lines
     }
 
-    /// Whether it imports `cluster` or `http`.
+    /// Whether it imports `cluster`, `http` or `crds`.
     pub(crate) fn makes_requests(&self) -> bool {
         let imports =
             |interface: &Interface| self.0.interfaces.contains(interface) || self.0.optional.contains(interface);
         [Interface::Cluster, Interface::Http].iter().any(imports)
+            || self.0.imports.iter().any(|it| it.starts_with("barbless:hooks/crds@"))
     }
 
     pub(crate) fn process_names(&self) -> &[String] {

@@ -29,6 +29,16 @@ pub(crate) mod external {
     wasmtime::component::bindgen!({ path: "wit", world: "external", imports: { default: async | trappable } });
 }
 
+/// Further imports that wait.
+pub(crate) mod script_runtime {
+    wasmtime::component::bindgen!({
+        path: "wit",
+        world: "script-runtime",
+        imports: { default: async | trappable },
+        with: { "barbless:hooks/http": crate::contract::external::barbless::hooks::http },
+    });
+}
+
 /// The imports that compute on another thread.
 pub(crate) mod credentials {
     wasmtime::component::bindgen!({ path: "wit", world: "credentials", imports: { default: async | trappable } });

@@ -3,13 +3,16 @@
 use std::pin::Pin;
 
 use barbless_domain::external::{
-    CLUSTER_REQUESTS, Exchange, HTTP_REQUESTS, RECORDED_BYTES, REQUEST_BYTES, Request, Response,
+    CLUSTER_REQUESTS, Exchange, HTTP_REQUESTS, HttpRequest, RECORDED_BYTES, REQUEST_BYTES, Request, Response,
 };
 use barbless_domain::run::{LogLevel, Sum};
 use tokio::sync::{mpsc, oneshot};
 
+use self::dispatcher::{Message, Wakeup};
 use crate::outcome::Stop;
 use crate::state::State;
+
+pub(crate) mod dispatcher;
 
 /// A response that is on its way.
 pub type PendingResponse<'a> = Pin<Box<dyn Future<Output = Response> + Send + 'a>>;
@@ -23,6 +26,12 @@ pub trait Responder: Sync {
     #[doc(hidden)]
     fn missing_grant(&self, _request: &Request) -> Option<String> {
         None
+    }
+
+    /// Internal. Whether it reaches the network, so that timers and requests take real time.
+    #[doc(hidden)]
+    fn is_live(&self) -> bool {
+        false
     }
 }
 
@@ -43,13 +52,11 @@ impl Responder for Recorded {
     }
 }
 
-pub(crate) type Question = (Request, oneshot::Sender<Response>);
-
 /// The requests of one run.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
     /// Absent outside a run.
-    pub(crate) outbox: Option<mpsc::Sender<Question>>,
+    pub(crate) outbox: Option<mpsc::Sender<Message>>,
     pub(crate) exchanges: Vec<Exchange>,
     bytes: usize,
 }
@@ -58,13 +65,55 @@ impl State {
     /// Waits for the response. Outside a run, that is an error which the guest can handle.
     pub(crate) async fn request(&mut self, request: Request) -> Result<Response, Stop> {
         self.count()?;
-        let unavailable = || Response::Failed("requests can be made only while a hook runs".to_owned());
         let Some(outbox) = self.requests.outbox.clone() else { return Ok(unavailable()) };
         self.requests.admit(&request)?;
         let (sender, receiver) = oneshot::channel();
         // If the run has ended, the receiver says so.
-        let _ = outbox.send((request.clone(), sender)).await;
-        let mut response = receiver.await.unwrap_or_else(|_| unavailable());
+        let _ = outbox.send(Message::Ask(request.clone(), sender)).await;
+        let response = self.accept(receiver.await.unwrap_or_else(|_| unavailable()));
+        self.requests.exchanges.push(Exchange { request, response: response.clone() });
+        Ok(response)
+    }
+
+    /// Returns the position of its exchange, which is followed by that of its duration.
+    pub(crate) async fn start_request(&mut self, http: HttpRequest) -> Result<usize, Stop> {
+        self.run("event-loop.start")?;
+        let request = Request::Http(http.clone());
+        self.requests.admit(&request)?;
+        self.requests.bytes += http.method.len() + http.url.len();
+        let number = self.requests.exchanges.len();
+        self.requests.exchanges.extend([
+            Exchange { request, response: Response::Failed("the request was cancelled".to_owned()) },
+            Exchange { request: http.duration(), response: Response::Duration(u32::MAX) },
+        ]);
+        self.requests.send(Message::Start(number, http)).await;
+        Ok(number)
+    }
+
+    /// Returns the elapsed milliseconds, and the request that has ended. Outside a run, it returns at once.
+    pub(crate) async fn wait_for_response(&mut self, timeout_ms: u32) -> Result<(u32, Option<usize>), Stop> {
+        self.count()?;
+        let (sender, receiver) = oneshot::channel();
+        self.requests.send(Message::Wait(timeout_ms, sender)).await;
+        let Ok(Some(Wakeup { elapsed_ms, number, duration_ms, response })) = receiver.await else {
+            return Ok((timeout_ms, None));
+        };
+        let responses = [self.accept(response), Response::Duration(duration_ms)];
+        for (exchange, response) in self.requests.exchanges.iter_mut().skip(number).zip(responses) {
+            exchange.response = response;
+        }
+        Ok((elapsed_ms, Some(number)))
+    }
+
+    pub(crate) async fn finish_request(&mut self, number: usize) -> Result<Response, Stop> {
+        self.count()?;
+        self.requests.send(Message::Cancel(number)).await;
+        let response = self.requests.exchanges.get(number).map(|it| it.response.clone());
+        response.ok_or_else(|| Stop::Denied("unknown request".to_owned()))
+    }
+
+    /// Counts a response towards the limit of the run.
+    fn accept(&mut self, mut response: Response) -> Response {
         if self.requests.bytes + Sum::of(&response).bytes > RECORDED_BYTES {
             response = Response::Failed(format!("the responses of this run exceed {} MiB", RECORDED_BYTES >> 20));
         }
@@ -73,16 +122,27 @@ impl State {
         if let Response::Denied(why) = &response {
             self.log.write(LogLevel::Warn, &format!("request denied: {why}"), &[]);
         }
-        self.requests.exchanges.push(Exchange { request, response: response.clone() });
-        Ok(response)
+        response
     }
 }
 
+fn unavailable() -> Response {
+    Response::Failed("requests can be made only while a hook runs".to_owned())
+}
+
 impl Requests {
+    /// The message is dropped outside a run, and if the run has ended.
+    async fn send(&self, message: Message) {
+        if let Some(outbox) = &self.outbox {
+            let _ = outbox.send(message).await;
+        }
+    }
+
     fn admit(&mut self, request: &Request) -> Result<(), Stop> {
         let is_http = |request: &Request| matches!(request, Request::Http(_));
         let (most, what) = if is_http(request) { (HTTP_REQUESTS, "HTTP") } else { (CLUSTER_REQUESTS, "cluster") };
-        if self.exchanges.iter().filter(|it| is_http(&it.request) == is_http(request)).count() >= most {
+        let sent = self.exchanges.iter().filter(|it| !matches!(it.request, Request::Duration(..)));
+        if sent.filter(|it| is_http(&it.request) == is_http(request)).count() >= most {
             return Err(Stop::BadOutput(format!("more than {most} {what} requests")));
         }
         let bytes = Sum::of(request).bytes;

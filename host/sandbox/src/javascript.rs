@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
+use barbless_domain::attachment::script::ScriptOptions;
+use serde_json::{Value, json};
 
 use crate::script;
 
@@ -17,14 +18,16 @@ pub const INTERPRETER: &[u8] = include_bytes!("../quickjs/quickjs.wasm");
 /// Nothing is parsed here: a syntax error is reported when the component is loaded.
 #[must_use]
 pub fn component(scripts: &[(&str, &str)], libraries: &[(&str, &str)]) -> Vec<u8> {
-    script::attach(INTERPRETER, program(scripts, libraries).as_bytes())
+    script::attach(INTERPRETER, program(scripts, libraries).to_string().as_bytes())
 }
 
 /// The same without a copy of the interpreter. It runs on the interpreter of the host that loads it, so it is not for
 /// publishing.
 #[must_use]
-pub fn without_interpreter(scripts: &[(&str, &str)]) -> Vec<u8> {
-    script::attach(EMPTY_COMPONENT, program(scripts, &[]).as_bytes())
+pub fn without_interpreter(script: (&str, &str), libraries: &[(&str, &str)], options: &ScriptOptions) -> Vec<u8> {
+    let mut program = program(&[script], libraries);
+    program["attachment"] = json!(options);
+    script::attach(EMPTY_COMPONENT, program.to_string().as_bytes())
 }
 
 /// The program in a result of [`without_interpreter`].
@@ -33,8 +36,8 @@ pub(crate) fn bare_script(component: &[u8]) -> Option<&[u8]> {
     (interpreter == EMPTY_COMPONENT).then_some(source)
 }
 
-fn program(scripts: &[(&str, &str)], libraries: &[(&str, &str)]) -> String {
+fn program(scripts: &[(&str, &str)], libraries: &[(&str, &str)]) -> Value {
     let files = BTreeMap::from_iter(libraries.iter().chain(scripts).copied());
     let scripts = Vec::from_iter(scripts.iter().map(|(path, _)| path));
-    json!({"scripts": scripts, "files": files}).to_string()
+    json!({"scripts": scripts, "files": files})
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_domain::attachment::declared_name;
-use barbless_domain::external::{Exchange, Request, Response};
+use barbless_domain::external::Exchange;
 use barbless_domain::grant::{Denial, Interface};
 use barbless_domain::hook::{Binding, READINESS, Trigger};
 use barbless_domain::limits::GuestLimits;
@@ -21,8 +21,9 @@ use crate::contract::{
     RunResults, WitDecision, WitHealthStatus, WitVerdict, v0_1,
 };
 use crate::error::CallError;
+use crate::external::dispatcher::{Dispatcher, Message};
 use crate::external::{Recorded, Responder};
-use crate::lane::Lane;
+use crate::lane::{Lane, Permit};
 use crate::machine::Machine;
 use crate::outcome;
 use crate::process;
@@ -176,18 +177,20 @@ impl Prepared {
         state.requests.outbox = outbox;
         let serve = async {
             let Some(mut inbox) = inbox else { return std::future::pending().await };
-            while let Some((request, reply)) = inbox.recv().await {
-                let interface = if matches!(request, Request::Http(_)) { Interface::Http } else { Interface::Cluster };
-                if let Some(denial) = denied.get(&interface) {
-                    let why = responder.missing_grant(&request).unwrap_or_else(|| format!("{denial}; {}", denial.hint));
-                    let _ = reply.send(Response::Denied(why));
-                    continue;
+            let mut dispatcher = Dispatcher::new(responder, denied);
+            // A reply fails if the run has timed out.
+            while let Some(message) = inbox.recv().await {
+                let permit = may_wait.then_some(&mut permit);
+                match message {
+                    Message::Ask(request, reply) => {
+                        drop(reply.send(self.releasing(permit, dispatcher.ask(request)).await))
+                    }
+                    Message::Wait(timeout_ms, reply) => {
+                        drop(reply.send(self.releasing(permit, dispatcher.wait(timeout_ms)).await))
+                    }
+                    Message::Start(number, request) => dispatcher.start(number, request).await,
+                    Message::Cancel(number) => dispatcher.cancel(number),
                 }
-                drop(permit.take());
-                let response = responder.respond(&request).await;
-                permit = Some(lane.permit(share).await);
-                // The run may have timed out.
-                let _ = reply.send(response);
             }
             std::future::pending().await
         };
@@ -196,6 +199,15 @@ impl Prepared {
             ended = share.run(Arc::clone(&state.clock), self.clone().run_in_store(state, Arc::clone(input))) => ended,
             never = serve => never,
         }
+    }
+
+    /// Gives a permit back while the run waits, and then takes it again.
+    async fn releasing<'a, T>(&'a self, permit: Option<&mut Option<Permit<'a>>>, wait: impl Future<Output = T>) -> T {
+        let Some(permit) = permit else { return wait.await };
+        drop(permit.take());
+        let result = wait.await;
+        *permit = Some(self.linked.lane.permit(&self.linked.share).await);
+        result
     }
 
     async fn run_in_store(self, state: State, input: Arc<RunInput>) -> (RunOutcome, Vec<Exchange>) {

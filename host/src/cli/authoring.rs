@@ -1,4 +1,4 @@
-//! The arguments of `new` and `lint`.
+//! The arguments of `new`, `lint`, `types` and `post-render`.
 
 use std::path::PathBuf;
 
@@ -50,6 +50,41 @@ pub struct Lint {
     /// The platform (YAML file: `version`, `modules`, `values`). Default: `platform` of dev.yaml.
     #[arg(long, value_name = "FILE")]
     pub platform: Option<PathBuf>,
+    /// Limits of hooks.
+    #[command(flatten)]
+    pub limits: barbless_engine::flags::Limits,
+    /// Its attachments.
+    #[command(flatten)]
+    pub attachments: super::AttachFlags,
+}
+
+/// `barbless types`
+#[derive(Debug, clap::Args)]
+#[non_exhaustive]
+pub struct Types {
+    /// Folder of the scripts.
+    #[arg(default_value = ".")]
+    pub folder: PathBuf,
+}
+
+/// `barbless post-render`
+#[derive(Debug, clap::Args)]
+#[non_exhaustive]
+#[command(
+    mut_arg("attach", |it| it.required(true).help("A JavaScript or TypeScript file, or a YAML file with `patches`, `hooks` and `extensions`")),
+    after_help = "The input is a YAML stream, or the ResourceList of a KRM function. No cluster is contacted.\nExample: helm \
+                  template web ./chart | barbless post-render --attach team.js"
+)]
+pub struct PostRender {
+    /// Namespace of the release. Default: $HELM_NAMESPACE. Without either, a script that reads it fails.
+    #[arg(short, long, env = "BARBLESS_NAMESPACE")]
+    pub namespace: Option<String>,
+    /// Name of the release. Without it, a script that reads the name fails.
+    #[arg(long)]
+    pub name: Option<String>,
+    /// The patches and hooks.
+    #[command(flatten)]
+    pub attachments: super::AttachFlags,
     /// Limits of hooks.
     #[command(flatten)]
     pub limits: barbless_engine::flags::Limits,

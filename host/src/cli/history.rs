@@ -145,18 +145,17 @@ pub struct Replay {
 
 /// `barbless test`
 #[derive(Debug, Args)]
-#[command(
-    after_help = "The cases are in PACKAGE/tests/*.yaml; docs/authoring/testing.md describes the format.\nExit code 0 if all \
-         pass, 7 if one fails, 2 if a test file is invalid, 5 if there are none."
-)]
+#[command(after_help = "The cases are in PACKAGE/tests/*.yaml, and in NAME.test.yaml beside each attached file;\n\
+         docs/authoring/testing.md describes the format.\nExit code 0 if all \
+         pass, 7 if one fails, 2 if a test file is invalid, 5 if there are none.")]
 pub struct Test {
-    /// Folder of the package.
+    /// Folder of the package. With --attach, there need be none.
     #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Only cases whose name contains one of these.
     pub names: Vec<String>,
     /// Run the health_test.yaml files of this folder of health checks, such as a checkout of Argo CD, instead.
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["package", "names", "junit", "update", "grants"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["package", "names", "junit", "update", "grants", "attach"])]
     pub health: Option<PathBuf>,
     /// Write a JUnit XML report to this file.
     #[arg(long, value_name = "FILE")]
@@ -174,4 +173,7 @@ pub struct Test {
     /// Limits of hooks.
     #[command(flatten)]
     pub limits: barbless_engine::flags::Limits,
+    /// Its attachments.
+    #[command(flatten)]
+    pub attachments: super::AttachFlags,
 }

@@ -16,7 +16,8 @@ pub struct Permissions {
     /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
     #[arg(default_value = ".")]
     pub package: PathBuf,
-    /// Add the missing permissions to the manifest. A bare chart gets a package.yaml.
+    /// Add the missing permissions to the manifest and to attached scripts. Without --attach, a bare chart gets a
+    /// package.yaml.
     #[arg(long)]
     pub write: bool,
     /// Settings of the application, as with --values. Default without any value flag: those of dev.yaml, before and
@@ -41,4 +42,7 @@ pub struct Permissions {
     /// Its values.
     #[command(flatten)]
     pub values: ValueFlags,
+    /// Its attachments.
+    #[command(flatten)]
+    pub attachments: super::AttachFlags,
 }

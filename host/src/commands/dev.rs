@@ -36,8 +36,8 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::cli::{Dev, Output};
 use crate::local_package::{
-    KUBERNETES_VERSION, Script, auto_grant, default_name_at, grants, identity, make_objects, manifest, prepare_cluster,
-    refuse_module, script,
+    KUBERNETES_VERSION, Script, auto_grant, default_name_at, grants, identity, is_authored, make_objects, manifest,
+    prepare_cluster, refuse_module, script,
 };
 use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
@@ -141,7 +141,7 @@ fn runs_after(services: &Services, id: &ApplicationId, earlier: u64) -> Vec<Arc<
 pub async fn run(args: &Dev) -> Result<Exit, Report> {
     let begun = Instant::now();
     let chart = crate::source::resolve(&args.package, &args.source).await?;
-    if args.write_permissions && (chart.is_downloaded() || !chart.path.is_dir()) {
+    if args.write_permissions && args.attachments.attach.is_empty() && (chart.is_downloaded() || !chart.path.is_dir()) {
         return Err(Report::new(Code::BadArguments.as_str(), "--write-permissions needs a local folder")
             .hint("download and unpack the chart first"));
     }
@@ -298,7 +298,10 @@ async fn start(
         owner,
         platform: facts,
     });
-    let writer = args.write_permissions.then(|| ManifestWriter::new(vec![(args.package.clone(), manifest.clone())]));
+    let writer = args.write_permissions.then(|| {
+        let package = is_authored(&args.package, &args.attachments).then(|| (args.package.clone(), manifest.clone()));
+        ManifestWriter::new(Vec::from_iter(package))
+    });
     let (handle, observer) = reconcile(args, &services, &id, &manifest, grants, &dev_grant, writer.as_ref());
     let mut spec = ApplicationSpec {
         package_name: manifest.name.clone(),
@@ -341,7 +344,10 @@ fn reconcile(
         repositories: Some(args.attachments.repositories(&services.cluster)),
         skips_helm_hooks: false,
         auto_grant: match writer {
-            Some(writer) => Some(AutoGrant::reporting(&writer.sink(), &manifest.name)),
+            Some(writer) => Some(
+                AutoGrant::reporting(&writer.sink(), &manifest.name)
+                    .with_attachments(writer.script_sink(&args.attachments)),
+            ),
             None => auto_grant(&args.package, &grants),
         },
     });

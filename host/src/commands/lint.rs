@@ -22,10 +22,12 @@ struct Findings {
     notes: Vec<String>,
 }
 
-pub(super) async fn command(Lint { package, strict, settings, platform, limits }: Lint) -> Result<Exit, Report> {
+pub(super) async fn command(
+    Lint { package, strict, settings, platform, limits, attachments }: Lint,
+) -> Result<Exit, Report> {
     local_package::manifest(&package)?;
     local_package::build_sources(&package, &Ui::new(true), local_package::Unbuilt::Try)?;
-    let mut findings = findings(&Permissions { settings, platform, limits, ..arguments(&package) }).await;
+    let mut findings = findings(&Permissions { settings, platform, limits, attachments, ..arguments(&package) }).await;
     findings.warnings.extend(build::overlooked::warnings(&package).iter().map(|it| format!("warning: {it}")));
     let (errors, warnings) = (findings.errors.len(), findings.warnings.len());
     output::print(&format!("{}errors: {errors}, warnings: {warnings}\n", findings.text()))?;
@@ -54,12 +56,22 @@ async fn findings(args: &Permissions) -> Findings {
 impl Findings {
     async fn collect(&mut self, args: &Permissions) -> Result<(), Report> {
         let manifest = local_package::manifest(&args.package)?;
-        let found = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
+        let (found, of_attachments) = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
         let missing = found.granted;
         self.notes.extend(found.gaps.iter().map(|it| format!("note: {it}")));
         self.warnings.extend(found.warnings.iter().map(|it| format!("warning: {it}")));
         self.errors
             .extend(found.invalid_objects.iter().map(|it| format!("error[{}]: {it}", Code::BadManifest.as_str())));
+        for (name, missing) in of_attachments {
+            self.errors.push(format!(
+                "error[NotGranted]: attachment '{name}' lacks these permissions; `barbless permissions --write` adds \
+                 them to a script:\n{}",
+                permission_list(&missing, "  ").trim_end()
+            ));
+        }
+        if !local_package::is_authored(&args.package, &args.attachments) {
+            return Ok(());
+        }
         if !missing.is_empty() {
             self.errors.push(format!(
                 "error[NotGranted]: the manifest lacks these permissions; `barbless permissions --write` adds them:\n{}",
@@ -70,7 +82,7 @@ impl Findings {
             return Ok(());
         }
         let nothing = Grants::Fixed(Grant { interfaces: Interface::ALL.into(), ..Grant::none() });
-        let unused = needs::unused(&manifest.permissions, &needs_beyond(args, &manifest, &nothing).await?.granted);
+        let unused = needs::unused(&manifest.permissions, &needs_beyond(args, &manifest, &nothing).await?.0.granted);
         if !unused.is_empty() {
             self.warnings.push(format!(
                 "warning: a preview on an empty cluster did not use these permissions; remove them unless events, a \

@@ -101,6 +101,8 @@ fn files(args: &New, name: &str) -> Result<Files, Report> {
         Language::Typescript => {
             add(&SCAFFOLD, "typescript", "");
             add(&crate::build::typescript::TOOLS, "sdk", "hooks/typescript/barbless");
+            let (name, text) = super::types::DECLARATIONS;
+            files.insert(Path::new("hooks/typescript").join(name), text.into());
         }
         Language::Rust => {
             add(&SCAFFOLD, "rust", "");

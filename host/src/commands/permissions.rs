@@ -9,6 +9,7 @@ use std::sync::Arc;
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
 use barbless_domain::application::ApplicationInput;
+use barbless_domain::attachment::{Attachment, Content};
 use barbless_domain::external::http::requested_hosts;
 use barbless_domain::grant::Interface;
 use barbless_domain::grant::needs;
@@ -21,7 +22,8 @@ use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, setup};
 
 use self::module::PlatformObjects;
-use crate::cli::Permissions;
+use crate::attach_flags::permissions::{PermissionCollector, PermissionsByAttachment};
+use crate::cli::{AttachFlags, Permissions};
 use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
 use crate::{local_cluster, local_package, output};
@@ -32,20 +34,21 @@ const NAMESPACE: &str = "release-namespace";
 /// Runs the command.
 pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
     let chart = crate::source::resolve(&args.package, &args.source).await?;
-    if args.write && chart.is_downloaded() {
+    if args.write && chart.is_downloaded() && args.attachments.attach.is_empty() {
         return Err(Report::new(Code::BadArguments.as_str(), "--write needs a local folder")
             .hint("download the chart first, or put the printed permissions into a grant"));
     }
     let args = &Permissions { package: chart.path.clone(), ..args.clone() };
     let manifest = local_package::manifest(&args.package)?;
     local_package::build_hooks(&args.package, &Ui::new(true))?;
-    let Findings { granted: missing, warnings, invalid_objects, gaps } =
-        needs_beyond(args, &manifest, &Grants::AsAsked).await?;
+    let (findings, of_attachments) = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
+    let Findings { granted: missing, warnings, invalid_objects, gaps } = findings;
     for warning in warnings.into_iter().chain(invalid_objects).chain(gaps) {
         tracing::warn!("{warning}");
     }
     let all = [manifest.permissions.as_slice(), &missing].concat();
     output::print(&manifest::block(&all))?;
+    output::print(&attachment_block(&args.attachments, &of_attachments)?)?;
     if needs::as_requested(&all, manifest.package_type == PackageType::Module) != all {
         tracing::warn!(
             "asRequested does not cover reading CRDs, or other namespaces of an application: put those lines into the operator's grant"
@@ -54,10 +57,36 @@ pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
     for line in explicit_grants(args)? {
         tracing::warn!("the hooks also need `{line}` in the grant; asRequested does not cover it");
     }
-    if args.write && !missing.is_empty() {
+    for (name, missing) in of_attachments.iter().filter(|_| args.write) {
+        args.attachments.add_permissions(name, missing)?;
+    }
+    if args.write && !missing.is_empty() && local_package::is_authored(&args.package, &args.attachments) {
         manifest::add(&args.package, &manifest.permissions, &missing)?;
     }
     Ok(Exit::Ok)
+}
+
+/// The entry `attachmentPermissions` of a grant: what each attachment requests, and what else it needs.
+fn attachment_block(flags: &AttachFlags, missing: &PermissionsByAttachment) -> Result<String, Report> {
+    let Some(spec) = flags.read()? else { return Ok(String::new()) };
+    let mut lines = String::new();
+    for Attachment { name, content } in spec.parse()? {
+        let requested = match content {
+            Content::Hook(hook) => hook.requested()?,
+            Content::Extension(extension) => bundle::extensions::known_permissions(&extension).unwrap_or_else(|| {
+                tracing::warn!("extension '{name}' also requests the permissions in its manifest");
+                Vec::new()
+            }),
+            Content::Patch(_) => Vec::new(),
+        };
+        let lacking = missing.get(&name).cloned().unwrap_or_default();
+        for (verb, permissions) in [("requests", requested), ("needs, and does not request", lacking)] {
+            if !permissions.is_empty() {
+                lines += &format!("  # {name} {verb}:\n{}", needs::permission_list(&permissions, "  "));
+            }
+        }
+    }
+    Ok(format!("attachmentPermissions:{}\n{lines}", if lines.is_empty() { " []" } else { "" }))
 }
 
 /// The fields of a grant for what hooks reach outside their run.
@@ -95,8 +124,12 @@ fn script_reads_cluster(component: &[u8]) -> bool {
     source.is_some_and(|source| CLIENTS.iter().any(|it| source.contains(it)))
 }
 
-/// What the package needs beyond a grant, and the warnings of loading and rendering it.
-pub(super) async fn needs_beyond(args: &Permissions, manifest: &Manifest, grants: &Grants) -> Result<Findings, Report> {
+/// What the package needs beyond a grant, with the warnings of loading and rendering it, and what its attachments lack.
+pub(super) async fn needs_beyond(
+    args: &Permissions,
+    manifest: &Manifest,
+    grants: &Grants,
+) -> Result<(Findings, PermissionsByAttachment), Report> {
     let config = Config { controllers: false, ..Config::default() };
     let devcluster =
         DevCluster::start(config).await.map_err(|error| Report::of(Code::DevClusterFailed.as_str(), &error))?;
@@ -110,11 +143,16 @@ async fn missing(
     manifest: &Manifest,
     grants: &Grants,
     cluster: Cluster,
-) -> Result<Findings, Report> {
+) -> Result<(Findings, PermissionsByAttachment), Report> {
     let script = local_package::script(&args.package, &args.values.after(args.settings.as_ref()))?;
     let default_namespace = (manifest.package_type == PackageType::Application).then_some(NAMESPACE);
     let id =
         local_package::identity_of(manifest, args.namespace.as_deref().or(default_namespace), args.name.as_deref())?;
+    if id.is_module() {
+        args.attachments.refuse_for_modules()?;
+    }
+    let attachments = args.attachments.read()?.unwrap_or_default();
+    let collector = Arc::new(PermissionCollector::default());
     local_package::prepare_cluster(&cluster, &id, &script).await?;
     let local = LocalPlatform::of_package(&args.package, args.platform.as_deref(), local_package::KUBERNETES_VERSION)?;
     let (mut platform, mut objects) = (local.announce(), PlatformObjects::around(&args.package)?);
@@ -133,11 +171,16 @@ async fn missing(
         for purpose in [Purpose::SurveyInstall, Purpose::SurveyUpgrade] {
             // The first survey installs the module's CRDs.
             objects.apply(&services.cluster).await;
-            let role = Role::Dev(DevRole { auto_grant: Some(AutoGrant::new(purpose)), ..DevRole::default() });
+            let role = Role::Dev(DevRole {
+                auto_grant: Some(AutoGrant::new(purpose).with_attachments(collector.clone())),
+                repositories: Some(args.attachments.repositories(&services.cluster)),
+                ..DevRole::default()
+            });
             let instance =
                 Instance::launch(role, id.clone(), Arc::new(bundle::Folder::new(&args.package)), grants.clone());
             let mut input = ApplicationInput::of_version(&manifest.version.to_string(), settings.clone());
             input.spec.integer_settings.clone_from(&script.integers);
+            attachments.write(&mut input.spec);
             let (found, result) = survey(Arc::clone(&services), instance, input).await;
             all.granted.extend(found.granted);
             all.warnings.extend(found.warnings);
@@ -156,5 +199,5 @@ async fn missing(
     all.gaps.extend(objects.unapplied().map(|object| {
         format!("permissions may be incomplete: {object} of dev.yaml cannot be created in a preview; use `barbless dev --write-permissions`")
     }));
-    Ok(Findings { granted: needs::consolidate(&all.granted), ..all })
+    Ok((Findings { granted: needs::consolidate(&all.granted), ..all }, collector.collected()))
 }

@@ -3,7 +3,7 @@
 //! The package is built and loaded as for an application; each case is one run in the sandbox. What the hook gives back
 //! passes the checks of a real run, grants and schemas included, and nothing is carried out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,12 +11,14 @@ use std::time::Instant;
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::document::Document;
 use barbless_domain::package::{Manifest, Problem};
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
-use barbless_engine::bundle::{self, Folder, TESTS_FOLDER};
+use barbless_engine::bundle::extensions::EmptyChart;
+use barbless_engine::bundle::{self, Bundles, Folder, TESTS_FOLDER};
 use barbless_engine::reconciler::{DevRole, Grants, HookTestResult, HookTestRunner, Instance, Role, Services};
 use barbless_engine::report::{self, Exit, Report, printable};
 use barbless_engine::run_store::shown;
@@ -24,10 +26,10 @@ use barbless_engine::setup;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::cli::{Output, Test};
+use crate::cli::{AttachFlags, Output, Test};
 use crate::output::{self, coloured};
 use crate::ui::Ui;
-use crate::{local_cluster, local_package};
+use crate::{attach_flags, local_cluster, local_package};
 use case::Case;
 use expect::{Actual, Mismatch};
 use inputs::Prepared;
@@ -75,11 +77,16 @@ struct Ran {
 /// A report for the user, if cases cannot be run. A case that fails is no error.
 pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
     // What costs nothing is checked before hooks are built.
-    let files = files(&args.package)?;
+    if attach_flags::is_script(&args.package) && args.package.is_file() {
+        let hint = format!("run barbless test --attach {}", args.package.display());
+        return Err(Report::new(Code::BadArguments.as_str(), "a script is not a package").hint(hint));
+    }
+    args.attachments.read()?;
+    let files = files(args)?;
     let wanted = |case: &Case| args.names.is_empty() || args.names.iter().any(|name| case.name.contains(name));
     let count = files.iter().flat_map(|file| &file.cases).filter(|case| wanted(case)).count();
     if count == 0 {
-        let folder = args.package.join(TESTS_FOLDER).display().to_string();
+        let place = attached_case_files(args).pop_first().unwrap_or_else(|| args.package.join(TESTS_FOLDER));
         let (message, hint) = match files.iter().any(|file| !file.cases.is_empty()) {
             true => ("no case matches that name", "a name matches any case whose name contains it"),
             false => (
@@ -87,12 +94,9 @@ pub(crate) async fn command(args: &Test) -> Result<Exit, Report> {
                 "write some, or create one from a run: barbless replay RUN --save-fixture FILE",
             ),
         };
-        return Err(Report::new(Code::NoTests.as_str(), message).at(folder).hint(hint));
+        return Err(Report::new(Code::NoTests.as_str(), message).at(place.display().to_string()).hint(hint));
     }
-    let manifest = local_package::manifest(&args.package)?;
-    let grants = local_package::grants(args.grants.as_deref())?;
-    local_package::build_all_hooks(&args.package, &Ui::new(true))?;
-    let mut bench = Bench::open(args, manifest, grants).await?;
+    let mut bench = Bench::open(args).await?;
     let result = run_all(&mut bench, &files, wanted).await;
     bench.devcluster.stop().await;
     let mut ran = result?;
@@ -115,12 +119,18 @@ fn read_text(path: &Path) -> Result<String, Report> {
     text.map_err(|error| Report::new(Code::NotUtf8.as_str(), error.to_string()).at(place).exit(Exit::Usage))
 }
 
-/// Reads all files of cases, in the order of their names.
-fn files(package: &Path) -> Result<Vec<File>, Report> {
-    let folder = package.join(TESTS_FOLDER);
+/// `NAME.test.yaml` for each attached file and script, whether it exists or not.
+fn attached_case_files(args: &Test) -> BTreeSet<PathBuf> {
+    let all = args.attachments.attach.iter().cloned().chain(args.attachments.files().scripts.into_values());
+    all.map(|it| it.with_extension("test.yaml")).collect()
+}
+
+/// The YAML files in `tests/`, in the order of their names.
+fn package_case_files(args: &Test) -> Result<Vec<PathBuf>, Report> {
+    let folder = args.package.join(TESTS_FOLDER);
     if !folder.is_dir() {
         // Whether it is the package that is missing is said where packages are read.
-        local_package::manifest(package)?;
+        manifest(args)?;
         return Ok(Vec::new());
     }
     let failed = |error: std::io::Error| {
@@ -134,6 +144,25 @@ fn files(package: &Path) -> Result<Vec<File>, Report> {
         }
     }
     paths.sort();
+    // The chart that something is attached to can have the suites of helm-unittest there.
+    let is_suite = |path: &Path| barbless_engine::files::read_document(path).is_ok_and(|it| it.get("tests").is_some());
+    paths.retain(|path| args.attachments.attach.is_empty() || !is_suite(path));
+    Ok(paths)
+}
+
+/// `None` if attachments are tested without a package.
+fn manifest(args: &Test) -> Result<Option<Manifest>, Report> {
+    let may_lack_package = !args.attachments.attach.is_empty() && args.package == Path::new(".");
+    match local_package::manifest(&args.package) {
+        Err(report) if may_lack_package && report.code == Code::ManifestMissing => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// Reads all files of cases.
+fn files(args: &Test) -> Result<Vec<File>, Report> {
+    let mut paths = package_case_files(args)?;
+    paths.extend(attached_case_files(args).into_iter().filter(|it| it.exists()));
     let (mut files, mut problems) = (Vec::new(), Vec::new());
     for path in paths {
         let text = read_text(&path)?;
@@ -160,7 +189,9 @@ fn bad(mut problems: Vec<Problem>) -> Report {
 
 /// Where cases run.
 struct Bench {
-    package: PathBuf,
+    /// `None` for attachments without a package.
+    package: Option<PathBuf>,
+    attachments: AttachFlags,
     manifest: Manifest,
     grants: Grants,
     services: Arc<Services>,
@@ -170,7 +201,14 @@ struct Bench {
 }
 
 impl Bench {
-    async fn open(args: &Test, manifest: Manifest, grants: Grants) -> Result<Self, Report> {
+    async fn open(args: &Test) -> Result<Self, Report> {
+        let manifest = manifest(args)?;
+        let grants = local_package::grants(args.grants.as_deref())?;
+        let package = manifest.is_some().then(|| args.package.clone());
+        let manifest = manifest.map_or_else(|| EmptyChart::source().manifest(), Ok).map_err(bad)?;
+        if let Some(package) = &package {
+            local_package::build_all_hooks(package, &Ui::new(true))?;
+        }
         // Only kinds and their scopes are asked of it.
         let config = Config { controllers: false, ..Config::default() };
         let devcluster =
@@ -181,7 +219,16 @@ impl Bench {
             setup::development_sandbox(setup::default_cache())?.with_overrides(grants.limits(args.limits.overrides()));
         let services = Services::temporary(cluster, sandbox, "test", facts);
         let trials = BTreeMap::new();
-        Ok(Self { package: args.package.clone(), manifest, grants, services, devcluster, trials, _platform: platform })
+        Ok(Self {
+            package,
+            attachments: args.attachments.clone(),
+            manifest,
+            grants,
+            services,
+            devcluster,
+            trials,
+            _platform: platform,
+        })
     }
 
     async fn trial(&mut self, case: &Case) -> Result<Arc<HookTestRunner>, Report> {
@@ -190,11 +237,22 @@ impl Bench {
         if let Some(trial) = self.trials.get(&id) {
             return Ok(Arc::clone(trial));
         }
-        let auto_grant = local_package::auto_grant(&self.package, &self.grants);
-        let role = Role::Dev(DevRole { auto_grant, ..DevRole::default() });
-        let instance = Instance::launch(role, id.clone(), Arc::new(Folder::new(&self.package)), self.grants.clone());
-        let version = self.manifest.version.to_string();
-        let trial = Arc::new(HookTestRunner::load(Arc::clone(&self.services), instance, &version).await?);
+        if id.is_module() {
+            self.attachments.refuse_for_modules()?;
+        }
+        let role = Role::Dev(DevRole {
+            auto_grant: self.package.as_ref().and_then(|it| local_package::auto_grant(it, &self.grants)),
+            repositories: Some(self.attachments.repositories(&self.services.cluster)),
+            ..DevRole::default()
+        });
+        let bundles: Arc<dyn Bundles> = match &self.package {
+            Some(package) => Arc::new(Folder::new(package)),
+            None => Arc::new(EmptyChart),
+        };
+        let instance = Instance::launch(role, id.clone(), bundles, self.grants.clone());
+        let mut input = ApplicationInput::of_version(&self.manifest.version.to_string(), Value::Null);
+        self.attachments.read()?.unwrap_or_default().write(&mut input.spec);
+        let trial = Arc::new(Box::pin(HookTestRunner::load(Arc::clone(&self.services), instance, input)).await?);
         self.trials.insert(id, Arc::clone(&trial));
         Ok(trial)
     }

@@ -24,6 +24,8 @@ mod options;
 mod parse;
 mod render;
 mod set;
+#[doc(hidden)]
+pub mod stream;
 mod string;
 mod template_output;
 #[cfg(test)]

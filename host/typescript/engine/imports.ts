@@ -1,5 +1,6 @@
 /** The imports of the contract that only the engines call. */
 
+import type * as Crds from "../sdk/contract/barbless-hooks-crds.js";
 import type * as Instance from "../sdk/contract/barbless-hooks-instance.js";
 import type * as Metrics from "../sdk/contract/barbless-hooks-metrics.js";
 import type * as Outputs from "../sdk/contract/barbless-hooks-outputs.js";
@@ -9,6 +10,7 @@ import type * as Values from "../sdk/contract/barbless-hooks-values.js";
 import { type Host, host } from "../sdk/host.ts";
 
 export interface Imports extends Host {
+  crds: typeof Crds;
   instance: typeof Instance;
   metrics: Pick<typeof Metrics, "groupCounterAdd" | "groupGaugeSet" | "groupHistogramObserve" | "groupExpire">;
   outputs: typeof Outputs;

@@ -1,11 +1,14 @@
 /** A run of a hook on the imports of the contract. */
 
-import { type Measurement, type Operation, type Run, checkPointer, textOf } from "../sdk/context.ts";
+import { type Measurement, type Operation, type Run, checkPointer } from "../sdk/context.ts";
 import type { Context, Trigger } from "../sdk/contract/barbless-hooks-hooks.js";
 import type { Identity } from "../sdk/contract/barbless-hooks-instance.js";
 import type { Options, PatchCollector } from "../sdk/contract/barbless-hooks-patch-collector.js";
-import type { Bindings, ChangeEvent, Instance } from "../sdk/index.ts";
+import type { Bindings, ChangeEvent, Instance, Untyped } from "../sdk/index.ts";
+import { fromJson, toJson } from "../sdk/json.ts";
+import { textOf } from "../sdk/text.ts";
 import { STAGES } from "./declaration.ts";
+import { attachment } from "./attachment.ts";
 import { imports } from "./imports.ts";
 
 const STAGE_NAMES: Partial<Record<string, string>> = Object.fromEntries(Object.entries(STAGES).map(([name, tag]) => [tag, name]));
@@ -15,8 +18,7 @@ const EVENTS = { added: "Added", modified: "Modified", deleted: "Deleted" } as c
 
 export class SnapshotError extends Error {}
 
-const parse = (text: string | undefined) => (text === undefined ? undefined : JSON.parse(text));
-const json = (value: unknown) => JSON.stringify(value) ?? "null";
+const parse = (text: string | undefined) => (text === undefined ? undefined : fromJson<Untyped>(text));
 
 /** The error case of an import. Any other error is thrown again. */
 function payloadOf(error: unknown): { tag: string; val?: string } {
@@ -34,7 +36,8 @@ function changeValue(pointer: string, text?: string): void {
   }
 }
 
-function collect(patches: PatchCollector, it: Operation): void {
+function collect(patches: PatchCollector, it: Operation, text?: string): void {
+  const json = (value: unknown) => text ?? toJson(value, it.object ? "the object" : "the patch");
   const subresource = it.subresource?.replace(/^\//, "") || undefined;
   if (subresource !== undefined && subresource !== "status" && subresource !== "scale") {
     throw new RangeError(`the subresource '${subresource}' is not supported`);
@@ -81,13 +84,12 @@ function measure(it: Measurement): void {
 
 /** Each snapshot is read once, so that a loop does not use up the host calls. An instance has only one run. */
 const opened: Record<string, string[] | undefined> = Object.create(null);
-let rendered: string[] | undefined;
 
 /** What is the same for every run. */
-const shared: Pick<Run, "values" | "snapshot" | "rendered" | "release" | "plan" | "failure" | "setOutput"> = {
+const shared: Pick<Run, "values" | "snapshot" | "rendered" | "crds" | "release" | "plan" | "failure" | "setOutput"> = {
   values: {
     get: (pointer) => parse(imports.values.get(pointer && checkPointer(pointer))),
-    set: (pointer, value) => changeValue(pointer, json(value)),
+    set: (pointer, value) => changeValue(pointer, toJson(value, `value ${pointer}`)),
     remove: (pointer) => changeValue(pointer),
   },
   snapshot(binding) {
@@ -99,7 +101,14 @@ const shared: Pick<Run, "values" | "snapshot" | "rendered" | "release" | "plan" 
       throw new SnapshotError(`the snapshot '${binding}' is not synchronised: ${val}`);
     }
   },
-  rendered: () => (rendered ??= imports.projections.rendered())?.map(parse),
+  rendered: () => imports.projections.rendered(),
+  crds() {
+    try {
+      return imports.crds.read();
+    } catch (error) {
+      throw new RangeError(`crds/ cannot be read: ${textOf(payloadOf(error))}`);
+    }
+  },
   release() {
     const it = imports.release.current();
     if (!it) return undefined;
@@ -113,7 +122,7 @@ const shared: Pick<Run, "values" | "snapshot" | "rendered" | "release" | "plan" 
   failure: () => imports.release.failure(),
   setOutput(name, value) {
     // As for a value, an object such as a Date or URL stands for its JSON.
-    const text: unknown = parse(json(value)) ?? undefined;
+    const text: unknown = parse(toJson(value, `output '${name}'`)) ?? undefined;
     if (text !== undefined && typeof text !== "string") throw new TypeError(`output '${name}' is not a string`);
     imports.outputs.setOutput(String(name), text);
   },
@@ -159,8 +168,10 @@ export function runOf({ trigger, attempt, dryRun }: Context, bindings: Bindings<
     settings: parse(imports.settings.get("")),
     events: () => (events ??= eventsOf(trigger, bindings)),
     action: () => (trigger.tag === "action" ? { ...trigger.val, parameters: parse(trigger.val.parameters) } : undefined),
+    allowsNoMatch: attachment.options?.allowsNoMatch,
+    subcharts: attachment.options?.subcharts,
     notYet,
-    addOperation: (operation) => collect(patches, operation),
+    addOperation: (operation, text) => collect(patches, operation, text),
     measure,
   };
 }

@@ -1,10 +1,12 @@
 /** Translates between the exports of the contract and the registered hooks, on both engines. */
 
-import { contextOf, textOf } from "../sdk/context.ts";
+import { contextOf } from "../sdk/context.ts";
 import type { Verdict } from "../sdk/contract/barbless-hooks-check-settings.js";
 import type { Binding, Context, HookDeclaration, Outcome } from "../sdk/contract/barbless-hooks-hooks.js";
 import type { PatchCollector } from "../sdk/contract/barbless-hooks-patch-collector.js";
 import { hooks, settingsChecks } from "../sdk/index.ts";
+import { textOf } from "../sdk/text.ts";
+import { withholdUnknownInputs } from "./attachment.ts";
 import { declarationOf, settingsBindingsOf } from "./declaration.ts";
 import { DeclarationError } from "./field.ts";
 import { imports } from "./imports.ts";
@@ -47,6 +49,7 @@ export function bindingsFor(name: string, settings: string): Fallible<Binding[]>
 
 export function hookCall(name: string, context: Context, patches: PatchCollector): Call<Outcome> {
   let outcome: Outcome = { tag: "done" };
+  let finish: (() => void) | undefined;
   const notYet = (reason: string, seconds: number) => {
     const delayMs = Number.isFinite(seconds) && seconds >= 0 ? BigInt(Math.floor(Math.min(seconds, 2 ** 32) * 1000)) : undefined;
     outcome = { tag: "not-yet", val: { reason, delayMs } };
@@ -54,10 +57,19 @@ export function hookCall(name: string, context: Context, patches: PatchCollector
   return {
     async run() {
       const hook = hooks.find((it) => it.name === name);
-      if (hook) await hook.handler(contextOf(runOf(context, hook.bindings, patches, notYet)));
-      else outcome = { tag: "failed", val: { code: "HookNotFound", message: `the component has no hook '${name}'` } };
+      if (!hook) {
+        outcome = { tag: "failed", val: { code: "HookNotFound", message: `the component has no hook '${name}'` } };
+        return;
+      }
+      const started = contextOf(runOf(context, hook.bindings, patches, notYet));
+      withholdUnknownInputs(started.ctx);
+      const result = await hook.handler(started.ctx);
+      finish = () => started.finish(result);
     },
-    succeeded: () => outcome,
+    succeeded() {
+      finish?.();
+      return outcome;
+    },
     failed(error) {
       if (error instanceof SnapshotError) return { tag: "failed", val: { code: "SnapshotNotSynchronised", message: error.message } };
       logTrace(error);

@@ -1,7 +1,7 @@
 /** Shows errors with the files and lines of the author's sources. */
 
-import { textOf } from "../sdk/context.ts";
 import { host } from "../sdk/host.ts";
+import { textOf } from "../sdk/text.ts";
 
 /** For each line of a bundle: the index of its file and its line there, or nothing. `build.mjs` writes it as JSON. */
 export interface SourceLines {
@@ -9,9 +9,12 @@ export interface SourceLines {
   lines: number[][];
 }
 
-interface Frame {
+export interface Frame {
   name: string;
+  /** `file:line` in the author's sources. */
   location: string;
+  /** In the code that runs. */
+  position: { file: string; line: number; column: number };
 }
 
 const CAUSES_MAX = 5;
@@ -48,19 +51,38 @@ function originalLine(file: string, line: number, column: number): number {
 /** `file:line`, or nothing for the code of Barbless. */
 function locationOf(file: string, line: number, column: number): string | undefined {
   const table = (globalThis as { barblessSourceLines?: string }).barblessSourceLines;
-  if (table === undefined) return file.startsWith("barbless") ? undefined : `${file}:${originalLine(file, line, column)}`;
+  if (table === undefined) return /^barbless($|[:/])/.test(file) ? undefined : `${file}:${originalLine(file, line, column)}`;
   sourceLines ??= JSON.parse(table) as SourceLines;
   const entry = file.endsWith("bundle.js") ? sourceLines.lines[line - 1] : undefined;
   return entry?.length ? `${sourceLines.files[entry[0]]}:${entry[1]}` : undefined;
 }
 
-function framesOf(error: unknown): Frame[] {
-  const lines = error instanceof Error && typeof error.stack === "string" ? error.stack.split("\n") : [];
-  return lines.flatMap((text) => {
+/** The frames of the author's code in a stack trace of the engine. */
+export function parseStack(stack: unknown): Frame[] {
+  return (typeof stack === "string" ? stack.split("\n") : []).flatMap((text) => {
     const frame = FRAME.exec(text)?.groups;
-    const location = frame && locationOf(frame.file, Number(frame.line), Number(frame.column));
-    return location ? [{ name: frame.v8 || frame.mozilla || "<anonymous>", location }] : [];
+    if (!frame) return [];
+    const position = { file: frame.file, line: Number(frame.line), column: Number(frame.column) };
+    const location = locationOf(position.file, position.line, position.column);
+    return location ? [{ name: frame.v8 || frame.mozilla || "<anonymous>", location, position }] : [];
   });
+}
+
+/** The interpreter replaces it with one that knows more. */
+export const tracer = { framesOf: (error: Error) => parseStack(error.stack) };
+
+const framesOf = (error: unknown) => (error instanceof Error ? tracer.framesOf(error) : []);
+
+/** The error and its stack, as the property `stack` has them in Node.js. */
+export function stackOf(error: unknown): string {
+  const frames = framesOf(error).map((it) => `\n    at ${it.name} (${it.location})`);
+  return textOf(error) + frames.join("");
+}
+
+/** The same for an error and its causes. */
+export function traceOf(error: unknown, depth = 0): string {
+  const hasCause = error instanceof Error && error.cause !== undefined && depth < CAUSES_MAX;
+  return stackOf(error) + (hasCause ? `\nCaused by: ${traceOf(error.cause, depth + 1)}` : "");
 }
 
 /** One line: the innermost location outside dependencies, and the message. */
@@ -71,10 +93,6 @@ export function summaryOf(error: unknown): string {
 }
 
 /** Writes the error, its stack and its causes to the log of the run. */
-export function logTrace(error: unknown, depth = 0): void {
-  const message = (depth > 0 ? "Caused by: " : "") + textOf(error);
-  for (const line of [...message.split("\n"), ...framesOf(error).map((it) => `    at ${it.name} (${it.location})`)]) {
-    host.log.write("error", line, []);
-  }
-  if (error instanceof Error && error.cause !== undefined && depth < CAUSES_MAX) logTrace(error.cause, depth + 1);
+export function logTrace(error: unknown): void {
+  for (const line of traceOf(error).split("\n")) host.log.write("error", line, []);
 }

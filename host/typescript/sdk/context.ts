@@ -1,7 +1,11 @@
 /** Internal. The context of a run, for the engines and for unit tests. */
 
 import { host } from "./host.ts";
-import type { ActionCall, Context, Labels, ObjectRef, PatchOptions, Patches, Plan, Release, Review, RevisionFailure } from "./index.ts";
+import type { ActionCall, Context, KubernetesObject, Labels, ObjectRef, PatchOptions, Patches, Plan, Release, Review, RevisionFailure } from "./index.ts";
+import { differs, fromJson, toJson } from "./json.ts";
+import { RenderedObjects, referenceOf } from "./rendered.ts";
+import { textOf } from "./text.ts";
+import { guardedValues, refuseAssignment } from "./values.ts";
 
 export type Tree = Record<string, unknown>;
 
@@ -25,73 +29,79 @@ type Unchanged = "trigger" | "attempt" | "dryRun" | "package" | "binding" | "ins
 export interface Run extends Pick<Context<unknown>, Unchanged> {
   snapshot(binding: string): unknown[] | undefined;
   events(): unknown[];
-  rendered(): unknown[] | undefined;
+  /** As JSON. */
+  rendered(): string[] | undefined;
+  /** The objects of `crds/`, as JSON. */
+  crds(): string[];
   release(): Release<unknown> | undefined;
   plan(): Plan | undefined;
   failure(): RevisionFailure | undefined;
   action(): ActionCall<unknown> | undefined;
+  /** Whether an edit that matches nothing is a warning instead of an error. */
+  allowsNoMatch?: boolean;
+  /** The keys of the values below which defaults are missing. */
+  subcharts?: string[];
   notYet(reason: string, delaySeconds: number): void;
-  addOperation(operation: Operation): void;
+  /** `text` is the JSON of its object, if that is known. */
+  addOperation(operation: Operation, text?: string): void;
   measure(measurement: Measurement): void;
 }
 
 export function checkPointer(pointer: string): string {
-  if (!pointer.startsWith("/")) throw new TypeError(`'${pointer}' is not a JSON pointer such as /internal/name`);
+  if (typeof pointer !== "string" || !pointer.startsWith("/")) throw new TypeError(`'${pointer}' is not a JSON pointer such as /internal/name`);
   return pointer;
 }
 
 const DELETIONS = { Background: "DeleteInBackground", Foreground: "Delete", Orphan: "DeleteNonCascading" };
 
-function patchesOf(run: Run): Patches {
-  const add = (operation: string, ...parts: (object | undefined)[]) => run.addOperation(Object.assign({ operation }, ...parts));
+function targetOf(target: ObjectRef | KubernetesObject): ObjectRef {
+  if (typeof target !== "object" || target === null) throw new TypeError("the target of an operation is { apiVersion, kind, name }, or an object");
+  return "metadata" in target && !("name" in target) ? referenceOf(target) : (target as ObjectRef);
+}
+
+function patchesOf(send: (operation: Operation) => void): Patches {
+  const add = (operation: string, ...parts: (object | undefined)[]) => send(Object.assign({ operation }, ...parts));
   return {
     create: (object) => add("Create", { object }),
     createIfNotExists: (object) => add("CreateIfNotExists", { object }),
     createOrUpdate: (object) => add("CreateOrUpdate", { object }),
     apply: (object, options) => add("Apply", { object }, options),
-    mergePatch: (target, mergePatch, options) => add("MergePatch", target, { mergePatch }, options),
-    jsonPatch: (target, jsonPatch, options) => add("JSONPatch", target, { jsonPatch }, options),
-    jqPatch: (target, jqFilter, options) => add("JQPatch", target, { jqFilter }, options),
-    delete: (target, { propagation = "Background", ...options } = {}) => add(DELETIONS[propagation], target, options),
+    mergePatch: (target, mergePatch, options) => add("MergePatch", targetOf(target), { mergePatch }, options),
+    jsonPatch: (target, jsonPatch, options) => add("JSONPatch", targetOf(target), { jsonPatch }, options),
+    jqPatch: (target, jqFilter, options) => add("JQPatch", targetOf(target), { jqFilter }, options),
+    delete: (target, { propagation = "Background", ...options } = {}) => add(DELETIONS[propagation], targetOf(target), options),
   };
 }
 
 const review: Review = {
-  request: () => JSON.parse(host.review.request()),
-  allow: ({ warnings = [], object } = {}) => host.review.respond({ tag: "allow", val: { warnings, object: object && JSON.stringify(object) } }),
+  request: () => fromJson(host.review.request()),
+  allow: ({ warnings = [], object } = {}) => host.review.respond({ tag: "allow", val: { warnings, object: object && toJson(object, "the object") } }),
   deny: (reason) => host.review.respond({ tag: "deny", val: reason }),
-  converted: (objects) => host.review.respond({ tag: "converted", val: objects.map((it) => JSON.stringify(it)) }),
+  converted: (objects) => host.review.respond({ tag: "converted", val: objects.map((it) => toJson(it, "an object")) }),
 };
-
-/** Any value as text for the log. It never throws. */
-export function textOf(value: unknown): string {
-  let text: string;
-  try {
-    const isData = typeof value === "object" && !(value instanceof Error);
-    text = isData ? (JSON.stringify(value) ?? "undefined") : String(value);
-  } catch {
-    text = Object.prototype.toString.call(value);
-  }
-  return wellFormed(text);
-}
-
-/** Replaces each half of a surrogate pair that lacks the other half, which UTF-8 cannot encode. */
-export function wellFormed(text: string): string {
-  return (text as string & { toWellFormed?(): string }).toWellFormed?.() ?? text;
-}
 
 function required(value: unknown, otherwise: string): never {
   if (value === undefined) throw new RangeError(otherwise);
   return value as never;
 }
 
-export function contextOf(run: Run): Context<never> {
+/** Call `finish` with the result of the hook. It warns of changes that have no effect. */
+export function contextOf(run: Run): { ctx: Context<never>; finish(result: unknown): void } {
+  const objects = new RenderedObjects(run);
+  const { values, unsent, incomplete, hasWritten } = guardedValues(run.values, run.subcharts);
+  const settings = run.trigger === "beforeHelm" ? JSON.stringify(run.settings) : undefined;
+  let hasOperations = false;
+  const send = (operation: Operation) => {
+    run.addOperation(operation);
+    objects.record(operation);
+    hasOperations = true;
+  };
   const measure = (action: "add" | "set" | "observe") => (name: string, value: number, labels?: Labels, group?: string) =>
     run.measure({ action, name, value, labels, group });
   const expire = (group: string) => run.measure({ action: "expire", group });
   const log = (level: keyof Context<never>["log"]) => (message: string, fields: Tree = {}) =>
     host.log.write(level, textOf(message), Object.entries(fields).map(([name, value]) => [name, textOf(value)]));
-  return {
+  const ctx: Context<never> = {
     trigger: run.trigger,
     attempt: run.attempt,
     dryRun: run.dryRun,
@@ -99,10 +109,16 @@ export function contextOf(run: Run): Context<never> {
     binding: run.binding,
     instance: run.instance,
     settings: run.settings as never,
-    values: run.values,
+    get values() {
+      return values;
+    },
+    set values(_) {
+      refuseAssignment();
+    },
     snapshot: (binding) => required(run.snapshot(binding), `this run has no snapshot '${binding}'`),
     events: run.events as never,
-    rendered: () => required(run.rendered(), "only an afterRender or beforeApply run has rendered objects"),
+    rendered: () => objects.copies() as never,
+    edit: (target, change, options) => objects.edit(target, change as never, options),
     release: () => required(run.release(), "only an application's onStartup, beforeHelm, beforeApply and afterHelm runs know the release"),
     plan: () => required(run.plan(), "only a beforeApply run has a plan"),
     failure: () => required(run.failure(), "only an onFailure run has a failure"),
@@ -110,8 +126,26 @@ export function contextOf(run: Run): Context<never> {
     setOutput: run.setOutput,
     notYet: (reason, delaySeconds = 5) => run.notYet(textOf(reason), delaySeconds),
     review,
-    patches: patchesOf(run),
+    patches: patchesOf(send),
     metrics: { add: measure("add"), set: measure("set"), observe: measure("observe"), expire },
     log: { debug: log("debug"), info: log("info"), warn: log("warn"), error: log("error") },
   };
+  const finish = (result: unknown) => {
+    const lost = objects.unsent(result);
+    if (lost.length > 0) {
+      const remedy = run.trigger === "afterRender" ? "use ctx.edit, or pass it to ctx.patches.createOrUpdate afterwards" : "use ctx.edit in an afterRender hook";
+      ctx.log.warn(`the change of ${lost.join(", ")} has no effect; ${remedy}`);
+    }
+    for (const pointer of hasOperations || run.trigger === "afterRender" ? [] : unsent()) {
+      ctx.log.warn(`the change of the value '${pointer}' has no effect; pass it to ctx.values.set`);
+    }
+    if (settings && !hasOperations && !hasWritten() && differs(run.settings, settings)) {
+      ctx.log.warn("the change of ctx.settings has no effect; use ctx.values.set");
+    }
+    for (const pointer of incomplete) {
+      ctx.log.warn(`ctx.values.get("${pointer}") lacks the defaults of the subchart; set the value, or read the rendered objects`);
+    }
+    for (const name of objects.missedDeletions()) ctx.log.warn(`the deletion of ${name} has no effect, because it is not rendered`);
+  };
+  return { ctx, finish };
 }

@@ -2,11 +2,28 @@
 
 import type { HookError } from "./contract/barbless-hooks-types.js";
 
+/** Data whose shape is not checked. Pass a type argument to have it checked. */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any -- scripts read the fields of arbitrary objects
+export type Untyped = any;
+
 export interface KubernetesObject {
   apiVersion: string;
   kind: string;
-  metadata: { name: string; namespace?: string; labels?: Record<string, string>; [field: string]: unknown };
-  [field: string]: unknown;
+  metadata: { name: string; namespace?: string; [field: string]: Untyped };
+  [field: string]: Untyped;
+}
+
+/** Selects rendered objects, as the target of a patch does. The first five are regular expressions for the whole text. */
+export interface Target {
+  group?: string;
+  version?: string;
+  /** If it names `CustomResourceDefinition`, the objects in `crds/` are selected too. */
+  kind?: string;
+  name?: string;
+  namespace?: string;
+  /** As in kubectl, such as `app=web,tier in (a,b)`. */
+  labelSelector?: string;
+  annotationSelector?: string;
 }
 
 /** An object to read, patch or delete. Without a namespace, it is in that of the application. */
@@ -81,7 +98,7 @@ type Stage =
   | "beforeDeleteHelm" | "afterDeleteHelm" | "beforeAll" | "afterAll";
 
 /** What triggers a hook, in the format of shell-operator. The number of a stage is the hook's order in it. */
-export interface Bindings<Settings = Record<string, unknown>> extends Partial<Record<Stage, number>> {
+export interface Bindings<Settings = Record<string, Untyped>> extends Partial<Record<Stage, number>> {
   schedule?: (Queued & { crontab: string })[];
   kubernetes?: KubernetesBinding[];
   /** Returns further bindings, and is called again when the settings change. It throws to reject the settings. */
@@ -104,18 +121,20 @@ export interface PatchOptions {
   ignoreHookError?: boolean;
 }
 
-/** Operations are applied in order after the hook has returned, if the grant allows all of them. */
+/** Operations are applied in order after the hook has returned, if the grant allows all of them. In `afterRender`, they edit the rendered objects. */
 export interface Patches {
+  /** Fails if the object exists. */
   create(object: KubernetesObject): void;
   createIfNotExists(object: KubernetesObject): void;
+  /** Replaces the whole object. */
   createOrUpdate(object: KubernetesObject): void;
   /** Server-side apply. */
   apply(object: KubernetesObject, options?: PatchOptions): void;
-  mergePatch(target: ObjectRef, patch: object, options?: PatchOptions): void;
-  jsonPatch(target: ObjectRef, patch: { op: string; path: string; value?: unknown; from?: string }[], options?: PatchOptions): void;
-  jqPatch(target: ObjectRef, program: string, options?: PatchOptions): void;
-  /** The default propagation is `Background`. */
-  delete(target: ObjectRef, options?: { propagation?: "Background" | "Foreground" | "Orphan"; ignoreHookError?: boolean }): void;
+  mergePatch(target: ObjectRef | KubernetesObject, patch: object, options?: PatchOptions): void;
+  jsonPatch(target: ObjectRef | KubernetesObject, patch: { op: string; path: string; value?: unknown; from?: string }[], options?: PatchOptions): void;
+  jqPatch(target: ObjectRef | KubernetesObject, program: string, options?: PatchOptions): void;
+  /** A missing object is no error. The default propagation is `Background`. */
+  delete(target: ObjectRef | KubernetesObject, options?: { propagation?: "Background" | "Foreground" | "Orphan"; ignoreHookError?: boolean }): void;
 }
 
 export type Labels = Record<string, string>;
@@ -180,7 +199,7 @@ export interface RevisionFailure {
 }
 
 /** One request for an action. */
-export interface ActionCall<Parameters = Record<string, unknown>> {
+export interface ActionCall<Parameters = Record<string, Untyped>> {
   name: string;
   /** Unique to the request, and the same after `notYet`. It is valid in the name of an object. */
   id: string;
@@ -189,7 +208,8 @@ export interface ActionCall<Parameters = Record<string, unknown>> {
   parameters: Parameters;
 }
 
-export interface Context<Settings> {
+/** The argument of a hook. */
+export interface Context<Settings = Record<string, Untyped>> {
   /** The kind of trigger. */
   trigger: Stage | "schedule" | "readiness" | "action" | "synchronization" | "events" | "validating" | "mutating" | "conversion";
   /** 1 for the first attempt. */
@@ -202,17 +222,22 @@ export interface Context<Settings> {
   binding: string;
   instance: Instance;
   settings: Settings;
-  /** Paths are JSON pointers. A run reads what it has set. */
-  values: {
-    get<T = unknown>(pointer: string): T | undefined;
+  /** The values of the chart, without the defaults of its subcharts. Paths are JSON pointers, such as `/image/tag`. A run reads what it has set. */
+  readonly values: {
+    get<T = Untyped>(pointer: string): T | undefined;
     set(pointer: string, value: unknown): void;
     remove(pointer: string): void;
   };
   /** The results of the binding's jqFilter or, without one, the objects. */
-  snapshot<T = KubernetesObject>(binding: string): T[];
+  snapshot<T = Untyped>(binding: string): T[];
   /** Empty unless a kubernetes binding without a group triggered the run. */
-  events<T = KubernetesObject>(): ChangeEvent<T>[];
-  /** The rendered objects, Helm hooks included, in `afterRender` and `beforeApply`. The operations of `afterRender` edit them. */
+  events<T = Untyped>(): ChangeEvent<T>[];
+  /**
+   * In an `afterRender` run, calls `change` for each selected object, and keeps what it changes. A string is a `kind`.
+   * It throws if nothing matches, unless `optional` is set. `ctx.patches.delete(object)` drops an object.
+   */
+  edit<T = KubernetesObject>(target: string | Target, change: (object: T) => unknown, options?: { optional?: boolean }): void;
+  /** Copies of the rendered objects, Helm hooks included, in `afterRender` and `beforeApply`. */
   rendered<T = KubernetesObject>(): T[];
   /** In an `onStartup`, `beforeHelm`, `beforeApply` or `afterHelm` run of an application. */
   release(): Release<Settings>;
@@ -221,7 +246,7 @@ export interface Context<Settings> {
   /** In an `onFailure` run. */
   failure(): RevisionFailure;
   /** In the run of an action. */
-  action<Parameters = Record<string, unknown>>(): ActionCall<Parameters>;
+  action<Parameters = Record<string, Untyped>>(): ActionCall<Parameters>;
   /** Sets an entry of `status.outputs`, which appears when the release has been applied. `null` removes it. */
   setOutput(name: string, value: string | null): void;
   /** Ends the run with "not yet" when the hook returns. Its operations are applied, and it runs again after the delay. */
@@ -241,8 +266,29 @@ export type Handler<Settings> = (context: Context<Settings>) => void | Promise<v
 export const hooks: { name: string; bindings: Bindings<never>; handler: Handler<never> }[] = [];
 
 /** Registers a hook. Call it at the top level. */
-export function hook<Settings = Record<string, unknown>>(name: string, bindings: Bindings<Settings> | Omit<Bindings, "fromSettings">, handler: Handler<Settings>): void {
+export function hook<Settings = Record<string, Untyped>>(name: string, bindings: Bindings<Settings> | Omit<Bindings, "fromSettings">, handler: Handler<Settings>): void {
   hooks.push({ name, bindings, handler });
+}
+
+/** What a script may do in the cluster. `watch` covers all reads, and `apply` the edits of rendered objects. */
+export interface Permission {
+  /** `""` is the core group. */
+  apiGroups: string[];
+  kinds: string[];
+  verbs: ("watch" | "create" | "apply" | "patch" | "delete" | "use")[];
+  names?: string[];
+  /** Default: that of the application. */
+  namespaces?: string[];
+  /** For cluster-scoped kinds. */
+  cluster?: boolean;
+}
+
+/** @internal */
+export const permissionRequests: Permission[][] = [];
+
+/** For an attached script. Barbless reads the call before the script runs, so it must start a line and have a literal list. */
+export function requestPermissions(permissions: Permission[]): void {
+  permissionRequests.push(permissions);
 }
 
 /** Throws to reject the settings. It can return warnings. */
@@ -254,7 +300,7 @@ type Warnings = string[] | void;
 export const settingsChecks: SettingsCheck<never>[] = [];
 
 /** Registers a check that runs before settings are used. Call it at the top level. */
-export function checkSettings<Settings = Record<string, unknown>>(check: SettingsCheck<Settings>): void {
+export function checkSettings<Settings = Record<string, Untyped>>(check: SettingsCheck<Settings>): void {
   settingsChecks.push(check);
 }
 

@@ -5,6 +5,8 @@ import type { KeyPair } from "./contract/barbless-hooks-certificates.js";
 import { type Host, host } from "./host.ts";
 import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure } from "./index.ts";
 import { hooks, settingsChecks } from "./index.ts";
+import { fromJson, toJson } from "./json.ts";
+import { matches } from "./selector.ts";
 
 export interface TestRequest {
   method: string;
@@ -54,20 +56,6 @@ export interface TestResult {
 
 const INSTANCE = { name: "test", namespace: "default" };
 
-const TERM = /^(?<not>!?)\s*(?<key>[^\s=!]+)\s*(?:(?<operator>==?|!=|notin|in)\s*\(?(?<values>[^)]*)\)?)?$/;
-
-/** Whether an object matches a selector in the syntax of kubectl. */
-function matches(selector: string, valueOf: (key: string) => unknown): boolean {
-  return selector.split(/,(?![^(]*\))/).filter(Boolean).every((text) => {
-    const term = TERM.exec(text.trim())?.groups;
-    if (!term) throw new SyntaxError(`'${selector}' is not a selector`);
-    const value = valueOf(term.key);
-    if (!term.operator) return (value === undefined) === Boolean(term.not);
-    const isListed = value !== undefined && term.values.split(",").some((it) => it.trim() === String(value));
-    return isListed !== ["!=", "notin"].includes(term.operator);
-  });
-}
-
 function clusterOf(objects: KubernetesObject[], own?: string): Host["cluster"] {
   const select = (apiVersion: string, kind: string, namespace: string) => {
     const wanted = namespace || own;
@@ -88,7 +76,7 @@ function keysOf(pointer: string): string[] {
 }
 
 function copy<T>(value: unknown): T {
-  return (value === undefined ? value : JSON.parse(JSON.stringify(value))) as T;
+  return (value === undefined ? value : fromJson(toJson(value, "the value"))) as T;
 }
 
 function valuesOf(root: Tree): Context<never>["values"] {
@@ -161,12 +149,17 @@ function hostOf(input: TestInput<unknown>, namespace: string | undefined, result
  * the SDK use the latest context, so do not run the tests of one file concurrently.
  */
 export function testContext<Settings = Tree>(input: TestInput<Settings> = {}): { ctx: Context<Settings>; result: TestResult } {
+  const { ctx, result } = start(input);
+  return { ctx, result };
+}
+
+function start(input: TestInput<unknown>): ReturnType<typeof contextOf> & { result: TestResult } {
   const { binding = "", instance = { ...INSTANCE }, settings = {}, events = [] } = input;
   const { attempt = 1, dryRun = false, package: { name, version } = { name: "test-package", version: "0.1.0" } } = input;
   const result: TestResult = { values: structuredClone(input.values ?? {}) as Tree, operations: [], metrics: [], logs: [], requests: [] };
   const values = valuesOf(result.values);
   Object.assign(host, hostOf(input, instance.namespace, result));
-  const ctx = contextOf({
+  const context = contextOf({
     trigger: input.trigger ?? triggerOf(input),
     attempt,
     dryRun,
@@ -177,7 +170,8 @@ export function testContext<Settings = Tree>(input: TestInput<Settings> = {}): {
     values,
     snapshot: (snapshot) => structuredClone(input.snapshots?.[snapshot]),
     events: () => events,
-    rendered: () => structuredClone(input.rendered),
+    rendered: () => input.rendered?.map((it) => toJson(it, "rendered")),
+    crds: () => [],
     release: () => ({ action: input.plan?.action ?? "Install", applied: false, previousVersion: null, previousSettings: null, ...input.release }),
     plan: () => input.plan && { action: "Install", revision: 1, version, changes: [], ...input.plan },
     failure: () => input.failure && { revision: 1, version, reason: "", message: "", ...input.failure },
@@ -187,7 +181,7 @@ export function testContext<Settings = Tree>(input: TestInput<Settings> = {}): {
     addOperation: (operation) => void result.operations.push(copy(operation)),
     measure: (measurement) => void result.metrics.push(measurement),
   });
-  return { ctx, result };
+  return { ...context, result };
 }
 
 async function testFetch(...[resource, options]: Parameters<typeof fetch>): Promise<Response> {
@@ -205,11 +199,11 @@ export async function runHook<Settings = Tree>(name: string, input: TestInput<Se
   if (!hook) throw new RangeError(`there is no hook '${name}'; import the file that registers it`);
   const fromSettings = hook.bindings.fromSettings?.({ settings: (input.settings ?? {}) as never, instance: input.instance ?? INSTANCE });
   const empty = Object.fromEntries([hook.bindings, fromSettings].flatMap((it) => it?.kubernetes ?? []).map((it) => [it.name, []]));
-  const { ctx, result } = testContext({ ...input, snapshots: { ...empty, ...input.snapshots } });
+  const { ctx, finish, result } = start({ ...input, snapshots: { ...empty, ...input.snapshots } });
   const original = globalThis.fetch;
   globalThis.fetch = testFetch;
   try {
-    await hook.handler(ctx as Context<never>);
+    finish(await hook.handler(ctx));
   } finally {
     globalThis.fetch = original;
   }

@@ -45,7 +45,12 @@ pub(super) fn hooks(generator: &mut SchemaGenerator) -> Schema {
             "description": "A ConfigMap in the same namespace that holds the script, in place of `script`.",
             "properties": {"name": text("Name of the ConfigMap."), "key": text("Key in its data.")},
         },
-        "permissions": permissions(generator, "What the script may do in the cluster. Defaults to nothing."),
+        "fileName": text("The name of the script in stack traces. Its extension selects the language. Defaults to NAME.ts."),
+        "imports": {
+            "type": "object", "additionalProperties": {"type": "string"},
+            "description": "The scripts and JSON files that the script imports, by their path relative to it.",
+        },
+        "permissions": permissions(generator, "What the script may do in the cluster, besides what it requests itself."),
     }}})
 }
 

@@ -140,6 +140,12 @@ impl ApplicationInput {
         refused.filter(|_| self.settings().is_null()).map(|it| &it.failure)
     }
 
+    /// Whether the version of the spec has failed, and an earlier one runs in its place.
+    #[must_use]
+    pub fn is_version_rolled_back(&self) -> bool {
+        self.refused.iter().any(|it| it.failure.reason == crate::update::ROLLED_BACK)
+    }
+
     /// Whether its objects are not reconciled.
     #[must_use]
     pub fn is_in_maintenance(&self) -> bool {

@@ -90,8 +90,7 @@ impl AnnotationRequests {
         let (attached, skip_hooks): (BTreeSet<String>, BTreeSet<String>) =
             named.map(str::to_owned).partition(|name| crate::attachment::owner(name).is_some());
         if let Some(name) = attached.first() {
-            let failure = Code::NoSuchHook.failure(format!("'{name}' belongs to an attachment, and cannot be skipped"));
-            let failure = failure.hint("remove the attachment instead");
+            let failure = crate::attachment::not_skippable(name);
             refused.push(RefusedRequest { place: SKIP_HOOKS.to_owned(), failure });
         }
         let confirmation = text(CONFIRMED_PLAN).and_then(|value| {

@@ -7,13 +7,14 @@ use json_patch::{AddOperation, PatchOperation};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::references::Rename;
 use super::selector::Identity;
 use super::strategic_merge;
 use crate::event::Failure;
 use crate::json::{KeyOrder, TreeDiff};
 use crate::operation::{Action, Operation, OperationResult};
 use crate::reason::Code;
-use crate::release::Rendered;
+use crate::release::{HOOK_ANNOTATION, Rendered};
 
 /// Bytes of one object: the limit of the API server for a request.
 const OBJECT_BYTES: usize = 3 * 1024 * 1024;
@@ -28,7 +29,7 @@ const FIELDS_MAX: usize = 10;
 pub type Edits = BTreeMap<usize, Option<Value>>;
 
 /// Collects edits, and copies only the objects that they touch.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Draft<'a> {
     namespace: &'a str,
     base: Vec<&'a Value>,
@@ -36,6 +37,8 @@ pub struct Draft<'a> {
     /// Each position that has or had an object of this name.
     by_name: BTreeMap<Cow<'a, str>, BTreeSet<usize>>,
     count: usize,
+    /// The first positions, which hold the objects of `crds/`.
+    crds: usize,
     work_bytes: usize,
 }
 
@@ -98,7 +101,17 @@ impl<'a> Draft<'a> {
         for (index, object) in base.iter().enumerate() {
             by_name.entry(Cow::Borrowed(name_of(object))).or_default().insert(index);
         }
-        Self { namespace, count: base.len(), base, by_name, edits: Edits::new(), work_bytes: 0 }
+        Self { namespace, count: base.len(), crds: 0, base, by_name, edits: Edits::new(), work_bytes: 0 }
+    }
+
+    /// Says that the first objects are those of `crds/`.
+    #[must_use]
+    pub fn with_crds(self, count: usize) -> Self {
+        Self { crds: count, ..self }
+    }
+
+    pub(super) fn is_in_crds(&self, index: usize) -> bool {
+        index < self.crds
     }
 
     /// What has been done.
@@ -111,7 +124,7 @@ impl<'a> Draft<'a> {
         self.namespace
     }
 
-    fn get(&self, index: usize) -> Option<&Value> {
+    pub(super) fn get(&self, index: usize) -> Option<&Value> {
         self.edits.get(&index).map_or_else(|| self.base.get(index).copied(), Option::as_ref)
     }
 
@@ -133,7 +146,15 @@ impl<'a> Draft<'a> {
         let is_wanted =
             |it: &Value| it["metadata"]["name"] == wanted.name && Identity::of(it, self.namespace).is(&wanted);
         let named = self.by_name.get(wanted.name).into_iter().flatten().copied();
-        named.filter(|index| self.get(*index).is_some_and(is_wanted)).collect()
+        let mut found = Vec::from_iter(named.filter(|index| self.get(*index).is_some_and(is_wanted)));
+        // A whole object replaces only the Helm hook for the same events.
+        if let Action::CreateOrUpdate { object } = &operation.action {
+            let has_same_events = |index: &usize| self.get(*index).map(hook_events) == Some(hook_events(object));
+            if found.iter().any(has_same_events) {
+                found.retain(has_same_events);
+            }
+        }
+        found
     }
 
     fn put(&mut self, index: usize, object: Option<Value>) {
@@ -224,6 +245,22 @@ impl<'a> Draft<'a> {
         self.replace(index, Ok(Some(object)))
     }
 
+    /// Updates the references to an object, if it has another name than before this draft.
+    pub(super) fn follow_rename(&mut self, index: usize) -> Result<(), Failure> {
+        let old_name = self.base.get(index).map_or("", |it| name_of(it));
+        let Some(object) = self.get(index).filter(|it| name_of(it) != old_name).cloned() else { return Ok(()) };
+        let rename = Rename { object: &object, old_name, namespace: self.namespace };
+        for other in self.crds..self.count {
+            let Some(referrer) = self.get(other) else { continue };
+            let updated = rename.follow(referrer);
+            self.work_bytes += weight(referrer, DEPTH_MAX).unwrap_or_default();
+            if updated.is_some() {
+                self.replace(other, Ok(updated))?;
+            }
+        }
+        self.charge(&object).map_err(|why| self.failure(index, &why))
+    }
+
     /// Applies an operation of an `afterRender` hook. `apply` is a strategic merge. The caller evaluates jq programs.
     ///
     /// # Errors
@@ -272,6 +309,10 @@ impl<'a> Draft<'a> {
         }
         Ok(OperationResult::Done)
     }
+}
+
+fn hook_events(object: &Value) -> &Value {
+    &object["metadata"]["annotations"][HOOK_ANNOTATION]
 }
 
 fn name_of(object: &Value) -> &str {

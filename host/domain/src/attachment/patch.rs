@@ -8,11 +8,14 @@ pub use super::selector::Target;
 use super::selector::{Identity, Selector};
 use super::strategic_merge;
 use crate::event::Failure;
+use crate::package::Problem;
 use crate::package::document::Document;
 use crate::reason::Code;
 
 /// Objects that the hint of a patch without a match names.
 const CANDIDATES_SHOWN: usize = 10;
+/// A character for private use.
+const END_MARKER: char = '\u{f8f0}';
 
 /// As it is written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,7 +41,7 @@ pub(super) enum Parsed {
 impl Patch {
     pub(super) fn parse(&self) -> Result<Parsed, String> {
         // The parser's message can quote the text, which may be secret.
-        let mut documents = Document::parse_all("", &self.patch).map_err(|problems| {
+        let mut documents = documents_of(&self.patch).map_err(|problems| {
             if let Some(limit) = problems.iter().find(|it| it.reason == Code::FileTooLarge.as_str()) {
                 return format!("`patch` {}", limit.message);
             }
@@ -68,27 +71,69 @@ impl Patch {
         }
     }
 
-    /// Edits the objects that it selects.
+    /// Edits the objects that it selects, and returns warnings.
     ///
     /// # Errors
     /// If it selects none and is not optional, or does not fit one of them.
-    pub fn apply(&self, draft: &mut Draft<'_>) -> Result<(), Failure> {
+    pub fn apply(&self, draft: &mut Draft<'_>) -> Result<Vec<String>, Failure> {
         let namespace = draft.namespace();
+        let mut warnings = Vec::new();
         match self.parse().map_err(|why| Code::BadAttachment.failure(why))? {
             Parsed::Json(selector, operations) => {
-                let found = self.require(draft, draft.select(|it| selector.matches(it, namespace)), None)?;
-                found.into_iter().try_for_each(|index| draft.json_patch(index, &operations))
+                for index in self.select(draft, &selector, &mut warnings)? {
+                    draft.json_patch(index, &operations)?;
+                    draft.follow_rename(index)?;
+                }
             }
             Parsed::Merge(selector, patch) => {
-                let found = self.require(draft, draft.select(|it| selector.matches(it, namespace)), None)?;
-                found.into_iter().try_for_each(|index| merge(draft, index, &patch))
+                for index in self.select(draft, &selector, &mut warnings)? {
+                    merge(draft, index, &patch)?;
+                }
             }
-            Parsed::Named(patches) => patches.iter().try_for_each(|patch| {
-                let wanted = Identity::of(patch, namespace);
-                let found = draft.select(|it| Identity::of(it, namespace).is(&wanted));
-                self.require(draft, found, Some(patch))?.into_iter().try_for_each(|index| merge(draft, index, patch))
-            }),
+            Parsed::Named(patches) => {
+                for patch in &patches {
+                    let wanted = Identity::of(patch, namespace);
+                    let found = draft.select(|it| Identity::of(it, namespace).is(&wanted));
+                    self.require(draft, found, Some(patch))?
+                        .into_iter()
+                        .try_for_each(|index| merge(draft, index, patch))?;
+                }
+            }
         }
+        Ok(warnings)
+    }
+
+    /// As [`Self::apply`], but a patch that matches nothing gives a warning.
+    ///
+    /// # Errors
+    /// If it does not fit an object that it selects.
+    pub fn apply_where_it_matches(&self, draft: &mut Draft<'_>) -> Result<Vec<String>, Failure> {
+        match self.apply(&mut draft.clone()) {
+            Err(failure) if failure.reason == Code::PatchMatchesNothing => {
+                let mut warnings = Self { optional: true, ..self.clone() }.apply(draft)?;
+                warnings.push(format!("{} in the version that was restored", failure.message));
+                Ok(warnings)
+            }
+            Ok(_) | Err(_) => self.apply(draft),
+        }
+    }
+
+    fn select(
+        &self,
+        draft: &Draft<'_>,
+        selector: &Selector,
+        warnings: &mut Vec<String>,
+    ) -> Result<Vec<usize>, Failure> {
+        let mut found = draft.select(|it| selector.matches(it, draft.namespace()));
+        found.retain(|index| !draft.is_in_crds(*index) || self.target.as_ref().is_some_and(Target::names_crds));
+        let differs = |index: &&usize| draft.get(**index).is_some_and(|it| !selector.matches(it, "default"));
+        warnings.extend(found.iter().find(differs).map(|index| {
+            format!(
+                "{} names no namespace, so Kustomize would not patch it; remove target.namespace to patch it in both",
+                draft.describe(*index)
+            )
+        }));
+        self.require(draft, found, None)
     }
 
     fn require(&self, draft: &Draft<'_>, found: Vec<usize>, named: Option<&Value>) -> Result<Vec<usize>, Failure> {
@@ -100,12 +145,18 @@ impl Patch {
         let mut candidates = draft.select(|it| it["kind"] == target["kind"]);
         if candidates.is_empty() {
             candidates = draft.select(|_| true);
+            candidates.retain(|index| !draft.is_in_crds(*index));
         }
+        let crds = if draft.is_in_crds(0) {
+            "; a target reaches crds/ only with `kind: CustomResourceDefinition`"
+        } else {
+            ""
+        };
         let more = if candidates.len() > CANDIDATES_SHOWN { ", …" } else { "" };
         let names = Vec::from_iter(candidates.into_iter().take(CANDIDATES_SHOWN).map(|index| draft.describe(index)));
         Err(Code::PatchMatchesNothing
             .failure(format!("no rendered object matches {target}"))
-            .hint(format!("correct the patch, or set `optional: true`; rendered: {}{more}", names.join(", "))))
+            .hint(format!("correct the patch, or set `optional: true`; rendered: {}{more}{crds}", names.join(", "))))
     }
 }
 
@@ -138,5 +189,26 @@ mod tests {
             assert_eq!(error(text), "`patch` is nested more than 100 levels deep");
         }
         assert!(error(flow(100)).starts_with("without a `target`"));
+    }
+}
+
+/// Kustomize trims the text of a patch, so a block scalar at its end has no final line break.
+fn documents_of(text: &str) -> Result<Vec<Value>, Vec<Problem>> {
+    let text = text.trim_end();
+    // The parser always adds that line break. The marker shows which string it is in.
+    let mut marked = Document::parse_all("", &format!("{text}{END_MARKER}")).unwrap_or_default();
+    if marked.last_mut().is_some_and(cut_at_marker) { Ok(marked) } else { Document::parse_all("", text) }
+}
+
+/// Whether a block scalar ended with [`END_MARKER`].
+fn cut_at_marker(value: &mut Value) -> bool {
+    match value {
+        Value::Object(map) => map.values_mut().any(cut_at_marker),
+        Value::Array(items) => items.iter_mut().any(cut_at_marker),
+        Value::String(text) => {
+            let length = text.strip_suffix('\n').and_then(|it| it.strip_suffix(END_MARKER)).map(str::len);
+            length.map(|it| text.truncate(it)).is_some()
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
     }
 }

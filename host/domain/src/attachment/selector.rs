@@ -4,6 +4,7 @@ use regex::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::built_in_kinds::is_cluster_scoped;
 use crate::hook::LabelOperator;
 use crate::json::{self, SelectorMatch, SelectorOperator, SelectorRequirement};
 
@@ -28,6 +29,13 @@ pub struct Target {
     label_selector: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     annotation_selector: String,
+}
+
+impl Target {
+    /// Whether it also selects among the objects in `crds/`.
+    pub(super) fn names_crds(&self) -> bool {
+        self.kind.contains("CustomResourceDefinition")
+    }
 }
 
 /// What identifies a rendered object. One without a namespace has the application's.
@@ -87,6 +95,8 @@ impl Selector {
 
     pub(super) fn matches(&self, object: &Value, default_namespace: &str) -> bool {
         let Identity { group, version, kind, name, namespace } = Identity::of(object, default_namespace);
+        // Kustomize matches the pattern against this text.
+        let namespace = if is_cluster_scoped(object) { "_non_namespaceable_" } else { namespace };
         let mut texts = self.patterns.iter().zip([group, version, kind, name, namespace]);
         let holds =
             |selector: &json::Selector, map: &str| selector.evaluate(&object["metadata"][map]) == SelectorMatch::Yes;

@@ -176,10 +176,12 @@ pub fn deny_missing_of(
 #[doc(hidden)]
 pub fn deny_missing_of_attachment(application: &ApplicationId, missing: &[MissingPermission]) -> Result<(), Failure> {
     deny_missing(application, missing).map_err(|failure| {
-        let lines = permission_list(&consolidate(missing.iter().map(MissingPermission::permission)), "  ");
-        let for_file =
-            "to give a script file permissions, attach a YAML file with `hooks: [{name, scriptFile, permissions}]`";
-        failure.hint(format!("add to `permissions` of the attachment:\n{}\n{for_file}", lines.trim_end()))
+        let all = consolidate(missing.iter().map(MissingPermission::permission));
+        failure.hint(format!(
+            "add to `permissions` of the attachment:\n{}or request them in the script:\n{}",
+            permission_list(&all, "  "),
+            crate::attachment::script::permissions::statement(&all).trim_end()
+        ))
     })
 }
 

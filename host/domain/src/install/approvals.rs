@@ -103,7 +103,7 @@ mod tests {
     fn hook(script: &str, script_from: Option<ScriptSource>) -> Vec<Resolved> {
         let name = "tune".to_owned();
         let hook =
-            InlineHook { name: name.clone(), script: Some(script.to_owned()), script_from, permissions: Vec::new() };
+            InlineHook { name: name.clone(), script: Some(script.to_owned()), script_from, ..InlineHook::default() };
         vec![Resolved::new(Attachment { name, content: Content::Hook(hook) }, Vec::new(), None)]
     }
 

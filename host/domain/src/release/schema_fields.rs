@@ -23,6 +23,14 @@ pub fn replace(own: &mut BTreeMap<String, String>, live: Option<&Value>, new: &V
     }
 }
 
+/// As [`replace`], for a copy that a patch or hook has edited. The package's author did not choose its fields, so the release
+/// does not own it.
+#[must_use]
+pub fn replace_edited(own: &mut BTreeMap<String, String>, live: Option<&Value>, new: &Value) -> Vec<String> {
+    own.remove(new["metadata"]["name"].as_str().unwrap_or_default());
+    live.map(|live| dropped(live, new)).unwrap_or_default()
+}
+
 /// The outermost fields of `live` that `new` would prune, as `VERSION: PATH`.
 fn dropped(live: &Value, new: &Value) -> Vec<String> {
     let mut fields = Vec::new();

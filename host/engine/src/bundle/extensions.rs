@@ -2,10 +2,15 @@
 
 use std::sync::Arc;
 
+use barbless_domain::attachment::script::{ScriptOptions, permissions};
+use barbless_domain::attachment::{Extension, InlineHook};
 use barbless_domain::event::Failure;
+use barbless_domain::grant::Permission;
+use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{MANIFEST, PackageSource, SETTINGS_SCHEMA};
 use barbless_domain::reason::Code;
 use barbless_sandbox::javascript;
+use futures::future::BoxFuture;
 use serde_json::json;
 
 use super::Bundles;
@@ -55,7 +60,8 @@ pub(crate) fn built_in(name: &str, version: &str) -> Result<PackageSource, Failu
             .failure(format!("no extension '{name}' ships with Barbless"))
             .hint(format!("set packageRepositoryName, or use one of {names}")));
     };
-    let source = with_script(found.manifest, "hooks/main.ts", found.script)?.with(SETTINGS_SCHEMA, found.schema);
+    let component = javascript::without_interpreter(("hooks/main.ts", found.script), &[], &ScriptOptions::default());
+    let source = with_component(found.manifest, component)?.with(SETTINGS_SCHEMA, found.schema);
     match source.manifest().map_err(|problems| failure_of(&problems))?.version.to_string() {
         shipped if shipped == version => Ok(source),
         shipped => Err(Code::ExtensionNotFound
@@ -64,14 +70,48 @@ pub(crate) fn built_in(name: &str, version: &str) -> Result<PackageSource, Failu
     }
 }
 
-/// The package of an inline hook. TypeScript includes JavaScript, so the script needs no language.
-pub(crate) fn inline(name: &str, script: &str) -> Result<PackageSource, Failure> {
-    let manifest = json!({"type": "Application", "name": "inline-hook", "version": "0.0.0"});
-    with_script(&manifest.to_string(), &format!("{name}.ts"), script)
+/// What an extension requests, unless only its repository can tell.
+#[must_use]
+pub fn known_permissions(extension: &Extension) -> Option<Vec<Permission>> {
+    if extension.permissions.is_some() || extension.package_repository_name.is_some() {
+        return extension.permissions.clone();
+    }
+    Some(built_in(&extension.package_name, extension.version()).ok()?.manifest().ok()?.permissions)
 }
 
-fn with_script(manifest: &str, path: &str, script: &str) -> Result<PackageSource, Failure> {
+/// The package of an inline hook whose script has been read.
+pub(crate) fn inline(hook: &InlineHook, options: &ScriptOptions) -> Result<PackageSource, Failure> {
+    let manifest = json!({"type": "Application", "name": "inline-hook", "version": "0.0.0"});
+    let script = hook.script.as_deref().unwrap_or_default();
+    let imports = Vec::from_iter(hook.imports.iter().map(|(path, text)| (path.as_str(), text.as_str())));
+    let options = ScriptOptions { requests_permissions: permissions::is_requested(script), ..options.clone() };
+    let component = javascript::without_interpreter((&hook.file(), script), &imports, &options);
+    with_component(&manifest.to_string(), component)
+}
+
+fn with_component(manifest: &str, component: Vec<u8>) -> Result<PackageSource, Failure> {
     let mut source = PackageSource::new().with(MANIFEST, manifest);
-    source.insert(COMPONENT, javascript::without_interpreter(&[(path, script)])).map_err(|it| failure_of(&[it]))?;
+    source.insert(COMPONENT, component).map_err(|it| failure_of(&[it]))?;
     Ok(source)
+}
+
+/// A chart without templates, for attachments that run on their own.
+pub struct EmptyChart;
+
+impl EmptyChart {
+    /// Its version.
+    pub const VERSION: &str = "0.0.0";
+
+    /// Its files.
+    #[must_use]
+    pub fn source() -> PackageSource {
+        PackageSource::new()
+            .with(CHART, &json!({"apiVersion": "v2", "name": "chart", "version": Self::VERSION}).to_string())
+    }
+}
+
+impl Bundles for EmptyChart {
+    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
+        Box::pin(async { Ok(Self::source()) })
+    }
 }

@@ -33,6 +33,7 @@ pub(crate) mod inspect;
 mod live;
 mod partial_input;
 mod pending_approval;
+pub(crate) mod post_render;
 pub(crate) mod prediction;
 pub(crate) mod settings_from;
 mod spans;

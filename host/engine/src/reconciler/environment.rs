@@ -44,18 +44,17 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    /// The environment of this application's attachments.
-    pub(crate) fn for_attachments(&self) -> Self {
+    /// The environment of one of this application's attachments.
+    pub(crate) fn for_attachment(&self, name: &str) -> Self {
         let mut services = Services::clone(&self.services);
         if let Some(limits) = &self.instance.attachment_limits {
             services.sandbox = services.sandbox.with_overrides(limits.clone());
         }
-        let (id, cluster, instance) = (self.id.clone(), self.cluster.clone(), self.instance.for_attachments());
         Self {
-            id,
-            cluster,
+            id: self.id.clone(),
+            cluster: self.cluster.clone(),
             services: Arc::new(services),
-            instance,
+            instance: self.instance.for_attachment(name),
             events: self.events.clone(),
             access: Arc::clone(&self.access),
             meter: Arc::clone(&self.meter),
@@ -86,6 +85,13 @@ impl Environment {
         self.progress(format!("warning: {text}"));
         if let Some(auto_grant) = self.instance.auto_grant.as_ref().filter(|it| it.purpose.is_survey()) {
             auto_grant.findings().warnings.insert(text);
+        }
+    }
+
+    /// Adds the warnings of a hook to the findings of a survey. They are masked already.
+    pub(crate) fn note_hook_warnings(&self, warnings: impl Iterator<Item = String>) {
+        if let Some(auto_grant) = self.instance.auto_grant.as_ref().filter(|it| it.purpose.is_survey()) {
+            auto_grant.findings().warnings.extend(warnings);
         }
     }
 

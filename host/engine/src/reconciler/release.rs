@@ -19,7 +19,7 @@ use super::hooks::HookRunner;
 use super::package::Packages;
 
 mod adoption;
-mod after_render;
+pub(crate) mod after_render;
 pub(crate) mod apply;
 pub(crate) mod comparison;
 pub(crate) mod crds;

@@ -9,18 +9,30 @@ use crate::contract::external::barbless::hooks::http::{self as wit, HttpError};
 use crate::state::State;
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "http", wit::add_to_linker_instance::<State, HasSelf<State>>),
+    link: |linker| {
+        super::event_loop::link(linker)?;
+        super::link(linker, "http", wit::add_to_linker_instance::<State, HasSelf<State>>)
+    },
     record: |_, _| {},
 };
 
+pub(super) type HttpResult = std::result::Result<wit::Response, HttpError>;
+
 impl wit::Host for State {
-    async fn send(&mut self, request: wit::Request) -> Result<std::result::Result<wit::Response, HttpError>> {
-        let wit::Request { method, url, headers, body, timeout_ms } = request;
-        Ok(match self.request(Request::Http(HttpRequest { method, url, headers, body, timeout_ms })).await? {
-            Response::Http(HttpResponse { status, headers, body }) => Ok(wit::Response { status, headers, body }),
-            Response::Denied(why) => Err(HttpError::Denied(why)),
-            Response::Failed(why) => Err(HttpError::Failed(why)),
-            _ => Err(HttpError::Failed("the response does not belong to the request".to_owned())),
-        })
+    async fn send(&mut self, request: wit::Request) -> Result<HttpResult> {
+        Ok(result_of(self.request(Request::Http(request_of(request))).await?))
+    }
+}
+
+pub(super) fn request_of(wit::Request { method, url, headers, body, timeout_ms }: wit::Request) -> HttpRequest {
+    HttpRequest { method, url, headers, body, timeout_ms }
+}
+
+pub(super) fn result_of(response: Response) -> HttpResult {
+    match response {
+        Response::Http(HttpResponse { status, headers, body }) => Ok(wit::Response { status, headers, body }),
+        Response::Denied(why) => Err(HttpError::Denied(why)),
+        Response::Failed(why) => Err(HttpError::Failed(why)),
+        _ => Err(HttpError::Failed("the response does not belong to the request".to_owned())),
     }
 }

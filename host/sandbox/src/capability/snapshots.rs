@@ -23,6 +23,7 @@ const OPENED_MAX: usize = 1 << (32 - INDEX_BITS);
 pub(super) const CAPABILITY: Capability = Capability {
     link: |linker| {
         super::release::link(linker)?;
+        super::crds::link(linker)?;
         super::link(linker, "snapshots", snapshots::add_to_linker_instance::<State, HasSelf<State>>)
     },
     record: |_, _| {},

@@ -1,4 +1,4 @@
-//! `--write-permissions`: adds the permissions that are granted on demand to the manifests.
+//! `--write-permissions`: adds the permissions that are granted on demand to the manifests and the attached scripts.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,6 +10,7 @@ use barbless_domain::package::{Manifest, PackageType};
 use barbless_engine::reconciler::PermissionSink;
 use barbless_engine::report::Report;
 
+use crate::cli::AttachFlags;
 use crate::commands::permissions::manifest;
 use crate::{local_package, output};
 
@@ -30,7 +31,11 @@ impl ManifestWriter {
         Arc::<Self>::clone(self)
     }
 
-    /// Fails if a manifest could not be edited.
+    pub(super) fn script_sink(self: &Arc<Self>, flags: &AttachFlags) -> Arc<dyn PermissionSink> {
+        Arc::new(ScriptWriter { flags: flags.clone(), manifests: Arc::clone(self) })
+    }
+
+    /// Fails if a manifest or a script could not be edited.
     pub(super) fn result(&self) -> Result<(), Report> {
         self.failure.lock().unwrap_or_else(PoisonError::into_inner).take().map_or(Ok(()), Err)
     }
@@ -48,6 +53,24 @@ impl PermissionSink for ManifestWriter {
                 output::tell(&format!("cannot add to the permissions of {package}:\n{}", lines.trim_end()));
                 failure.get_or_insert(report);
             }
+        }
+    }
+}
+
+/// Edits attached scripts.
+#[derive(Debug)]
+struct ScriptWriter {
+    flags: AttachFlags,
+    /// Has the lock, and keeps the first failure.
+    manifests: Arc<ManifestWriter>,
+}
+
+impl PermissionSink for ScriptWriter {
+    fn add(&self, _: &ApplicationId, attachment: &str, permissions: &[Permission]) {
+        let mut failure = self.manifests.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Err(report) = self.flags.add_permissions(attachment, permissions) {
+            output::tell(&report.to_string());
+            failure.get_or_insert(report);
         }
     }
 }

@@ -14,7 +14,8 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::{LAST_WORD, Session, reconcile};
-use crate::cli::Dev;
+use crate::attach_flags::AttachedFiles;
+use crate::cli::{AttachFlags, Dev};
 use crate::local_package::{build_hooks, grants};
 use crate::ui::Ui;
 
@@ -26,8 +27,9 @@ type Files = BTreeMap<PathBuf, (u64, Option<SystemTime>)>;
 
 /// Polls sizes and timestamps, which works on every file system.
 pub(super) struct Watcher {
-    /// The package, and the files of `--attach`.
-    roots: Vec<PathBuf>,
+    package: PathBuf,
+    /// The files of `--attach`, and those that they name.
+    attached: Vec<PathBuf>,
     /// What `dev` itself writes, and what it does not load again.
     ignored: Vec<PathBuf>,
     loaded: Files,
@@ -41,10 +43,27 @@ impl Watcher {
         let root = canonical(&args.package);
         let own = args.data_dir.iter().chain(&args.kubeconfig).map(canonical);
         let ignored = own.chain(["dev.yaml", "tests"].map(|it| root.join(it))).collect();
-        let roots = args.attachments.attach.iter().map(canonical).chain([root]).collect();
-        let mut watcher = Self { roots, ignored, loaded: Files::new(), last: Files::new(), next: Instant::now() };
+        let mut watcher = Self {
+            package: root,
+            attached: Vec::new(),
+            ignored,
+            loaded: Files::new(),
+            last: Files::new(),
+            next: Instant::now(),
+        };
+        watcher.follow(&args.attachments);
         watcher.loaded = watcher.files();
         watcher
+    }
+
+    /// Watches the files that the attachments consist of now. Call it before they are read.
+    fn follow(&mut self, flags: &AttachFlags) {
+        let AttachedFiles { scripts, imports } = flags.files();
+        let all = flags.attach.iter().cloned().chain(scripts.into_values()).chain(imports);
+        let before = std::mem::replace(&mut self.attached, all.map(|it| it.canonicalize().unwrap_or(it)).collect());
+        let files = self.files();
+        self.loaded.retain(|path, _| !before.contains(path) || files.contains_key(path));
+        self.loaded.extend(files.into_iter().filter(|(path, _)| self.attached.contains(path)));
     }
 
     /// Takes the components as they are now for loaded, after a build. A source that changed meanwhile still counts.
@@ -71,7 +90,8 @@ impl Watcher {
     }
 
     fn files(&self) -> Files {
-        let (mut files, mut pending) = (Files::new(), self.roots.clone());
+        let mut files = Files::new();
+        let mut pending = Vec::from_iter(self.attached.iter().chain([&self.package]).cloned());
         while let Some(path) = pending.pop() {
             let Ok(metadata) = path.symlink_metadata() else { continue };
             if !metadata.is_dir() {
@@ -89,6 +109,7 @@ impl Watcher {
 
 /// The running reconciler is stopped only if the hooks build and the package loads.
 pub(super) async fn reload(args: &Dev, session: &mut Session, watcher: &mut Watcher) -> Result<(), Report> {
+    watcher.follow(&args.attachments);
     let folder = args.package.clone();
     let loaded = blocking(move || {
         let load = || Ok(Package::load(read_package(&folder)?).map_err(|problems| failure_of(&problems))?.manifest);

@@ -1,6 +1,5 @@
 //! `render --attach`. Attachments are hooks, so a dry run on an empty development cluster surrounds the same render.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, harmless};
@@ -16,7 +15,7 @@ use tokio::sync::watch;
 use super::Request;
 use crate::cli::Render;
 use crate::ui::Ui;
-use crate::{local_cluster, local_package, output};
+use crate::{hook_output, local_cluster, local_package, output};
 
 /// The objects as a YAML stream.
 pub(super) async fn render(args: &Render, request: Request) -> Result<String, Report> {
@@ -53,14 +52,8 @@ async fn objects(args: &Render, request: Request, client: kube::Client) -> Resul
     let services = Services::temporary(cluster, setup::sandbox(setup::default_cache())?, "render", facts);
     let mut notices = services.notices.subscribe();
     let run = Box::pin(dry_run(services, instance, input)).await;
-    let progress = std::iter::from_fn(|| notices.try_recv().ok()).filter_map(|(_, notice)| match notice {
-        Notice::Progress { text } => Some(text),
-        _ => None,
-    });
-    for mut warning in BTreeSet::from_iter(progress.chain(run.waiting())) {
-        redactor.redact(&mut warning);
-        tracing::warn!("{warning}");
-    }
+    let waiting = run.waiting().map(|text| Notice::Progress { text: format!("warning: {text}") });
+    hook_output::tell(&run.runs, hook_output::received(&mut notices).chain(waiting), &redactor);
     run.planned.and_then(|it| it.rendered).ok_or_else(|| {
         let mut failure = run.failure.unwrap_or_else(|| Code::InternalError.failure("nothing was rendered"));
         redactor.redact_failure(&mut failure);

@@ -41,7 +41,7 @@ impl<'a> CaseResponder<'a> {
 
     async fn answer(&self, request: &Request) -> Response {
         match request {
-            Request::Http(_) => self.http.respond(request).await,
+            Request::Http(_) | Request::Duration(..) | Request::Crds => self.http.respond(request).await,
             Request::Get(collection, name) => Response::Objects(
                 self.members(collection).into_iter().filter(|it| text(it, "/metadata/name") == name).collect(),
             ),

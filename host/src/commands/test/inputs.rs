@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_domain::action::ActionCall;
+use barbless_domain::attachment;
 use barbless_domain::event::Failure;
 use barbless_domain::hook::{
     Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelSelector, Trigger,
@@ -45,21 +46,18 @@ pub(super) async fn prepare(
     let at = |key: &str| join(&case.pointer, key);
     let failed =
         |key: &str, it: Failure| Problem { hint: it.hint, ..document.problem(&it.reason, &at(key), it.message) };
-    let values = values_of(case, trial);
+    let name = full_name(&case.hook, trial).map_err(|it| vec![failed("hook", it)])?;
+    let (of_extension, values) = match trial.extension_settings(name, &case.settings) {
+        Ok(None) => (None, values_of(case, case.settings.clone(), name, trial)),
+        Ok(own) => (own, values_of(case, serde_json::json!({}), name, trial)),
+        Err(problems) => (None, Err(("settings", problems))),
+    };
     let trial = match &values {
         Ok(values) => &trial.with_bindings_for(values).await.map_err(|it| vec![failed("settings", it)])?,
         Err(_) => trial,
     };
-    let names: Vec<&str> = trial.hooks().map(|hook| hook.name.as_str()).collect();
-    let Some(hook) = trial.hooks().find(|hook| hook.name == case.hook) else {
-        let problem = document.problem(
-            Code::UnknownHook.as_str(),
-            &at("hook"),
-            format!("the package has no hook '{}'", case.hook),
-        );
-        let hint = like(&case.hook, &names, "the hooks are");
-        return Err(vec![Problem { hint: Some(hint), ..problem }]);
-    };
+    let hook =
+        trial.hooks().find(|hook| hook.name == name).expect("settings change the bindings of hooks, not their names");
     let mut problems = Vec::new();
     let mut trigger = case.trigger.clone().unwrap_or_else(|| first_trigger(hook));
     if let Some((message, hint)) = unfit_trigger(hook, &trigger) {
@@ -88,18 +86,43 @@ pub(super) async fn prepare(
     let Some(values) = values.filter(|_| problems.is_empty()) else { return Err(problems) };
     let computed = values.computed();
     let input = RunInput {
-        hook: case.hook.clone(),
+        hook: name.to_owned(),
         trigger,
         attempt: case.attempt,
         dry_run: false,
         instance: trial.instance(),
         values: Arc::clone(&computed.values),
-        settings: Arc::clone(&computed.settings),
+        settings: of_extension.unwrap_or_else(|| Arc::clone(&computed.settings)),
         snapshots,
         now_unix_ms: case.now_unix_ms,
         seed: case.seed,
     };
     Ok(Prepared { input: Arc::new(input), values })
+}
+
+/// The hook that a case names. The name of its attachment can be left out.
+fn full_name<'a>(given: &str, trial: &'a HookTestRunner) -> Result<&'a str, Failure> {
+    let names = Vec::from_iter(trial.hooks().map(|hook| hook.name.as_str()));
+    let mut found = Vec::from_iter(names.iter().copied().filter(|it| *it == given));
+    if found.is_empty() {
+        found.extend(names.iter().filter(|it| attachment::declared_name(it) == given));
+    }
+    // A run of an extension can be a test case of its own package.
+    if found.is_empty() && names.iter().all(|it| attachment::owner(it).is_none()) {
+        found.extend(names.iter().filter(|it| **it == attachment::declared_name(given)));
+    }
+    match found[..] {
+        [name] => Ok(name),
+        [] => {
+            let attach = if attachment::owner(given).is_some() { "; pass its attachment with --attach" } else { "" };
+            Err(Code::UnknownHook
+                .failure(format!("the package has no hook '{given}'"))
+                .hint(like(given, &names, "the hooks are") + attach))
+        }
+        _ => Err(Code::UnknownHook
+            .failure(format!("several hooks have the name '{given}'"))
+            .hint(format!("write {}", found.join(" or ")))),
+    }
 }
 
 fn like(word: &str, known: &[&str], all: &str) -> String {
@@ -110,13 +133,20 @@ fn like(word: &str, known: &[&str], all: &str) -> String {
     }
 }
 
-fn values_of(case: &Case, trial: &HookTestRunner) -> Result<Values, (&'static str, Vec<Problem>)> {
-    let mut base = trial.values(case.settings.clone()).map_err(|problems| ("settings", problems))?;
+fn values_of(
+    case: &Case,
+    settings: Value,
+    hook: &str,
+    trial: &HookTestRunner,
+) -> Result<Values, (&'static str, Vec<Problem>)> {
+    let mut base = trial.values(settings).map_err(|problems| ("settings", problems))?;
     if let Some(global) = case.values.get(barbless_domain::values::GLOBAL).filter(|_| trial.instance().is_module) {
         base = base.with_global(global.clone());
     }
     let changes = changes_to(&base.computed().values, &case.values);
-    base.apply_changes(EARLIER_HOOKS, &changes).map_err(|problems| ("values", problems))
+    let author =
+        attachment::owner(hook).map_or_else(|| EARLIER_HOOKS.to_owned(), |it| attachment::qualified(it, EARLIER_HOOKS));
+    base.apply_changes(&author, &changes).map_err(|problems| ("values", problems))
 }
 
 /// What hooks must have set so that the values have all of this.

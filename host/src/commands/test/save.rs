@@ -58,7 +58,7 @@ fn case_of(name: &str, input: &RunInput, exchanges: &[Exchange], outcome: &RunOu
         case.insert(key.to_owned(), value);
     };
     put("name", json!(name));
-    put("hook", json!(barbless_domain::attachment::declared_name(&input.hook)));
+    put("hook", json!(input.hook));
     put("trigger", trigger_of(&input.trigger));
     if input.attempt != 1 {
         put("attempt", json!(input.attempt));
@@ -71,10 +71,10 @@ fn case_of(name: &str, input: &RunInput, exchanges: &[Exchange], outcome: &RunOu
         put("snapshots", Value::Object(snapshots.collect()));
     }
     let mut seen = std::collections::BTreeSet::new();
-    let objects =
-        exchanges.iter().flat_map(Exchange::objects).filter(|it| seen.insert(ObjectRef::of(it).ok())).cloned();
-    for (key, items) in [("cluster", Vec::from_iter(objects)), ("http", exchanges.iter().filter_map(http_of).collect())]
-    {
+    let reads = exchanges.iter().filter(|it| it.request != Request::Crds);
+    let http = exchanges.iter().enumerate().filter_map(|(index, it)| http_of(it, exchanges.get(index + 1)));
+    let objects = reads.flat_map(Exchange::objects).filter(|it| seen.insert(ObjectRef::of(it).ok())).cloned();
+    for (key, items) in [("cluster", Vec::from_iter(objects)), ("http", http.collect())] {
         if !items.is_empty() {
             put(key, Value::Array(items));
         }
@@ -85,9 +85,12 @@ fn case_of(name: &str, input: &RunInput, exchanges: &[Exchange], outcome: &RunOu
     Ok(Value::Object(case))
 }
 
-fn http_of(exchange: &Exchange) -> Option<Value> {
+fn http_of(exchange: &Exchange, next: Option<&Exchange>) -> Option<Value> {
     let Request::Http(request) = &exchange.request else { return None };
     let mut entry = json!({"method": request.method, "url": request.url});
+    if let Some(Exchange { response: Response::Duration(ms), .. }) = next {
+        entry["durationMs"] = json!(ms);
+    }
     match &exchange.response {
         Response::Http(HttpResponse { status, headers, body }) => {
             entry["status"] = json!(status);

@@ -41,6 +41,20 @@ async fn render_plan_and_dev_show_what_attachments_do() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_does_not_begin_if_its_last_hook_would_be_denied() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    write_files(&env);
+    let body = "hook('a', { afterDeleteHelm: 1 }, (ctx) => ctx.patches.delete({ apiVersion: 'v1', kind: 'Secret', name: 'a' }));";
+    std::fs::write(env.path("clean.js"), script(body)).unwrap();
+    run(&env, "install web web --attach clean.js --no-operator --yes", 0).await;
+    let uninstall = "uninstall web --no-operator --yes";
+    let shown = run(&env, &format!("{uninstall} --package web"), 6).await;
+    assert!(shown.contains("nothing was deleted") && shown.contains("requestPermissions(["), "{shown}");
+    run(&env, &format!("{uninstall} --no-hooks"), 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_hook_does_not_print_a_value_that_the_chart_puts_into_a_secret() {
     let env = OperatorEnv::new().await;
     let _server = env.serve(env.api.router()).await;
@@ -80,7 +94,7 @@ async fn a_script_file_gets_permissions_from_a_yaml_file() {
     std::fs::write(env.path("web/templates/role.yaml"), role).unwrap();
     std::fs::create_dir(env.path("own")).unwrap();
     std::fs::write(env.path("own/label.js"), script).unwrap();
-    assert!(run(&env, "render web --attach own/label.js", 6).await.contains("scriptFile"));
+    assert!(run(&env, "render web --attach own/label.js", 6).await.contains("requestPermissions(["));
     for (hook, code, text) in [
         (json!({"name": "a", "scriptFile": "label.js", "permissions": permissions}), 0, "a: b"),
         (json!({"name": "a", "scriptFile": "../kubeconfig"}), 2, "hooks[0].scriptFile is not the path"),

@@ -9,8 +9,7 @@ use crate::run::{RunEnd, RunOutcome, Usage, ValuesChange};
 const FIRST: &str = "first-password";
 
 fn script(name: &str, text: &str) -> Resolved {
-    let hook =
-        InlineHook { name: name.to_owned(), script: Some(text.to_owned()), script_from: None, permissions: Vec::new() };
+    let hook = InlineHook { name: name.to_owned(), script: Some(text.to_owned()), ..InlineHook::default() };
     Resolved::new(Attachment { name: name.to_owned(), content: Content::Hook(hook) }, Vec::new(), None)
 }
 

@@ -6,29 +6,34 @@
 use std::sync::Arc;
 
 use barbless_domain::application::ApplicationInput;
+use barbless_domain::attachment::hidden::has_placeholder;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Scope;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, RENDERED_SNAPSHOT, Stage, Trigger};
 use barbless_domain::identity::Gvk;
+use barbless_domain::json;
 use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::package::Problem;
 use barbless_domain::pipeline::Order;
 use barbless_domain::reason::Code;
-use barbless_domain::run::{self, RunInput, RunOutcome, SnapshotState, ValuesChange};
+use barbless_domain::release::Rendered;
+use barbless_domain::run::{self, RunInput, RunOutcome, Snapshot, SnapshotState, ValuesChange};
 use barbless_domain::snapshot::Projected;
-use barbless_domain::values::{Patches, Values};
+use barbless_domain::values::{Patches, Values, effective_settings};
 use barbless_sandbox::{Recorded, Responder};
 use serde_json::Value;
 
 use super::Parts;
 use super::dry_run::{DryRunLoop, Goal};
+use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
 use crate::reconciler::gate::permissions;
-use crate::reconciler::hooks::after_render;
+use crate::reconciler::hooks::after_render::{self, CrdsOnly, Editable, View};
 use crate::reconciler::hooks::external::Granted;
 use crate::reconciler::package::values::with_global;
 use crate::reconciler::package::{LoadedPackage, settings_bindings};
+use crate::reconciler::templates::read_crds;
 use crate::reconciler::{bindings, hooks};
 use crate::report;
 
@@ -51,12 +56,11 @@ pub struct HookTestResult {
 }
 
 impl HookTestRunner {
-    /// Loads a package.
+    /// Loads a package with its attachments.
     ///
     /// # Errors
     /// Everything for which an application could not be installed: the package is bad, or asks for what is not granted.
-    pub async fn load(services: Arc<Services>, instance: Instance, version: &str) -> Result<Self, Failure> {
-        let input = ApplicationInput::of_version(version, Value::Null);
+    pub async fn load(services: Arc<Services>, instance: Instance, input: ApplicationInput) -> Result<Self, Failure> {
         let mut run = DryRunLoop::new(services, instance, input, Goal::Load);
         // The CRDs of a module say which of its kinds are cluster-scoped.
         run.proceed(Order::EnsureCrds).await?;
@@ -80,7 +84,19 @@ impl HookTestRunner {
 
     /// The hooks, by name.
     pub fn hooks(&self) -> impl Iterator<Item = &HookDeclaration> {
-        self.package.hooks.iter().map(|hook| &hook.declaration)
+        self.package.all_hooks().map(|(_, hook)| &hook.declaration)
+    }
+
+    /// The settings of the extension that has a hook, with those of a test case over them. `None` for another hook.
+    ///
+    /// # Errors
+    /// What the schema of the extension says.
+    pub fn extension_settings(&self, hook: &str, given: &Value) -> Result<Option<Arc<Value>>, Vec<Problem>> {
+        let owner = self.package.owner_of(hook);
+        let Some(own) = owner.attached.as_ref().and_then(|it| it.settings.as_deref()) else { return Ok(None) };
+        let mut settings = own.clone();
+        json::merge(&mut settings, given);
+        Ok(Some(Arc::new(effective_settings(&owner.package, &settings, None)?)))
     }
 
     /// What the snapshot of a binding keeps of an object.
@@ -88,7 +104,7 @@ impl HookTestRunner {
     /// # Errors
     /// What the filter says.
     pub async fn project(&self, hook: &str, binding: &KubernetesBinding, object: &Value) -> Result<Projected, String> {
-        bindings::project(&self.parts.bindings, &self.package, hook, binding, object).await
+        bindings::project(&self.parts.bindings, &self.package.owner_of(hook), hook, binding, object).await
     }
 
     /// Whether a kind lives in namespaces. What the cluster of the trial does not serve is taken for such a kind.
@@ -126,23 +142,32 @@ impl HookTestRunner {
         responder: &dyn Responder,
     ) -> Result<HookTestResult, Failure> {
         let hook = &input.hook;
-        let component = self.package.component(hook)?;
-        if let Some(SnapshotState::Ready(rendered)) = input.snapshots.get(RENDERED_SNAPSHOT)
+        let package = &self.package.owner_of(hook);
+        let env = package.environment(&self.parts.env);
+        let component = package.component(hook)?;
+        let (input, view) = &as_seen_by(env, package, input);
+        if let Some((rendered, view)) = view
             && input.trigger != Trigger::Lifecycle(Stage::BeforeApply)
         {
-            let (outcome, _) = component.prepared.run_with(input, &after_render::NoRequests).await;
+            let crds = if env.id.is_module() { Vec::new() } else { read_crds(&self.package.package)?.0 };
+            let given =
+                rendered.items.iter().map(|it| Rendered { object: it.projection.clone(), source: String::new() });
+            let objects = Editable::new(crds, given.collect());
+            let (outcome, _) = component.prepared.run_with(input, &CrdsOnly(objects.crds())).await;
             let operations = if outcome.end.is_ok() { outcome.operations.clone() } else { Vec::new() };
             let mut results = operations.iter().map(|it| (it.clone(), OperationResult::Skipped)).collect();
-            let refused = after_render::apply(&self.parts.runner, &outcome, rendered, &mut results).await.err();
+            let edits =
+                Box::pin(after_render::edit(&self.parts.runner, package, hook, &outcome, view, &objects, &mut results));
+            let refused = edits.await.err().map(Failure::from);
             return Ok(HookTestResult { outcome, operations, refused, values: Arc::clone(&values.computed().values) });
         }
-        let responder = Granted { test_case: Some(responder), ..Granted::new(&self.parts.env, &self.package) };
+        let responder = Granted { test_case: Some(responder), ..Granted::new(env, package) };
         let (outcome, _) = component.prepared.run_with(input, &responder).await;
         let effects = outcome.effects(hook);
         let mut operations = Vec::new();
         let mut refused: Option<Failure> = None;
         for operation in effects.operations {
-            match self.check(operation).await {
+            match self.check(package, operation).await {
                 Ok(checked) => operations.push(checked),
                 Err(failure) => {
                     operations.push(operation.clone());
@@ -151,7 +176,7 @@ impl HookTestRunner {
             }
         }
         if let Some(failure) = refused.as_mut().filter(|it| it.reason == Code::NotGranted) {
-            let all = hooks::denial::of_run(&self.parts.env, &self.package, hook, &operations, Vec::new()).await;
+            let all = hooks::denial::of_run(env, package, hook, &operations, Vec::new()).await;
             failure.hint = all.and_then(|it| it.hint).or(failure.hint.take());
         }
         let mut after = Arc::clone(&values.computed().values);
@@ -166,19 +191,40 @@ impl HookTestRunner {
 
     fn after(&self, values: &Values, hook: &str, changes: &[ValuesChange]) -> Result<Arc<Value>, Failure> {
         let changed = values
-            .apply_hook_changes(hook, changes, self.package.follows_addon_operator(hook))
+            .apply_hook_changes(hook, changes, self.package.owner_of(hook).follows_addon_operator(hook))
             .map_err(|problems| report::failure_of(&problems))?;
         Ok(Arc::new(changed.with_outputs()))
     }
 
     /// Asks the grant. A kind that the cluster of the trial does not serve, such as one of a definition of somebody else,
     /// is judged as one that lives in namespaces.
-    async fn check(&self, operation: &Operation) -> Result<Operation, Failure> {
-        if self.parts.env.cluster.resolve(&operation.target.gvk).await.is_ok() {
-            return hooks::check(&self.parts.env, &self.package, operation).await;
+    async fn check(&self, package: &LoadedPackage, operation: &Operation) -> Result<Operation, Failure> {
+        let env = package.environment(&self.parts.env);
+        if env.cluster.resolve(&operation.target.gvk).await.is_ok() {
+            return hooks::check(env, package, operation).await;
         }
-        let id = &self.parts.env.id;
-        permissions::check_operation(&self.parts.env, &self.package.grant, operation, Scope::Namespaced)?;
-        Ok(operation.clone().in_namespace(id.namespace()))
+        permissions::check_operation(env, &package.grant, operation, Scope::Namespaced)?;
+        Ok(operation.clone().in_namespace(env.id.namespace()))
     }
+}
+
+/// Hides the secrets of rendered objects as a real run does. Also returns the given objects, and what the hook sees of them.
+fn as_seen_by(
+    env: &Environment,
+    package: &LoadedPackage,
+    input: &Arc<RunInput>,
+) -> (Arc<RunInput>, Option<(Arc<Snapshot>, View)>) {
+    let Some(SnapshotState::Ready(rendered)) = input.snapshots.get(RENDERED_SNAPSHOT) else {
+        return (Arc::clone(input), None);
+    };
+    let objects = || rendered.items.iter().map(|it| &it.projection);
+    // In a saved run, they are hidden already.
+    if package.attached.is_none() || objects().any(has_placeholder) {
+        let view = View { snapshot: Arc::clone(rendered), hidden: None };
+        return (Arc::clone(input), Some((Arc::clone(rendered), view)));
+    }
+    let view = after_render::view(env, package, objects());
+    let mut seen = RunInput::clone(input);
+    seen.snapshots.insert(RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::clone(&view.snapshot)));
+    (Arc::new(seen), Some((Arc::clone(rendered), view)))
 }

@@ -27,7 +27,7 @@ pub enum Purpose {
 
 /// Receives the permissions that are granted on demand.
 pub trait PermissionSink: std::fmt::Debug + Send + Sync {
-    /// The application or module `id`, which runs this package, needed these.
+    /// The application or module `id`, which runs the package or attachment of this name, needed these.
     fn add(&self, id: &ApplicationId, package: &str, permissions: &[Permission]);
 }
 
@@ -56,16 +56,29 @@ pub struct AutoGrant {
     findings: Mutex<Findings>,
     /// With the name of the package.
     pub(crate) sink: Option<(Arc<dyn PermissionSink>, String)>,
+    /// Without it, attachments get no permission on demand.
+    attachment_sink: Option<Arc<dyn PermissionSink>>,
 }
 
 impl AutoGrant {
     pub fn new(purpose: Purpose) -> Self {
-        Self { purpose, findings: Mutex::default(), sink: None }
+        Self { purpose, findings: Mutex::default(), sink: None, attachment_sink: None }
     }
 
     /// Reports each permission of a package as soon as it is granted.
     pub fn reporting(sink: &Arc<dyn PermissionSink>, package: &str) -> Self {
         Self { sink: Some((Arc::clone(sink), package.to_owned())), ..Self::new(Purpose::Develop) }
+    }
+
+    /// Also grants what attachments need, and reports it by their names.
+    #[must_use]
+    pub fn with_attachments(self, sink: Arc<dyn PermissionSink>) -> Self {
+        Self { attachment_sink: Some(sink), ..self }
+    }
+
+    pub(super) fn of_attachment(&self, name: &str) -> Option<Self> {
+        let purpose = if self.purpose.is_survey() { self.purpose } else { Purpose::Develop };
+        Some(Self { purpose, ..Self::reporting(self.attachment_sink.as_ref()?, name) })
     }
 
     pub(crate) fn findings(&self) -> MutexGuard<'_, Findings> {

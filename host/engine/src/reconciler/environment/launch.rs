@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use barbless_domain::application::ReconcileMode;
+use barbless_domain::attachment::script::UnknownInput;
 use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::effect::Signal;
 use barbless_domain::grant::Grant;
@@ -38,6 +39,8 @@ pub enum Role {
     Dev(DevRole),
     /// `render` runs attachments on objects that are rendered without a cluster.
     Render(RenderRole),
+    /// `post-render` runs attachments on objects that another program has rendered.
+    PostRender(PostRenderRole),
 }
 
 /// See [`Role::Operator`].
@@ -103,6 +106,13 @@ pub struct RenderRole {
     pub repositories: Arc<dyn Repositories>,
 }
 
+/// See [`Role::PostRender`].
+pub struct PostRenderRole {
+    pub unknown_inputs: Vec<UnknownInput>,
+    pub repositories: Arc<dyn Repositories>,
+    pub auto_grant: AutoGrant,
+}
+
 /// What a running reconciler still has to know of its role.
 pub(super) enum Runner {
     /// The credentials are the operator's.
@@ -113,6 +123,8 @@ pub(super) enum Runner {
     Standalone,
     /// See [`Role::Render`].
     Render(Box<OfflineRelease>),
+    /// See [`Role::PostRender`].
+    PostRender(Vec<UnknownInput>),
     /// The attachments of another instance.
     Attachments,
 }
@@ -170,6 +182,12 @@ impl Instance {
                 auto_grant: Some(AutoGrant::new(Purpose::SurveyInstall)),
                 ..base
             },
+            Role::PostRender(role) => Self {
+                runner: Runner::PostRender(role.unknown_inputs),
+                repositories: Some(role.repositories),
+                auto_grant: Some(role.auto_grant),
+                ..base
+            },
         }
     }
 
@@ -207,14 +225,15 @@ impl Instance {
         }
     }
 
-    /// What its attachments run with. They get no permission on demand, no HTTP destination and no exception to the policy.
-    pub(crate) fn for_attachments(&self) -> Self {
+    /// What an attachment runs with. It gets no HTTP destination and no exception to the policy.
+    pub(crate) fn for_attachment(&self, name: &str) -> Self {
         let grants = match &self.grants {
             Grants::Configured(trust) => Grants::Configured(trust.of_attachments()),
             Grants::AsAsked | Grants::Fixed(_) => Grants::Fixed(Grant::none()),
         };
         Self {
             runner: Runner::Attachments,
+            auto_grant: self.auto_grant.as_ref().and_then(|it| it.of_attachment(name)),
             operator_namespace: self.operator_namespace.clone(),
             uid: self.uid.clone(),
             moment: self.moment,
@@ -269,7 +288,9 @@ impl Instance {
     pub(crate) fn initial_state(&self) -> App {
         let mode = match self.runner {
             Runner::Standalone => ReconcileMode::Once,
-            Runner::Operator | Runner::User | Runner::Render(_) | Runner::Attachments => ReconcileMode::Continuous,
+            Runner::Operator | Runner::User | Runner::Render(_) | Runner::PostRender(_) | Runner::Attachments => {
+                ReconcileMode::Continuous
+            }
         };
         App::with_intervals(self.id.clone(), self.intervals).with_mode(mode)
     }
@@ -277,6 +298,11 @@ impl Instance {
     /// Whether it runs the attachments of an application, and not its package.
     pub(crate) fn runs_attachments(&self) -> bool {
         matches!(self.runner, Runner::Attachments)
+    }
+
+    /// The inputs of hooks that have only a stand-in.
+    pub(crate) fn unknown_inputs(&self) -> Vec<UnknownInput> {
+        if let Runner::PostRender(inputs) = &self.runner { inputs.clone() } else { Vec::new() }
     }
 
     /// What templates see in place of the cluster, for `render`.

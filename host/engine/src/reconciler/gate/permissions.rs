@@ -10,6 +10,7 @@ use barbless_domain::grant::needs::{self, MissingPermission};
 use barbless_domain::grant::{self, Grant, Permission, Request, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::operation::Operation;
+use barbless_domain::reason::Code;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{self, Plan, PlanInput};
 
@@ -23,7 +24,7 @@ pub(crate) fn require(
     requested: &[Permission],
     missing: &[MissingPermission],
 ) -> Result<(), Failure> {
-    if env.instance.runs_attachments() {
+    if env.instance.runs_attachments() && env.purpose().is_none() {
         return needs::deny_missing_of_attachment(&env.id, missing);
     }
     if env.purpose().is_none() {
@@ -75,7 +76,15 @@ pub(crate) fn check_operation(
 ) -> Result<(), Failure> {
     let (id, request) = (&env.id, Request::Operate { operation, scope });
     if env.purpose().is_none() {
-        return grant::allows(id, grant, request).into_result().map_err(denied);
+        let result = grant::allows(id, grant, request).into_result().map_err(denied);
+        return result.map_err(|failure| {
+            if !env.instance.runs_attachments() || failure.reason != Code::NotGranted {
+                return failure;
+            }
+            let missing = MissingPermission::of_request(id, grant, request, "hook");
+            let hint = needs::deny_missing_of_attachment(id, &missing).err().and_then(|it| it.hint);
+            Failure { hint: hint.or(failure.hint), ..failure }
+        });
     }
     let missing = MissingPermission::of_request(id, grant, request, "hook");
     grant::allows(id, &grant.extended(&missing), request).into_result().map_err(denied)?;

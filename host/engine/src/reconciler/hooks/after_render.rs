@@ -14,8 +14,8 @@ use barbless_domain::hook::{RENDERED_SNAPSHOT, Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::{Action, Operation, OperationResult};
 use barbless_domain::reason::{Code, ExitClass};
-use barbless_domain::release::{Rendered, assumed_scope, defined_kinds};
-use barbless_domain::run::{InputOutline, RunEnd, RunOutcome, Snapshot, SnapshotItem, SnapshotState};
+use barbless_domain::release::{Rendered, assumed_scope, defined_kinds, without_lists};
+use barbless_domain::run::{InputOutline, LogLevel, RunEnd, RunOutcome, Snapshot, SnapshotItem, SnapshotState};
 use barbless_domain::values::Computed;
 use barbless_sandbox::{PendingResponse, Responder};
 use serde_json::Value;
@@ -38,6 +38,36 @@ pub(crate) struct RenderInput<'a> {
     pub(crate) seed: &'a str,
 }
 
+/// The objects that patches and hooks edit.
+pub(crate) struct Editable {
+    /// Those of `crds/`, and then the rendered ones.
+    pub(crate) all: Vec<Rendered>,
+    pub(crate) crd_count: usize,
+}
+
+impl Editable {
+    pub(crate) fn new(crds: Vec<Rendered>, rendered: Vec<Rendered>) -> Self {
+        Self { crd_count: crds.len(), all: crds.into_iter().chain(without_lists(rendered)).collect() }
+    }
+
+    pub(crate) fn crds(&self) -> &[Rendered] {
+        &self.all[..self.crd_count]
+    }
+
+    /// Returns those of `crds/`, and the rendered ones.
+    pub(crate) fn split(mut self) -> (Vec<Rendered>, Vec<Rendered>) {
+        let rendered = self.all.split_off(self.crd_count);
+        (self.all, rendered)
+    }
+}
+
+/// The rendered objects as a hook sees them.
+pub(crate) struct View {
+    pub(crate) snapshot: Arc<Snapshot>,
+    /// The secrets of each, by its position. `None` if the hook sees all of them.
+    pub(crate) hidden: Option<BTreeMap<usize, HiddenValues>>,
+}
+
 /// Why the objects were not edited.
 pub(crate) enum EditError {
     /// The same input would fail again.
@@ -46,12 +76,21 @@ pub(crate) enum EditError {
     Unavailable(Failure),
 }
 
-/// Denies every request: its result would depend on the moment.
-pub(crate) struct NoRequests;
+impl From<EditError> for Failure {
+    fn from((EditError::Rejected(failure) | EditError::Unavailable(failure)): EditError) -> Self {
+        failure
+    }
+}
 
-impl Responder for NoRequests {
+/// Answers with the objects of `crds/`, and denies every other request: its result would depend on the moment.
+pub(crate) struct CrdsOnly<'a>(pub(crate) &'a [Rendered]);
+
+impl Responder for CrdsOnly<'_> {
     fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
-        Box::pin(std::future::ready(Response::Denied(self.missing_grant(request).unwrap_or_default())))
+        Box::pin(std::future::ready(match request {
+            Request::Crds => Response::Objects(self.0.iter().map(|it| it.object.clone()).collect()),
+            _ => Response::Denied(self.missing_grant(request).unwrap_or_default()),
+        }))
     }
 
     fn missing_grant(&self, _: &Request) -> Option<String> {
@@ -66,24 +105,26 @@ pub(crate) async fn run(
     package: &LoadedPackage,
     hook: &str,
     render: &RenderInput<'_>,
-    objects: &[Rendered],
+    objects: &Editable,
 ) -> Result<Edits, EditError> {
-    let (runner, component) = (&runner.of_package(package), package.component(hook).map_err(EditError::Unavailable)?);
-    let (env, (snapshot, hidden)) = (&runner.env, view(&runner.env, package, objects.iter().map(|it| &it.object)));
+    let application = &runner.env;
+    let runner = &runner.of_package(package);
+    let component = package.component(hook).map_err(EditError::Unavailable)?;
+    let view = view(&runner.env, package, objects.all.iter().skip(objects.crd_count).map(|it| &it.object));
     let trigger = Trigger::Lifecycle(Stage::AfterRender);
     let (mut input, outline) = input_with(runner, package, hook, (trigger, 1), render.computed.clone());
     let is_synchronised = input.snapshots.values().all(|it| matches!(it, SnapshotState::Ready(_)));
-    input.snapshots.insert(RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::clone(&snapshot)));
+    input.snapshots.insert(RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::clone(&view.snapshot)));
     (input.now_unix_ms, input.seed) = (render.now_unix_ms, Sha256::digest(format!("{} {hook}", render.seed)).into());
     let (outline, input) = (InputOutline::of(&input, outline.values, outline.settings), Arc::new(input));
-    let (outcome, exchanges) = component.prepared.run_with(&input, &NoRequests).await;
+    let (outcome, exchanges) = component.prepared.run_with(&input, &CrdsOnly(objects.crds())).await;
     let mut results = Results::from_iter(outcome.operations.iter().map(|it| (it.clone(), OperationResult::Skipped)));
     let edits = match outcome.effects(hook).failure {
         Some(failure) if is_synchronised && matches!(outcome.end, RunEnd::HookError(_) | RunEnd::Trap { .. }) => {
             Err(EditError::Rejected(failure))
         }
         Some(failure) => Err(EditError::Unavailable(failure)),
-        None => Box::pin(edit(runner, package, hook, &outcome, (&snapshot, &hidden, objects), &mut results)).await,
+        None => Box::pin(edit(runner, package, hook, &outcome, &view, objects, &mut results)).await,
     };
     let end = match &edits {
         Err(EditError::Rejected(failure) | EditError::Unavailable(failure)) if outcome.end.is_ok() => {
@@ -94,7 +135,11 @@ pub(crate) async fn run(
         _ => outcome.end.clone(),
     };
     let record = record(runner, (package, component), (&input, exchanges), outline, end, outcome, results);
-    env.notice(Notice::Ran(Arc::clone(&record)));
+    runner.env.notice(Notice::Ran(Arc::clone(&record)));
+    let warnings = record.log.iter().filter(|it| it.level == LogLevel::Warn);
+    application.note_hook_warnings(
+        warnings.map(|it| shown::secrets_of(&record, false).mask_text(&format!("hook '{hook}': {}", it.message))),
+    );
     edits.map_err(|mut error| {
         let secrets = shown::secrets_of(&record, false);
         let (EditError::Rejected(failure) | EditError::Unavailable(failure)) = &mut error;
@@ -104,11 +149,11 @@ pub(crate) async fn run(
 }
 
 /// The objects as the hook sees them, and the secrets of those that it does not see whole.
-pub(super) fn view<'a>(
+pub(crate) fn view<'a>(
     env: &Environment,
     package: &LoadedPackage,
     objects: impl Iterator<Item = &'a serde_json::Value>,
-) -> (Arc<Snapshot>, BTreeMap<usize, HiddenValues>) {
+) -> View {
     let secrets = (!sees_secrets(env, package, None)).then(|| env.instance.redactor.secrets());
     let (mut items, mut hidden) = (Vec::new(), BTreeMap::new());
     for (index, object) in objects.enumerate() {
@@ -135,40 +180,43 @@ pub(super) fn view<'a>(
         );
         items.push(Arc::new(SnapshotItem::new(namespace.to_owned(), name.to_owned(), shown, None)));
     }
-    (Arc::new(Snapshot::new(items)), hidden)
+    View { snapshot: Arc::new(Snapshot::new(items)), hidden: secrets.is_some().then_some(hidden) }
 }
 
 /// Applies the operations of a successful run to what it saw, and checks the result.
-async fn edit(
+pub(crate) async fn edit(
     runner: &HookRunner,
     package: &LoadedPackage,
     hook: &str,
     outcome: &RunOutcome,
-    (snapshot, hidden, objects): (&Snapshot, &BTreeMap<usize, HiddenValues>, &[Rendered]),
+    view: &View,
+    objects: &Editable,
     results: &mut Results,
 ) -> Result<Edits, EditError> {
-    let env = &runner.env;
+    let env = package.environment(&runner.env);
     let rejected =
         |it: Failure| EditError::Rejected(Failure { message: format!("hook '{hook}': {}", it.message), ..it });
-    let mut edits = apply(runner, outcome, snapshot, results).await.map_err(rejected)?;
-    if !sees_secrets(env, package, None) {
+    let mut edits = apply(runner, outcome, objects.crds(), &view.snapshot, results).await.map_err(rejected)?;
+    if let Some(hidden) = &view.hidden {
         let none = HiddenValues::default();
         for (index, object) in edits.iter_mut().filter_map(|(index, it)| Some((index, it.as_mut()?))) {
-            hidden.get(index).unwrap_or(&none).restore(object).map_err(rejected)?;
+            let own = index.checked_sub(objects.crd_count).and_then(|it| hidden.get(&it));
+            own.unwrap_or(&none).restore(object).map_err(rejected)?;
         }
     }
-    drop_unchanged(&mut edits, objects);
+    drop_unchanged(&mut edits, &objects.all);
     if package.attached.is_some() {
-        let missing = missing_permissions(env, package, objects, &edits).await.map_err(EditError::Unavailable)?;
+        let missing = missing_permissions(env, package, &objects.all, &edits).await.map_err(EditError::Unavailable)?;
         permissions::require(env, &package.requested, &missing).map_err(rejected)?;
     }
     Ok(edits)
 }
 
 /// Applies the operations of a successful run to a snapshot of rendered objects.
-pub(crate) async fn apply(
+async fn apply(
     runner: &HookRunner,
     outcome: &RunOutcome,
+    crds: &[Rendered],
     snapshot: &Snapshot,
     results: &mut Results,
 ) -> Result<Edits, Failure> {
@@ -176,7 +224,8 @@ pub(crate) async fn apply(
         let failure = Code::EditFailed.failure(format!("it changes the value {} after the render", change.pointer));
         return Err(failure.hint("set values in a beforeHelm hook"));
     }
-    let mut draft = Draft::new(runner.env.id.namespace(), snapshot.items.iter().map(|it| &it.projection));
+    let seen = crds.iter().map(|it| &it.object).chain(snapshot.items.iter().map(|it| &it.projection));
+    let mut draft = Draft::new(runner.env.id.namespace(), seen).with_crds(crds.len());
     let jq = JqPatches::new(&runner.packages);
     for (operation, result) in results {
         let input = matches!(operation.action, Action::JqPatch { .. }).then(|| draft.find(operation)).flatten();

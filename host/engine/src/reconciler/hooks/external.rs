@@ -94,8 +94,14 @@ impl<'a> Granted<'a> {
         check_request(http, self.dry_run)?;
         let url = http::parse(http)?;
         if let Some(attached) = &self.package.attached {
-            let (grant, transport) = attachment::http_grant(attached, http::destination(&url)?)?;
-            return Ok(Box::pin(http::send(http, url, &grant, &transport)).await);
+            // A test case sends nothing, so it needs a grant only if the user has given one.
+            let granted = attachment::http_grant(attached, http::destination(&url)?);
+            return match (self.test_case, granted) {
+                (Some(_), Err(why)) if matches!(self.env.instance.grants, Grants::Configured(_)) => Err(why),
+                (Some(responder), _) => Ok(responder.respond(request).await),
+                (None, Ok((grant, transport))) => Ok(Box::pin(http::send(http, url, &grant, &transport)).await),
+                (None, Err(why)) => Err(why),
+            };
         }
         let (destination, requested) = (http::destination(&url)?, requested_hosts(&self.package.package.source));
         let (grant, transport) = self.env.instance.http();
@@ -134,10 +140,15 @@ impl Responder for Granted<'_> {
                 Request::Get(collection, _) | Request::List(collection, _) => {
                     self.objects(collection, request).await.unwrap_or_else(|error| error)
                 }
-                Request::ApiVersions | Request::Kinds(_) => self.ask(request).await,
+                Request::ApiVersions | Request::Kinds(_) | Request::Duration(..) => self.ask(request).await,
+                Request::Crds => Response::Denied("only an afterRender run reads crds/".to_owned()),
                 Request::Http(http) => self.http(request, http).await.unwrap_or_else(Response::Denied),
             }
         })
+    }
+
+    fn is_live(&self) -> bool {
+        self.test_case.is_none()
     }
 
     fn missing_grant(&self, request: &Request) -> Option<String> {
@@ -185,7 +196,9 @@ pub async fn read_cluster(cluster: &Cluster, request: &Request) -> Response {
                     namespaced: it.scope == Scope::Namespaced,
                 })))
             }
-            Request::Http(_) => Response::Failed("this is not a request to the cluster".to_owned()),
+            Request::Http(_) | Request::Duration(..) | Request::Crds => {
+                Response::Failed("this is not a request to the cluster".to_owned())
+            }
         })
     };
     response.await.unwrap_or_else(|error| error)

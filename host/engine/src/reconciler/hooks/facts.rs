@@ -25,7 +25,7 @@ pub(super) fn of_stage(
         (Stage::BeforeApply, Some((revision, plan))) => {
             let hooks = BTreeMap::from_iter(plan.hooks.values().flatten().map(|it| (&it.target, &it.object)));
             let objects = plan.objects.iter().map(|it| &it.object).chain(hooks.into_values());
-            let (rendered, _) = after_render::view(&runner.env, owner, objects);
+            let rendered = after_render::view(&runner.env, owner, objects).snapshot;
             vec![
                 revision.entry(name),
                 data.transition.before(revision.action).entry(name),

@@ -1,10 +1,12 @@
 //! Loads the attachments of an application. An inline hook becomes a package, and is loaded like an extension.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::attachment::grant::AttachmentGrant;
+use barbless_domain::attachment::script::{ScriptOptions, subchart_keys};
 use barbless_domain::attachment::{self, Attachment, AttachmentSpec, Content, Resolved, ScriptSource};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::grant::{Grant, Interface};
@@ -118,7 +120,7 @@ pub(super) async fn load(
         && !intent.input.observed.is_deleting
         && intent.input.version() == package.manifest.version.to_string()
     {
-        return Ok(Attachments { spec: spec.clone(), ..load_all(packages, package, spec.parse()?).await? });
+        return Ok(Attachments { spec: spec.clone(), ..load_all(packages, intent, package, spec.parse()?).await? });
     }
     let applied = history.iter().rfind(|it| it.is_authentic()).and_then(Record::identity).map(|it| it.attachments);
     let is_needed = !intent.input.observed.is_deleting || applied.as_ref().is_some_and(|it| it.have_delete_hooks);
@@ -126,20 +128,31 @@ pub(super) async fn load(
         Some(applied) => Ok(applied.all.into_iter().map(|it| it.attachment).filter(|it| !it.is_required()).collect()),
         None => spec.parse(),
     };
-    match async { load_all(packages, package, own?).await }.await {
+    match async { load_all(packages, intent, package, own?).await }.await {
         Ok(loaded) => Ok(Attachments { origin: Origin::Record, ..loaded }),
         Err(answer) if is_needed => Err(answer),
         Err(_) => Ok(Attachments { origin: Origin::Unavailable, ..Attachments::default() }),
     }
 }
 
-async fn load_all(packages: &Packages, package: &Package, mut all: Vec<Attachment>) -> Result<Attachments, Answer> {
+async fn load_all(
+    packages: &Packages,
+    intent: &Intent,
+    package: &Package,
+    mut all: Vec<Attachment>,
+) -> Result<Attachments, Answer> {
     let (env, policy) = (&packages.env, packages.env.instance.grants.attachments());
     policy.check_kinds(&all)?;
     all.extend(policy.required());
+    let options = ScriptOptions {
+        allows_no_match: intent.input.is_version_rolled_back(),
+        unknown_inputs: env.instance.unknown_inputs(),
+        subcharts: if all.is_empty() { BTreeSet::new() } else { subchart_keys(&package.source) },
+        requests_permissions: false,
+    };
     let mut fetched = Vec::new();
     for attachment in &all {
-        fetched.push(Box::pin(fetch(env, attachment.clone())).await.map_err(|it| attachment.locate(it))?);
+        fetched.push(Box::pin(fetch(env, attachment.clone(), &options)).await.map_err(|it| attachment.locate(it))?);
     }
     let resolved: Arc<[Resolved]> = fetched.iter().map(|it| it.resolved.clone()).collect();
     attachment::check_size(&Vec::from_iter(resolved.iter().map(|it| &it.attachment.content)))?;
@@ -148,33 +161,28 @@ async fn load_all(packages: &Packages, package: &Package, mut all: Vec<Attachmen
     packages.data().unapproved = matches!(checked, Err(Answer::NeedsApproval(_))).then(|| Arc::clone(&resolved));
     checked?;
     let mut loaded = Attachments { resolved, ..Attachments::default() };
-    let mut shared = None;
     for Fetched { resolved, source, bundles } in fetched {
         loaded.bundles.extend(bundles);
         let Some(source) = source else {
             loaded.packages.push(None);
             continue;
         };
-        let (env, gate) = shared.get_or_insert_with(|| {
-            let env = Arc::new(env.for_attachments());
-            (Arc::clone(&env), Arc::new(Gate::new(env)))
-        });
-        let linked = Box::pin(open(packages, (env, gate), &resolved, source)).await;
+        let env = Arc::new(env.for_attachment(&resolved.attachment.name));
+        let linked = Box::pin(open(packages, intent, &env, &resolved, source)).await;
         loaded.packages.push(Some(Arc::new(linked.map_err(|it| resolved.attachment.locate(it))?)));
     }
     Ok(loaded)
 }
 
 /// Reads the script or the bundle of an attachment.
-async fn fetch(env: &Environment, mut attachment: Attachment) -> Result<Fetched, Failure> {
+async fn fetch(env: &Environment, mut attachment: Attachment, options: &ScriptOptions) -> Result<Fetched, Failure> {
     let (source, bundles, permissions, digest) = match &mut attachment.content {
         Content::Patch(_) => (None, None, Vec::new(), None),
         Content::Hook(hook) => {
             if let Some(source) = hook.script_from.as_ref().filter(|_| hook.script.is_none()) {
                 hook.script = Some(read_script(&env.cluster, env.id.namespace(), source).await?);
             }
-            let source = extensions::inline(&hook.name, hook.script.as_deref().unwrap_or_default())?;
-            (Some(source), None, hook.permissions.clone(), None)
+            (Some(extensions::inline(hook, options)?), None, hook.requested()?, None)
         }
         Content::Extension(extension) => {
             let bundles = gate::attachments::bundles(env, extension)?;
@@ -211,7 +219,8 @@ pub(crate) async fn read_script(cluster: &Cluster, namespace: &str, source: &Scr
 /// Compiles and links the package of an attachment, and checks its settings.
 async fn open(
     packages: &Packages,
-    (env, gate): (&Arc<Environment>, &Arc<Gate>),
+    intent: &Intent,
+    env: &Arc<Environment>,
     resolved: &Resolved,
     source: PackageSource,
 ) -> Result<LoadedPackage, Failure> {
@@ -233,7 +242,7 @@ async fn open(
                 problems.iter_mut().for_each(|it| "settings".clone_into(&mut it.file));
                 failure_of(&problems)
             });
-            Some(Arc::new(effective?))
+            Some(Arc::new(resolved.attachment.with_implied_settings(effective?, intent.input.is_version_rolled_back())))
         }
         Content::Hook(_) | Content::Patch(_) => None,
     };
@@ -249,7 +258,7 @@ async fn open(
         digest: resolved.digest.clone(),
         grant: packages.env.instance.attachment_grant(resolved),
         env: Arc::clone(env),
-        gate: Arc::clone(gate),
+        gate: Arc::new(Gate::new(Arc::clone(env))),
         settings: settings.clone(),
     };
     let loaded =

@@ -8,20 +8,20 @@ use barbless_domain::attachment::patch::Patch;
 use barbless_domain::attachment::{Attachment, Content};
 use barbless_domain::hook::Stage;
 use barbless_domain::reason::Code;
-use barbless_domain::release::{Rendered, without_lists};
 
 use super::Release;
-use crate::reconciler::hooks::after_render::{self, EditError, RenderInput};
+use crate::reconciler::hooks::after_render::{self, EditError, Editable, RenderInput};
 use crate::reconciler::package::LoadedPackage;
 
 /// One editor of the rendered objects.
-pub(super) enum Step<'a> {
-    Patch(&'a Attachment, &'a Patch),
+pub(crate) enum Step<'a> {
+    /// The flag says whether a patch that matches nothing is a warning instead of an error.
+    Patch(&'a Attachment, &'a Patch, bool),
     Hook(&'a LoadedPackage, &'a str),
 }
 
 /// The editors of a package, in order.
-pub(super) fn steps<'a>(package: &'a Arc<LoadedPackage>, intent: &Intent) -> Vec<Step<'a>> {
+pub(crate) fn steps<'a>(package: &'a Arc<LoadedPackage>, intent: &Intent) -> Vec<Step<'a>> {
     let hooks = |package: &'a Arc<LoadedPackage>| {
         let all =
             package.hooks.iter().filter(|it| !intent.input.requests.skip_hooks.iter().any(|name| name == it.name()));
@@ -33,7 +33,8 @@ pub(super) fn steps<'a>(package: &'a Arc<LoadedPackage>, intent: &Intent) -> Vec
     let mut steps = Vec::from_iter(hooks(package));
     for (attachment, package) in package.attachments.iter() {
         if let Content::Patch(patch) = &attachment.content {
-            steps.push(Step::Patch(attachment, patch));
+            // The patch may be meant for an object that only the version of the spec has.
+            steps.push(Step::Patch(attachment, patch, intent.input.is_version_rolled_back()));
         }
         steps.extend(package.into_iter().flat_map(hooks));
     }
@@ -41,27 +42,28 @@ pub(super) fn steps<'a>(package: &'a Arc<LoadedPackage>, intent: &Intent) -> Vec
 }
 
 /// The objects after all steps, and what each step has changed.
-pub(super) async fn apply(
+pub(crate) async fn apply(
     release: &Release,
     steps: &[Step<'_>],
     input: &RenderInput<'_>,
-    objects: Vec<Rendered>,
-) -> Result<(Vec<Rendered>, Vec<Change>), EditError> {
-    let (mut objects, mut changes) = (without_lists(objects), Vec::new());
+    mut objects: Editable,
+) -> Result<(Editable, Vec<Change>), EditError> {
+    let mut changes = Vec::new();
     for step in steps {
         let (edits, by) = match *step {
             Step::Hook(package, hook) => {
                 let edits = Box::pin(after_render::run(&release.runner, package, hook, input, &objects)).await?;
                 (edits, format!("hook '{hook}'"))
             }
-            Step::Patch(attachment, patch) => {
+            Step::Patch(attachment, patch, allows_no_match) => {
                 let edits;
-                (objects, edits) = patched(release, attachment, patch.clone(), objects).await?;
+                (objects, edits) = patched(release, attachment, patch.clone(), allows_no_match, objects).await?;
                 (edits, attachment.name.clone())
             }
         };
         release.env.instance.redactor.add_rendered(edits.values().flatten());
-        changes.extend(commit(&mut objects, edits, &by));
+        objects.crd_count -= edits.range(..objects.crd_count).filter(|(_, it)| it.is_none()).count();
+        changes.extend(commit(&mut objects.all, edits, &by));
     }
     Ok((objects, changes))
 }
@@ -70,14 +72,18 @@ async fn patched(
     release: &Release,
     attachment: &Attachment,
     patch: Patch,
-    objects: Vec<Rendered>,
-) -> Result<(Vec<Rendered>, Edits), EditError> {
+    allows_no_match: bool,
+    objects: Editable,
+) -> Result<(Editable, Edits), EditError> {
     let namespace = release.env.id.namespace().to_owned();
     let work = release.env.services.sandbox.share().spawn_blocking(move || {
-        let mut draft = Draft::new(&namespace, objects.iter().map(|it| &it.object));
-        let edits = patch.apply(&mut draft).map(|()| draft.into_edits());
-        edits.map(|edits| (objects, edits))
+        let mut draft = Draft::new(&namespace, objects.all.iter().map(|it| &it.object)).with_crds(objects.crd_count);
+        let warnings = if allows_no_match { patch.apply_where_it_matches(&mut draft) } else { patch.apply(&mut draft) };
+        let edits = draft.into_edits();
+        warnings.map(|warnings| (objects, edits, warnings))
     });
     let result = work.await.map_err(|error| EditError::Unavailable(Code::InternalError.failure(error.to_string())))?;
-    result.map_err(|failure| EditError::Rejected(attachment.locate(failure)))
+    let (objects, edits, warnings) = result.map_err(|failure| EditError::Rejected(attachment.locate(failure)))?;
+    warnings.iter().for_each(|it| release.env.caution(format!("{}: {it}", attachment.name)));
+    Ok((objects, edits))
 }

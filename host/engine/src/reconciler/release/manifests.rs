@@ -26,7 +26,7 @@ use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::environment::offline::OfflineRelease;
 use crate::reconciler::environment::seed::Seed;
 use crate::reconciler::gate::permissions;
-use crate::reconciler::hooks::after_render::{EditError, RenderInput};
+use crate::reconciler::hooks::after_render::{EditError, Editable, RenderInput};
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::provisional::RenderedValues;
 use crate::reconciler::package::values::{mark_generated, recorded_values};
@@ -262,8 +262,15 @@ impl ReleaseRenderer<'_> {
                 now_unix_ms: at.now_unix_ms,
                 seed: self.identity.after_render_seed.as_deref().unwrap_or_default(),
             };
-            match Box::pin(after_render::apply(self.release, &steps, &input, made.objects)).await {
-                Ok(edited) => (made.objects, made.changes) = edited,
+            // A module has applied its CRDs before its first hook.
+            let crds = if self.release.env.id.is_module() { Vec::new() } else { std::mem::take(&mut made.definitions) };
+            match Box::pin(after_render::apply(self.release, &steps, &input, Editable::new(crds, made.objects))).await {
+                Ok((edited, changes)) => {
+                    let (crds, objects) = edited.split();
+                    made.definitions.extend(crds);
+                    made.objects = objects;
+                    made.changes = changes;
+                }
                 Err(EditError::Rejected(failure)) => return Ok(Err(failure)),
                 Err(EditError::Unavailable(failure)) => return Err(failure),
             }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use barbless_cluster::Record;
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::approval::APPROVAL_REQUIRED;
-use barbless_domain::attachment::draft::{Change, with_edits};
+use barbless_domain::attachment::draft::{Change, edits_of, with_edits};
 use barbless_domain::event::{Answer, Failure, Released, Rendered};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule, guarded_writes};
 use barbless_domain::hook::Stage;
@@ -117,10 +117,18 @@ impl Planned {
             self.plan.definitions.iter().filter(|it| it.target.gvk.is_definition() && !release.env.id.is_module())
         {
             let live = Box::pin(release.env.cluster.get(&definition.target)).await.map_err(cluster_failure)?;
+            let ObjectRef { gvk, name, .. } = &definition.target;
+            let edits = Vec::from_iter(edits_of(&self.changes, &gvk.kind, name));
             if live.is_some() && is_create_only(&definition.object) {
+                for edit in edits {
+                    release.env.caution(format!(
+                        "{edit} of the CRD {name}, but the CRD policy Create leaves one that exists unchanged"
+                    ));
+                }
                 continue;
             }
-            let dropped = schema_fields::replace(&mut identity.own_definitions, live.as_ref(), &definition.object);
+            let replace = if edits.is_empty() { schema_fields::replace } else { schema_fields::replace_edited };
+            let dropped = replace(&mut identity.own_definitions, live.as_ref(), &definition.object);
             if let Some(live) = live.filter(|_| !dropped.is_empty()) {
                 let uid = live["metadata"]["uid"].as_str().unwrap_or_default().to_owned();
                 at_risk.narrowed.insert(definition.target.clone(), (uid, dropped));

@@ -7,11 +7,13 @@
 //! Nothing is looked at unless the run said something, and a text is searched for only if its first bytes occur there.
 
 use std::collections::BTreeSet;
+use std::io::{BufReader, Read};
 
-use barbless_domain::external::{Exchange, Request, Response};
+use barbless_domain::external::{Exchange, HTTP_RESPONSE_BYTES, Request, Response};
 use barbless_domain::hook::{HookDeclaration, Trigger};
 use barbless_domain::operation::Action;
 use barbless_domain::run::{LogLine, RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
+use flate2::read::{GzDecoder, ZlibDecoder};
 use serde_json::Value;
 
 use super::{CUT, LEARNT_BYTES_MIN, LEARNT_MAX, Place, Secrets, forms, patterns, places};
@@ -168,12 +170,20 @@ pub fn told_of_responses(exchanges: &[Exchange], said: &RunOutput) -> Vec<String
             credentials.filter_map(|(_, value)| value.rsplit(' ').next()).for_each(|token| search.offer(token));
         }
         if let Response::Http(response) = &exchange.response
-            && let Ok(document) = serde_json::from_slice::<Value>(&response.body)
+            && let Some(document) = document_of(&response.body)
         {
             Place::SecretNames.read(&document, &mut |text| search.offer(text));
         }
     }
     search.found.into_iter().take(LEARNT_MAX).collect()
+}
+
+/// The JSON in the body of a response, which a hook may have decompressed.
+fn document_of(body: &[u8]) -> Option<Value> {
+    let decoded =
+        |decoder: &mut dyn Read| serde_json::from_reader(BufReader::new(decoder.take(HTTP_RESPONSE_BYTES as u64))).ok();
+    let plain = serde_json::from_slice(body).ok();
+    plain.or_else(|| decoded(&mut GzDecoder::new(body))).or_else(|| decoded(&mut ZlibDecoder::new(body)))
 }
 
 struct Search<'a> {

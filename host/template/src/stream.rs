@@ -1,0 +1,43 @@
+//! Internal. Reads and writes streams of manifests with the rules of go-yaml.
+
+use serde_json::Value as Json;
+
+use crate::{Error, Limit, Limits, Manifest, value::Value, yaml};
+
+/// The objects of a YAML stream, in order.
+///
+/// # Errors
+/// If a document is not a YAML map, or is too large.
+pub fn read(source: &str, text: &str) -> Result<Vec<Manifest>, Error> {
+    let mut manifests = Vec::new();
+    let mut line = 1;
+    for text in documents(text) {
+        let invalid =
+            |inner: usize, message: String| Error { line: line + inner.max(1) - 1, ..Error::chart(source, message) };
+        match yaml::read(text, Limits::default().document_nodes).map_err(|it| invalid(it.line, it.message))? {
+            Json::Null => {}
+            object @ Json::Object(_) => {
+                let text = text.strip_prefix("---").unwrap_or(text).trim().to_owned();
+                manifests.push(Manifest { source: source.to_owned(), line, object, text });
+            }
+            _ => return Err(invalid(1, "the document is not a map".to_owned())),
+        }
+        line += text.matches('\n').count();
+    }
+    Ok(manifests)
+}
+
+/// Unlike the output of a template, a document keeps the white space at its end, which can be part of a block scalar.
+fn documents(text: &str) -> impl Iterator<Item = &str> {
+    let is_marker = |start: &usize| text[start + 3..].chars().next().is_none_or(char::is_whitespace);
+    let ends = text.match_indices("\n---").map(|(at, _)| at + 1).filter(is_marker).chain([text.len()]);
+    ends.scan(0, |start, end| Some(&text[std::mem::replace(start, end)..end]))
+}
+
+/// One document, with a final line break.
+///
+/// # Errors
+/// If it is too large.
+pub fn write(object: &Json) -> Result<String, Error> {
+    yaml::pretty(&Value::from_json_with(object, Value::typed)).map_err(|_| Error::limit("output", Limit::Document))
+}
