@@ -164,7 +164,8 @@ async fn a_webhook_gets_a_certificate_that_survives_a_restart() {
 async fn a_certificate_follows_the_name_of_its_service() {
     let (env, _operator) = super::values::start(&json!([]), "").await;
     let spec = |service: &str| {
-        let mut certificate = extension("webhook-certificate", json!({"service": service, "secretName": "tls"}));
+        let mut certificate =
+            extension("webhook-certificate", json!({"service": service, "secretName": "tls", "optional": true}));
         certificate["permissions"] = json!([]);
         json!({"extensions": [certificate], "settings": {"text": service}})
     };
@@ -181,4 +182,32 @@ async fn a_certificate_follows_the_name_of_its_service() {
     assert!(String::from_utf8_lossy(&der).contains(&format!("corrected.{}.svc", env.api.namespace())), "{pem}");
     assert_ne!(second["tls.key"], first["tls.key"]);
     assert_eq!(second["ca.crt"], first["ca.crt"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_workload_restarts_once_for_new_data_and_never_for_the_same() {
+    let read = json!([permission("", "ConfigMap", &["watch"])]);
+    let mut server = deployment("server").0;
+    server["spec"]["template"]["spec"]["containers"][0]["envFrom"] =
+        json!([{"configMapRef": {"name": "flags"}}, {"configMapRef": {"name": "web-config"}}]);
+    let (env, operator) = start(&read, "", &server).await;
+    let flags = json!({"metadata": {"name": "flags"}, "data": {"a": "1"}});
+    env.send("POST", "api/v1", "configmaps", &flags).await.unwrap();
+    let objects = ["flags", "web-config"].map(|name| json!({"kind": "ConfigMap", "name": name}));
+    create(&env, permitted("restart-on-change", json!({"objects": objects}), &read)).await;
+    env.ready("web").await;
+    let template = async || env.object("apps/v1", "Deployment", "server").await["spec"]["template"].take();
+    let first = template().await;
+
+    env.send("DELETE", "api/v1", "configmaps/flags", &json!({})).await.unwrap();
+    env.send("POST", "api/v1", "configmaps", &flags).await.unwrap();
+    let operator = restart(&env, operator).await;
+    assert_eq!((revision(&env).await, &template().await), (1, &first));
+
+    env.change("web", json!({"settings": {"text": "new"}})).await;
+    env.shows("web", "word", "new".into()).await;
+    env.ready("web").await;
+    let _operator = restart(&env, operator).await;
+    assert_eq!(revision(&env).await, 2);
+    assert_ne!(template().await, first);
 }

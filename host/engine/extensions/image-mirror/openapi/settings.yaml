@@ -6,3 +6,4 @@ properties:
     type: object
     minProperties: 1
     additionalProperties: {type: string, minLength: 1}
+  optional: {type: boolean, default: false, description: Do not fail if no image has a mirrored prefix.}

@@ -3,6 +3,14 @@ import { get } from "barbless/cluster";
 
 interface Settings {
   objects: { kind: "Secret" | "ConfigMap"; name: string }[];
+  optional: boolean;
+}
+
+/** What the values keep of an object in the cluster. */
+interface Observed {
+  /** Its first UID. With it in the digest, readers of the annotation cannot test guesses at the data. */
+  salt?: string;
+  digest: string;
 }
 
 const WORKLOADS = ["Deployment", "StatefulSet", "DaemonSet"];
@@ -12,9 +20,8 @@ const REFERENCES = { Secret: ["secret", "secretRef", "secretKeyRef"], ConfigMap:
 
 const pointerOf = ({ kind, name }: Settings["objects"][number]) => `/restartOnChange/${kind}.${name}`;
 
-/** With the UID in it, readers of the annotation cannot test guesses at the data. */
-async function digestOf(object: KubernetesObject): Promise<string> {
-  const bytes = new TextEncoder().encode(JSON.stringify([object.metadata.uid, object.data, object.binaryData]));
+async function digestOf(...parts: unknown[]): Promise<string> {
+  const bytes = new TextEncoder().encode(JSON.stringify(parts));
   const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
   return Array.from(digest.slice(0, 8), (it) => it.toString(16).padStart(2, "0")).join("");
 }
@@ -28,16 +35,35 @@ hook<Settings>("observe", { beforeHelm: 10, schedule: [{ name: "refresh", cronta
   for (const watched of ctx.settings.objects) {
     const object = get({ apiVersion: "v1", ...watched });
     // New Pods could not start without the object, so its deletion restarts nothing.
-    if (object) ctx.values.set(pointerOf(watched), { digest: await digestOf(object) });
+    if (!object) continue;
+    const salt = ctx.values.get<Observed>(pointerOf(watched))?.salt ?? object.metadata.uid;
+    ctx.values.set(pointerOf(watched), { salt, digest: await digestOf(salt, object.data, object.binaryData) });
   }
 });
 
-hook<Settings>("annotate", { afterRender: 10 }, (ctx) => {
-  for (const { apiVersion, kind, metadata, spec } of ctx.rendered().filter((it) => WORKLOADS.includes(it.kind))) {
-    const used = ctx.settings.objects.filter((it) => refersTo(spec, REFERENCES[it.kind], it.name));
-    const digests = used.map((it) => ctx.values.get<string>(`${pointerOf(it)}/digest`)).filter(Boolean);
-    if (digests.length === 0) continue;
-    const patch = { spec: { template: { metadata: { annotations: { [ANNOTATION]: digests.join() } } } } };
-    ctx.patches.mergePatch({ apiVersion, kind, name: metadata.name, namespace: metadata.namespace }, patch);
+/** Nothing if something else fills the object, or if it has a secret that this extension may not read. */
+function dataOf(rendered?: KubernetesObject): unknown[] | undefined {
+  const data = [rendered?.data, rendered?.binaryData, rendered?.stringData];
+  return data.some((it) => Object.values(it ?? {}).some(Boolean)) && !/\(redacted:\d+\)/.test(JSON.stringify(data)) ? data : undefined;
+}
+
+hook<Settings>("annotate", { afterRender: 10 }, async (ctx) => {
+  const local = ctx.rendered().filter((it) => (it.metadata.namespace || ctx.instance.namespace) === ctx.instance.namespace);
+  // It is the same in each render of a release.
+  const salt = crypto.randomUUID();
+  const digests = new Map<KubernetesObject, string[]>();
+  for (const watched of ctx.settings.objects) {
+    const { kind, name } = watched;
+    const users = local.filter((it) => WORKLOADS.includes(it.kind) && refersTo(it.spec, REFERENCES[kind], name));
+    if (users.length === 0 && !ctx.settings.optional) {
+      throw new Error(`no Deployment, StatefulSet or DaemonSet uses ${kind} ${name}; correct its name, or set \`optional: true\``);
+    }
+    // What the release itself writes restarts its workloads in the same revision.
+    const data = dataOf(local.find((it) => it.kind === kind && it.metadata.name === name));
+    const digest = data ? await digestOf(kind === "Secret" && salt, data) : ctx.values.get<Observed>(pointerOf(watched))?.digest;
+    if (digest) users.forEach((user) => digests.set(user, [...(digests.get(user) ?? []), digest]));
+  }
+  for (const [workload, all] of digests) {
+    ctx.patches.mergePatch(workload, { spec: { template: { metadata: { annotations: { [ANNOTATION]: all.join() } } } } });
   }
 });

@@ -10,3 +10,4 @@ properties:
       properties:
         kind: {type: string, enum: [Secret, ConfigMap]}
         name: {type: string}
+  optional: {type: boolean, default: false, description: Do not fail if no workload uses one of the objects.}

@@ -1,4 +1,5 @@
 import { type ObjectRef, hook } from "barbless";
+import { decode } from "barbless/base64";
 import { get } from "barbless/cluster";
 
 interface Source extends ObjectRef {
@@ -11,7 +12,7 @@ function read(source: Source): unknown {
   const keys = source.field.split("/").slice(1).map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"));
   const value = keys.reduce<unknown>((node, key) => (node as Record<string, unknown> | undefined)?.[key], get(source)) ?? undefined;
   if (source.kind !== "Secret" || keys[0] !== "data" || typeof value !== "string") return value;
-  return new TextDecoder().decode(Uint8Array.from(atob(value), (it) => it.charCodeAt(0)));
+  return decode(value);
 }
 
 hook<{ values: Source[] }>("read", { beforeHelm: 10, schedule: [{ name: "refresh", crontab: "@every 1m" }] }, (ctx) => {

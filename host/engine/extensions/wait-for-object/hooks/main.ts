@@ -24,9 +24,13 @@ function obstacle(awaited: Awaited): string | undefined {
   const object = find(awaited);
   if (!object || object.metadata.deletionTimestamp) return "does not exist";
   if (!awaited.condition) return undefined;
-  const condition = object.status?.conditions?.find((it) => it.type === awaited.condition);
+  // As in `kubectl wait`, case does not matter, and the status can follow `=`.
+  const [type, status = "true"] = awaited.condition.toLowerCase().split("=");
+  const conditions = object.status?.conditions ?? [];
+  const condition = conditions.find((it) => it.type.toLowerCase() === type);
+  if (!condition && conditions.length > 0) return `is not ${awaited.condition}; its conditions are ${conditions.map((it) => it.type).join(", ")}`;
   const observed = condition?.observedGeneration ?? object.status?.observedGeneration ?? Infinity;
-  return condition?.status === "True" && observed >= (object.metadata.generation ?? 0) ? undefined : `is not ${awaited.condition}`;
+  return String(condition?.status).toLowerCase() === status && observed >= (object.metadata.generation ?? 0) ? undefined : `is not ${awaited.condition}`;
 }
 
 hook<{ objects: Awaited[] }>("wait", { beforeHelm: 10 }, (ctx) => {

@@ -4,11 +4,17 @@ import { type Issued, ensure } from "barbless/certificates";
 interface Settings {
   service: string;
   secretName: string;
+  certName: string;
+  keyName: string;
+  caName: string;
+  secretType?: string;
+  optional: boolean;
 }
 
 interface ClientConfig {
   service?: { name?: string; namespace?: string };
   caBundle?: string;
+  insecureSkipTLSVerify?: boolean;
 }
 
 /** The fields in which webhook configurations, CRDs and APIServices name a Service. */
@@ -28,14 +34,32 @@ hook<Settings>("issue", { beforeHelm: 10, schedule: [{ name: "renew", crontab: "
 hook<Settings>("inject", { afterRender: 10 }, (ctx) => {
   const issued = ctx.values.get<Issued>(pointerOf(ctx.settings));
   if (!issued) throw new Error("the certificate has not been issued");
-  const data = { "tls.crt": btoa(issued.leaf.certificate), "tls.key": btoa(issued.leaf.key), "ca.crt": btoa(issued.caBundle) };
-  ctx.patches.createOrUpdate({ apiVersion: "v1", kind: "Secret", metadata: { name: ctx.settings.secretName }, type: "kubernetes.io/tls", data });
-  for (const object of ctx.rendered()) {
+  const { service, secretName, certName, keyName, caName, optional } = ctx.settings;
+  const data = { [certName]: btoa(issued.leaf.certificate), [keyName]: btoa(issued.leaf.key), [caName]: btoa(issued.caBundle) };
+  if (Object.keys(data).length < 3) throw new Error("certName, keyName and caName must differ");
+  const type = ctx.settings.secretType ?? (certName === "tls.crt" && keyName === "tls.key" ? "kubernetes.io/tls" : "Opaque");
+  const objects = ctx.rendered();
+  ctx.patches.createOrUpdate({ apiVersion: "v1", kind: "Secret", metadata: { name: secretName }, type, data });
+  let hasCaller = false;
+  for (const object of objects) {
     const { webhooks, spec } = object as Caller;
     const hooks = object.kind.endsWith("WebhookConfiguration") ? (webhooks ?? []) : [];
     const all = [...hooks.map((it) => it.clientConfig), spec?.conversion?.webhook?.clientConfig, object.kind === "APIService" ? spec : undefined];
-    const own = all.filter((it): it is ClientConfig => it?.service?.name === ctx.settings.service && it.service.namespace === ctx.instance.namespace);
-    for (const config of own) config.caBundle = data["ca.crt"];
+    const own = all.filter((it): it is ClientConfig => it?.service?.name === service && it.service.namespace === ctx.instance.namespace);
+    for (const config of own) {
+      config.caBundle = data[caName];
+      // The API server rejects an APIService that has both.
+      if (config.insecureSkipTLSVerify) delete config.insecureSkipTLSVerify;
+    }
     if (own.length > 0) ctx.patches.createOrUpdate(object);
+    hasCaller ||= own.length > 0;
   }
+  if (optional) return;
+  const services = objects.filter((it) => it.kind === "Service").map((it) => it.metadata.name);
+  if (!hasCaller && !services.includes(service)) {
+    throw new Error(`the release neither has nor names the Service ${service}; correct it, or set \`optional: true\`; its Services: ${services.join(", ") || "none"}`);
+  }
+  if (!hasCaller) ctx.log.warn(`no webhook, CRD or APIService of the templates names the Service ${service}, so no caBundle is set`);
+  const isUsed = objects.some((it) => it.kind !== "CustomResourceDefinition" && JSON.stringify(it.spec ?? {}).includes(secretName));
+  if (!isUsed) ctx.log.warn(`no workload names the Secret ${secretName}`);
 });
