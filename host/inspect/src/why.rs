@@ -4,6 +4,7 @@
 
 use barbless_cluster::Cluster;
 use barbless_cluster::crd::{Condition, RecentRun};
+use barbless_domain::attachment;
 use barbless_domain::attachment::draft::edits_of;
 use barbless_domain::reason::Code;
 use barbless_engine::documents::{CauseLink, Diagnosis, Status, Suggestion};
@@ -168,6 +169,21 @@ fn worst_path(nodes: &[Node]) -> Vec<&Node> {
     paths.min_by_key(|(weight, _)| std::cmp::Reverse(*weight)).map(|(_, path)| path).unwrap_or_default()
 }
 
+/// A status has the cause of a failed load or render only as text.
+fn names_own_attachment(message: &str) -> bool {
+    let named = |subject: &str| Some(message.split_once(subject)?.1.split_once("': ")?.0);
+    let name = named("attachment '").or_else(|| attachment::owner(named("hook '")?));
+    name.is_some_and(|it| !attachment::is_required(it))
+}
+
+fn edit_command(status: &Status) -> String {
+    let name = &status.summary.name;
+    match &status.summary.namespace {
+        Some(namespace) => format!("kubectl edit applications.deckhouse.io {name} -n {namespace}"),
+        None => format!("kubectl edit moduleconfigs.deckhouse.io {name}"),
+    }
+}
+
 /// The parts of a diagnosis that its checks add to.
 #[derive(Default)]
 struct Findings {
@@ -210,8 +226,7 @@ impl Findings {
         if reason == Code::DependencyNotReady {
             self.suggest(format!("barbless why {}", quoted(dependency)), "the dependency that it waits for");
         } else {
-            let (name, namespace) = (&status.summary.name, status.summary.namespace.as_deref().unwrap_or_default());
-            self.suggest(format!("kubectl edit applications.deckhouse.io {name} -n {namespace}"), "fix spec.dependsOn");
+            self.suggest(edit_command(status), "fix spec.dependsOn");
         }
     }
 
@@ -234,7 +249,16 @@ impl Findings {
         }
         self.causes.push(chain);
         self.suggest(format!("barbless retry {application}"), "retry now");
-        self.suggest(format!("barbless skip {application} {name}"), "skip the hook");
+        match attachment::owner(hook) {
+            None => self.suggest(format!("barbless skip {application} {name}"), "skip the hook"),
+            Some(_) if status.summary.deleted.is_some() => {
+                self.suggest(format!("barbless skip {application} --delete-hooks"), "skip all delete hooks")
+            }
+            Some(owner) if attachment::is_required(owner) => {
+                self.notes.push(format!("only an administrator can change '{owner}', in the operator's configuration"))
+            }
+            Some(_) => self.suggest(edit_command(status), "correct or remove the attachment"),
+        }
     }
 
     fn objects(&mut self, path: &[&Node]) {
@@ -272,11 +296,7 @@ impl Findings {
 
     fn conditions(&mut self, status: &Status) {
         let application = self.application.clone();
-        let name = &status.summary.name;
-        let edit = match &status.summary.namespace {
-            Some(namespace) => format!("kubectl edit applications.deckhouse.io {name} -n {namespace}"),
-            None => format!("kubectl edit moduleconfigs.deckhouse.io {name}"),
-        };
+        let edit = edit_command(status);
         let mut reasons = std::collections::BTreeSet::new();
         for condition in status.conditions.iter().flatten() {
             let [kind, reason, message] = [&condition.kind, &condition.reason, &condition.message].map(String::as_str);
@@ -293,6 +313,10 @@ impl Findings {
                 }
                 (_, Some(Code::AwaitingApproval)) => {
                     (format!("barbless approve {application}"), "review the permissions and the plan")
+                }
+                _ if names_own_attachment(message) && self.next.iter().any(|it| it.command == edit) => continue,
+                _ if names_own_attachment(message) && status.summary.deleted.is_none() => {
+                    (edit.clone(), "correct or remove the attachment")
                 }
                 (_, Some(Code::DownloadFailed)) => {
                     ("kubectl get packagerepositories,applicationpackageversions".to_owned(), "the available versions")

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use barbless_domain::attachment;
 use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use barbless_engine::documents::AnnotationChange;
 use barbless_engine::report::Report;
@@ -34,6 +35,9 @@ pub(crate) async fn retry(session: &Session, scope: &Scope) -> Result<Annotation
 }
 
 pub(crate) async fn skip(session: &Session, scope: &Scope, skip: &Skip) -> Result<AnnotationChange, Report> {
+    if let Some(hook) = skip.hooks.iter().find(|it| attachment::owner(it).is_some() && !skip.undo) {
+        return Err(attachment::not_skippable(hook).into());
+    }
     Box::pin(confirm_hooks(session, scope, skip)).await?;
     annotate(session, scope, |requests| skips(skip, requests)).await
 }
