@@ -180,6 +180,7 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
     if args.dry_run {
         return Ok(());
     }
+    plan.require_granted_hooks()?;
     let plan_again = async |current: &Release| local.plan(session, args, current).await;
     Box::pin(confirm(session, args, release, &plan.scope, plan_again)).await?;
     let application = installed::application(release);

@@ -63,6 +63,14 @@ impl UninstallPlan {
         Self { review: None, scope, is_complete: false }
     }
 
+    /// Without an operator, a hook that fails after the objects are deleted cannot run again.
+    pub(super) fn require_granted_hooks(&self) -> Result<(), Report> {
+        let mut problems = self.review.iter().flat_map(|it| &it.document.problems);
+        let Some(denial) = problems.find(|it| it.reason == Code::NotGranted.as_str()) else { return Ok(()) };
+        let failure = Code::NotGranted.failure(format!("{}; nothing was deleted", denial.message));
+        Err(failure.hint("upgrade the release with that permission, or skip all delete hooks with --no-hooks").into())
+    }
+
     pub(super) fn show(&self, args: &Uninstall) -> Result<(), Report> {
         self.review.as_ref().map_or(Ok(()), |it| output::print(&plan::text::print_for(it, args.dry_run)))
     }
