@@ -1,5 +1,6 @@
 # Turns the output of `cargo tree --prefix depth --format '|{p}|{l}|{r}|'` into a CycloneDX document. The first tree is the
 # program, and any further trees become its dependencies. $locks is the text of the lock files.
+# $npm has the package-lock.json of the JavaScript interpreter, whose libraries are embedded.
 # https://cyclonedx.org/docs/1.5/json/
 
 def id: "\(.name)@\(.version)";
@@ -18,6 +19,11 @@ def id: "\(.name)@\(.version)";
       else {purl: "pkg:cargo/\(.name)@\(.version | @uri)", hashes: [{alg: "SHA-256", content: $checksums[id]}]}
       end;
 
+def npm_components: [$npm[].packages | to_entries[] | select(.key != "" and (.value.dev | not))
+    | (.key | sub(".*node_modules/"; "")) as $name | .value
+    | "pkg:npm/\($name | sub("@"; "%40"))@\(.version)" as $purl
+    | {type: "library", "bom-ref": $purl, $name, version, licenses: [{expression: .license}], $purl}];
+
 [inputs | select(. != "") | split("|") | (.[1] | split(" ")) as [$name, $version]
     | {depth: (.[0] | tonumber), $name, version: ($version | ltrimstr("v")), license: .[2], repository: .[3]}]
 | .[0] as $program
@@ -26,6 +32,7 @@ def id: "\(.name)@\(.version)";
     (if $crate.depth == 0 then $program | id else .path[$crate.depth - 1] end) as $parent
     | .edges[$parent] += [$crate | id]
     | .path = .path[:$crate.depth] + [$crate | id]) | .edges) as $edges
+| ($edges | .[$program | id] += (npm_components | map(."bom-ref"))) as $edges
 | {
     bomFormat: "CycloneDX",
     specVersion: "1.5",
@@ -35,6 +42,6 @@ def id: "\(.name)@\(.version)";
         component: ($program | component | .type = "application"),
         properties: [{name: "cdx:rustc:sbom:target:triple", value: $target}]
     },
-    components: ($crates | map(component)),
+    components: (($crates | map(component)) + npm_components),
     dependencies: [$program, $crates[] | {ref: id, dependsOn: ($edges[id] // [] | unique)}]
 }

@@ -1,0 +1,10 @@
+# The post-renderer plugin for Helm 4. It runs the program `barbless` from PATH.
+apiVersion: v1
+type: postrenderer/v1
+name: barbless
+version: 0.1.3
+runtime: subprocess
+runtimeConfig:
+  platformCommand:
+    - command: sh
+      args: ["${HELM_PLUGIN_DIR}/run"]
