@@ -14,6 +14,7 @@ mod go;
 mod go_bindings;
 mod javascript;
 mod native;
+mod node_parity;
 mod python;
 mod readmes;
 mod requests;

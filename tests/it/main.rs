@@ -33,6 +33,7 @@ mod release;
 mod restart;
 mod runs;
 mod safety;
+mod scripts;
 mod std_crates;
 mod support;
 mod targets;

@@ -1,10 +1,12 @@
 //! Patches, inline hooks and extensions in the operator. See `docs/reference/attachments.md`.
 
 mod actions;
+mod advice;
 mod backup_example;
 mod budget;
 mod commands;
 mod copied_secrets;
+mod crds;
 mod extensions;
 mod interruptions;
 mod logged_values;

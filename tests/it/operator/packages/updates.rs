@@ -150,6 +150,37 @@ async fn an_automatic_rollback_keeps_a_pvc_that_only_the_failed_version_has() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn attachments_for_the_failed_version_do_not_block_an_automatic_rollback() {
+    let env = OperatorEnv::new().await;
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "attachments": "Allowed"}]));
+    let failing = plain("shop", "2.0.0", "")
+        .with("templates/extra.yaml", &config_map("extra").0.to_string())
+        .with("templates/check.yaml", &job("check").hook("post-upgrade").run("fail").0.to_string());
+    env.publish(&plain("shop", "1.0.0", ""));
+    env.publish(&failing);
+    env.install("a", "shop", json!({})).await;
+    env.change("a", json!({"autoRollback": {"enabled": true}})).await;
+    let _operator = env.operator(&[]).await;
+    runs(&env, "1.0.0").await;
+    let script = "import { hook } from 'barbless'; hook('a', { afterRender: 1 }, (ctx) => {
+        for (const name of ['extra', 'a-config']) ctx.edit({ name }, (it) => { it.data = { ...it.data, edited: 'yes' }; });
+    });";
+    let mirrors = json!({"mirrors": {"docker.io": "mirror.example.com"}});
+    let spec = json!({
+        "packageVersion": "2.0.0",
+        "patches": [{"target": {"name": "extra"}, "patch": "data: {patched: 'yes'}"}],
+        "hooks": [{"name": "edit", "script": script}],
+        "extensions": [{"packageName": "image-mirror", "packageVersion": "1.0.0", "settings": mirrors}],
+    });
+    env.change("a", spec).await;
+
+    env.wait_for_application("a", "rolled back", |it| condition(it, "RequestsAccepted") == "False/UpgradeRolledBack")
+        .await;
+    runs(&env, "1.0.0").await;
+    assert_eq!(env.config_map("a-config").await["data"]["edited"], "yes");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_that_turns_degraded_is_rolled_back_until_the_spec_changes() {
     let env = OperatorEnv::new().await;
     env.publish(&plain("shop", "1.0.0", ""));

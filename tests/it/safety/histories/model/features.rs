@@ -81,6 +81,7 @@ const OTHER_COMMANDS: &[&str] = &[
     "package",
     "permissions",
     "plan",
+    "post-render",
     "queue",
     "render",
     "replay",
@@ -90,6 +91,7 @@ const OTHER_COMMANDS: &[&str] = &[
     "status",
     "test",
     "tree",
+    "types",
     "why",
 ];
 

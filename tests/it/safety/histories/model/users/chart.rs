@@ -70,6 +70,15 @@ hook("note", { actions: [{ name: "note", parameters: { type: "object", propertie
   ctx.patches.create(object("noted", ctx.action().parameters));
 });"#;
 
+/// It requests its permission itself, imports a file, and edits a rendered object and the CRD of `crds/`.
+const EDIT_SCRIPT: &str = r#"import { hook, requestPermissions } from "barbless";
+import { text } from "./lib/text.js";
+requestPermissions([{ apiGroups: ["apiextensions.k8s.io"], kinds: ["CustomResourceDefinition"], verbs: ["apply"], cluster: true }]);
+hook("edit", { afterRender: 0 }, (ctx) => {
+  ctx.edit({ kind: "ConfigMap", name: "config" }, (config) => { config.data.edited = text; });
+  ctx.edit("CustomResourceDefinition", (crd) => { crd.spec.versions[0].schema.openAPIV3Schema.title = text; });
+});"#;
+
 const NOTES: &str = "Log in with {{ (.Values.account).login }} or {{ .Values.apiKey }}.";
 const VALUES: &str = "word: none, apiKey: none, mode: normal, dsn: none, region: none, shared: true";
 const FIRST_VALUES_SCHEMA: &str = "
@@ -245,9 +254,10 @@ impl Extension {
             Self::RestartOnChange => reading("restart-on-change", objects(SOURCE)),
             Self::WaitForObject => reading("wait-for-object", objects(AWAITED)),
             Self::ImageMirror => extension("image-mirror", &json!({"mirrors": {"example.com": "mirror.example.com"}})),
-            Self::WebhookCertificate => {
-                extension("webhook-certificate", &json!({"service": "web", "secretName": "certificate"}))
-            }
+            Self::WebhookCertificate => extension(
+                "webhook-certificate",
+                &json!({"service": "web", "secretName": "certificate", "optional": true}),
+            ),
             Self::ResizeVolumes => resize("db", "2Gi"),
         }
     }
@@ -307,6 +317,7 @@ pub(super) struct Desired {
     pub(super) has_revision_hooks: bool,
     /// Whether the chart has a `pre-upgrade` hook that fails.
     pub(super) fails: bool,
+    /// Whether a patch and [`EDIT_SCRIPT`] are attached.
     pub(super) has_patch: bool,
     pub(super) extensions: BTreeSet<Extension>,
     /// How often the ConfigMap [`SOURCE`] was edited.
@@ -382,7 +393,11 @@ impl Desired {
             let permission = json!({"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["watch", "create", "patch"]});
             json!({"name": "revisions", "script": REVISION_SCRIPT, "permissions": [permission]})
         });
-        let hooks = Vec::from_iter([password, mode, cleanup, revisions].into_iter().flatten());
+        let editor = self.has_patch.then(|| {
+            let imports = json!({"lib/text.js": "export const text = 'imported';"});
+            json!({"name": "editor", "script": EDIT_SCRIPT, "fileName": "editor.js", "imports": imports})
+        });
+        let hooks = Vec::from_iter([password, mode, cleanup, revisions, editor].into_iter().flatten());
         let resizes = matches!(self.mistake, Some(Mistake::ResizeWithBadPatch | Mistake::ResizeNeighbour));
         let is_replaced = |it: &&Extension| resizes && **it == Extension::ResizeVolumes;
         let mut extensions = Vec::from_iter(self.extensions.iter().filter(|it| !is_replaced(it)).map(|it| it.entry()));
@@ -447,6 +462,7 @@ impl Desired {
             "realm": if self.version == 2 { "main" } else { "none" },
             "note": if self.has_edited_note { "edited" } else { "rendered" },
             "reviewed": self.has_patch.then_some("text"),
+            "edited": self.has_patch.then_some("imported"),
             "unreviewed": null,
         });
         let web = json!({
@@ -457,13 +473,17 @@ impl Desired {
         let generated = json!({"isGenerated": true});
         let of_script = if self.password_script.is_some() { generated.clone() } else { json!({}) };
         let given = |text: &str| json!({"value": BASE64_STANDARD.encode(text)});
+        let mut crd = json!({"description": format!("version {}", self.kept_crd.unwrap_or(self.version))});
+        if self.kept_crd.is_none() {
+            crd["title"] = json!(self.has_patch.then_some("imported"));
+        }
         let mut objects = vec![
             ("config", config),
             ("login", if self.has_given_login { given(GIVEN_LOGIN) } else { of_script.clone() }),
             ("spare", if self.version == 2 { of_script } else { given("unset") }),
             ("token", generated.clone()),
             ("api", json!({"key": BASE64_STANDARD.encode(self.api_key())})),
-            (CRD, json!({"description": format!("version {}", self.kept_crd.unwrap_or(self.version))})),
+            (CRD, crd),
             ("data", json!({"size": "1Gi"})),
             ("web", web),
             ("db", json!({"size": size, "replicas": replicas, "image": database_image})),
