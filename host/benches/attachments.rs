@@ -1,4 +1,4 @@
-//! What inline hooks cost the operator: CPU time for an `afterRender` script, and memory for many different scripts.
+//! What inline hooks cost: the first script of a process, CPU time for an `afterRender` script, and memory for many scripts.
 //!
 //! `cargo bench --bench attachments -- --help`; `docs/reference/benchmarks.md` has the method. Needs Linux.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a benchmark that meets something unexpected ends")]
@@ -7,6 +7,8 @@
 
 #[path = "operator/applications.rs"]
 mod applications;
+#[path = "attachments/commands.rs"]
+mod commands;
 #[path = "../../tests/it/support/envtest.rs"]
 mod envtest;
 #[path = "operator/process.rs"]
@@ -61,6 +63,9 @@ struct Arguments {
     /// Applications whose memory is measured; 0 leaves that out.
     #[arg(long, default_value_t = 1000)]
     applications: usize,
+    /// Measure only the first script of a process, and `post-render`. Needs kubectl.
+    #[arg(long)]
+    start: bool,
     /// Cargo gives it.
     #[arg(long, hide = true)]
     bench: bool,
@@ -193,10 +198,24 @@ async fn print_cpu(chart: &Files) {
     }
 }
 
+/// The CPU time of a new operator until its only application is ready, without and with a script.
+async fn print_start() {
+    let small = chart(&[], &json!({"word": "first", "instances": 1}));
+    for (what, hooks) in [("no script", json!([])), ("a script", labelling("true", 0))] {
+        let measure = async |_: &Cluster, operator: &str| cpu_seconds(operator);
+        let seconds = Box::pin(with_operator(&small, vec![json!({"hooks": hooks})], measure)).await;
+        println!("a new operator with {what} takes {seconds:.2} s");
+    }
+}
+
 #[tokio::main]
 async fn main() {
     let arguments = Arguments::parse();
     let (count, plain) = (arguments.applications, chart(&[], &json!({"word": "first", "instances": 100})));
+    if arguments.start {
+        commands::print(&plain);
+        return Box::pin(print_start()).await;
+    }
     Box::pin(print_cpu(&plain)).await;
     if let Some(archive) = &arguments.chart {
         Box::pin(print_cpu(&copies_of(archive, arguments.copies))).await;
