@@ -9,10 +9,7 @@ hooks:
 
       // Edits the rendered objects.
       hook("label", { afterRender: 10 }, (ctx) => {
-        for (const object of ctx.rendered()) {
-          object.metadata.labels = { ...object.metadata.labels, team: "shop" };
-          ctx.patches.createOrUpdate(object);
-        }
+        ctx.edit({}, (object) => { object.metadata.labels = { ...object.metadata.labels, team: "shop" }; });
       });
 
   - name: untrusted
