@@ -1,5 +1,6 @@
 //! Internal. Reads and writes streams of manifests with the rules of go-yaml.
 
+use saphyr_parser::{Event, Parser};
 use serde_json::Value as Json;
 
 use crate::{Error, Limit, Limits, Manifest, value::Value, yaml};
@@ -7,14 +8,21 @@ use crate::{Error, Limit, Limits, Manifest, value::Value, yaml};
 /// The objects of a YAML stream, in order.
 ///
 /// # Errors
-/// If a document is not a YAML map, or is too large.
+/// If a document is not a YAML map, is too large, or is not separated from the next one.
 pub fn read(source: &str, text: &str) -> Result<Vec<Manifest>, Error> {
     let mut manifests = Vec::new();
     let mut line = 1;
     for text in documents(text) {
         let invalid =
             |inner: usize, message: String| Error { line: line + inner.max(1) - 1, ..Error::chart(source, message) };
-        match yaml::read(text, Limits::default().document_nodes).map_err(|it| invalid(it.line, it.message))? {
+        let value = yaml::read(text, Limits::default().document_nodes).map_err(|it| invalid(it.line, it.message))?;
+        let is_whole = |normalized: &str| unread_line(normalized).is_none();
+        if let Some(inner) =
+            unread_line(text).filter(|_| !barbless_yaml::normalize(text).is_some_and(|it| is_whole(&it)))
+        {
+            return Err(invalid(inner, "text follows the end of the document; put a line `---` before it".to_owned()));
+        }
+        match value {
             Json::Null => {}
             object @ Json::Object(_) => {
                 let text = text.strip_prefix("---").unwrap_or(text).trim().to_owned();
@@ -25,6 +33,19 @@ pub fn read(source: &str, text: &str) -> Result<Vec<Manifest>, Error> {
         line += text.matches('\n').count();
     }
     Ok(manifests)
+}
+
+/// Where text follows the first document. `yaml::read` ignores that text, as go-yaml does, so its objects would be lost.
+fn unread_line(text: &str) -> Option<usize> {
+    let mut has_ended = false;
+    Parser::new_from_str(text).find_map(|event| match event {
+        Err(error) => Some(error.marker().line()),
+        Ok((Event::DocumentStart(..), span)) if has_ended => Some(span.start.line()),
+        Ok((event, _)) => {
+            has_ended |= event == Event::DocumentEnd;
+            None
+        }
+    })
 }
 
 /// Unlike the output of a template, a document keeps the white space at its end, which can be part of a block scalar.

@@ -59,6 +59,27 @@ fn it_refuses_other_bindings_and_bad_input() {
 }
 
 #[test]
+fn no_object_of_the_input_is_dropped() {
+    let line = "barbless post-render --attach none.yaml";
+    for (input, is_valid) in [
+        ("kind: A\n...\n---\nkind: B\n# end\n", true),
+        ("{kind: A}\r\n--- {kind: B}", true),
+        ("{\"kind\": \"A\"}\n{\"kind\": \"B\"}\n", false),
+        ("kind: A\n...\nkind: B\n", false),
+        ("kind: A\r---\rkind: B\r", false),
+        ("  kind: A\nkind: B\n", false),
+    ] {
+        let workspace = Workspace::new(input);
+        workspace.write("none.yaml", "patches: []");
+        if is_valid {
+            assert_eq!(workspace.run(line, 0).objects().len(), 2, "{input}");
+        } else {
+            assert_eq!(workspace.run(line, 2).has("text follows the end of the document").stdout, "", "{input}");
+        }
+    }
+}
+
+#[test]
 fn secrets_and_comments_pass_through_unseen() {
     let secret = "# Source: a.yaml\napiVersion: v1\nkind: Secret\nmetadata: {name: a, namespace: shop}\nstringData:\n  a: |+\n    hunter2-hunter2\n\n---\n";
     let workspace = Workspace::new(secret);
