@@ -176,22 +176,6 @@ fn merge(draft: &mut Draft<'_>, index: usize, patch: &Value) -> Result<(), Failu
     })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_patch_that_is_nested_too_deeply_names_the_limit() {
-        let flow = |depth: usize| format!("{}1{}", "{a: ".repeat(depth), "}".repeat(depth));
-        let block = |depth: usize| (0..depth).map(|level| " ".repeat(level) + "a:\n").collect::<String>();
-        let error = |patch: String| Patch { patch, target: None, optional: false }.parse().err().unwrap();
-        for text in [flow(101), flow(5_000), block(101)] {
-            assert_eq!(error(text), "`patch` is nested more than 100 levels deep");
-        }
-        assert!(error(flow(100)).starts_with("without a `target`"));
-    }
-}
-
 /// Kustomize trims the text of a patch, so a block scalar at its end has no final line break.
 fn documents_of(text: &str) -> Result<Vec<Value>, Vec<Problem>> {
     let text = text.trim_end();
@@ -210,5 +194,21 @@ fn cut_at_marker(value: &mut Value) -> bool {
             length.map(|it| text.truncate(it)).is_some()
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_patch_that_is_nested_too_deeply_names_the_limit() {
+        let flow = |depth: usize| format!("{}1{}", "{a: ".repeat(depth), "}".repeat(depth));
+        let block = |depth: usize| (0..depth).map(|level| " ".repeat(level) + "a:\n").collect::<String>();
+        let error = |patch: String| Patch { patch, target: None, optional: false }.parse().err().unwrap();
+        for text in [flow(101), flow(5_000), block(101)] {
+            assert_eq!(error(text), "`patch` is nested more than 100 levels deep");
+        }
+        assert!(error(flow(100)).starts_with("without a `target`"));
     }
 }
