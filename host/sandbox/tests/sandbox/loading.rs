@@ -220,8 +220,9 @@ fn every_interface_of_the_contract_has_a_policy() {
             }
             functions += interface.functions.len();
             let policy = match name.as_str() {
-                // Stored grants do not name these two.
-                "release" => Some(Interface::Snapshots),
+                // Stored grants do not name these.
+                "release" | "crds" => Some(Interface::Snapshots),
+                "event-loop" => Some(Interface::Http),
                 "outputs" => Some(Interface::Values),
                 other => Interface::parse(other),
             };
