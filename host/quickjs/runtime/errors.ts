@@ -29,8 +29,10 @@ export function trackPromise(promise: Promise<unknown>): void {
   pruneAt = 2 * origins.length + 16;
 }
 
+/** `Error.captureStackTrace` defines an own property. A copy of another error's `stack` has no columns, and is translated already. */
 function ownFrames(error: Error): Frame[] {
-  return parseStack(stackProperty?.get?.call(error) ?? Object.getOwnPropertyDescriptor(error, "stack")?.value);
+  const captured = parseStack(Object.getOwnPropertyDescriptor(error, "stack")?.value).filter((it) => it.position.column > 0);
+  return captured.length > 0 ? captured : parseStack(stackProperty?.get?.call(error));
 }
 
 /** QuickJS gives the position of the last argument that it has evaluated, so each call around that is a candidate. */
