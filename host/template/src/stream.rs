@@ -22,6 +22,10 @@ pub fn read(source: &str, text: &str) -> Result<Vec<Manifest>, Error> {
         {
             return Err(invalid(inner, "text follows the end of the document; put a line `---` before it".to_owned()));
         }
+        // The last of two equal keys wins, so only the second of two objects would remain.
+        if let Some((inner, _)) = text.lines().enumerate().filter(|(_, it)| it.starts_with("kind:")).nth(1) {
+            return Err(invalid(inner + 1, "`kind` is repeated; put a line `---` between two objects".to_owned()));
+        }
         match value {
             Json::Null => {}
             object @ Json::Object(_) => {

@@ -68,13 +68,14 @@ fn no_object_of_the_input_is_dropped() {
         ("kind: A\n...\nkind: B\n", false),
         ("kind: A\r---\rkind: B\r", false),
         ("  kind: A\nkind: B\n", false),
+        ("kind: A\nkind: B\n", false),
     ] {
         let workspace = Workspace::new(input);
         workspace.write("none.yaml", "patches: []");
         if is_valid {
             assert_eq!(workspace.run(line, 0).objects().len(), 2, "{input}");
         } else {
-            assert_eq!(workspace.run(line, 2).has("text follows the end of the document").stdout, "", "{input}");
+            assert_eq!(workspace.run(line, 2).has("put a line `---`").stdout, "", "{input}");
         }
     }
 }
