@@ -250,8 +250,8 @@ impl Page {
         for line in lines {
             self.line(RED, &format!("{indent}  {line}"));
         }
-        if let Some(hint) = &problem.hint {
-            self.line("", &format!("{indent}  help: {hint}"));
+        for (index, line) in problem.hint.iter().flat_map(|it| it.lines()).enumerate() {
+            self.line("", &format!("{indent}  {}{line}", if index == 0 { "help: " } else { "      " }));
         }
     }
 

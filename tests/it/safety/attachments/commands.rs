@@ -50,7 +50,7 @@ async fn an_uninstall_does_not_begin_if_its_last_hook_would_be_denied() {
     run(&env, "install web web --attach clean.js --no-operator --yes", 0).await;
     let uninstall = "uninstall web --no-operator --yes";
     let shown = run(&env, &format!("{uninstall} --package web"), 6).await;
-    assert!(shown.contains("nothing was deleted") && shown.contains("requestPermissions(["), "{shown}");
+    assert!(shown.contains("nothing was deleted") && shown.contains("requestPermissions([\n"), "{shown}");
     run(&env, &format!("{uninstall} --no-hooks"), 0).await;
 }
 
