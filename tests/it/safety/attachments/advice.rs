@@ -29,6 +29,22 @@ async fn start(mode: &str) -> (TestCli, TestOperator) {
     (cli, operator)
 }
 
+/// Makes the user of the commands an approver.
+async fn allow_approving(env: &OperatorEnv) {
+    let namespace = env.api.namespace();
+    let metadata = json!({"name": format!("approver-{namespace}")});
+    let rule = json!({"apiGroups": ["deckhouse.io"], "resources": ["applicationapprovals"], "verbs": ["create"]});
+    let role = json!({"metadata": metadata, "rules": [rule]});
+    let binding = json!({
+        "metadata": metadata,
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": metadata["name"]},
+        "subjects": [{"kind": "ServiceAccount", "name": "user", "namespace": namespace}],
+    });
+    for (plural, object) in [("clusterroles", role), ("clusterrolebindings", binding)] {
+        env.request("POST", &format!("/apis/rbac.authorization.k8s.io/v1/{plural}"), &object).await.unwrap();
+    }
+}
+
 fn failing(stage: &str) -> Value {
     json!({"hooks": [inline("own", &format!("hook('a', {{ {stage}: 1 }}, () => {{ throw new Error('broken {stage}'); }});"))]})
 }
@@ -61,6 +77,7 @@ async fn the_advice_for_a_broken_attachment_leads_to_a_ready_application() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_advice_approves_an_attachment_and_gets_past_its_delete_hook() {
     let (cli, _operator) = start("Approved").await;
+    allow_approving(&cli.env).await;
     create(&cli.env, failing("beforeDeleteHelm")).await;
     assert_eq!(follow(&cli, "not approved", Value::Null).await, ["barbless approve"]);
     cli.env.ready("web").await;
