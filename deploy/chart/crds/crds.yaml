@@ -225,13 +225,25 @@ spec:
                 description: Scripts that run in the sandbox beside the package's own hooks.
                 items:
                   properties:
+                    fileName:
+                      description: >-
+                        The name of the script in stack traces. Its extension selects the language.
+                        Defaults to NAME.ts.
+                      type: string
+                    imports:
+                      additionalProperties:
+                        type: string
+                      description: >-
+                        The scripts and JSON files that the script imports, by their path relative to
+                        it.
+                      type: object
                     name:
                       description: Unique among the hooks and extensions.
                       maxLength: 63
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     permissions:
-                      description: What the script may do in the cluster. Defaults to nothing.
+                      description: What the script may do in the cluster, besides what it requests itself.
                       items:
                         properties:
                           apiGroups:
