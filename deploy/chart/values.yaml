@@ -16,6 +16,10 @@ shards: 1
 # Manage only the Applications in this namespace. Default: all namespaces.
 watchNamespace: ""
 
+# Give packages and attachments that no rule of `config.grants` selects what an administrator approves for them. Confirming
+# `barbless install` is such an approval (docs/guides/install-a-chart.md).
+grantApproved: false
+
 # The OperatorConfiguration (docs/operating/operator.md). Changes need no restart.
 config:
   platform: {}

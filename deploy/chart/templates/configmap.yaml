@@ -4,6 +4,10 @@
 {{- if and (not .Values.config.enforcement) (or (not $installed) $installed.enforcement) }}
 {{- $_ := set $config "enforcement" "enforce" }}
 {{- end }}
+{{- if .Values.grantApproved }}
+{{- $grant := dict "packages" (list "*") "asApproved" true "attachments" "Approved" }}
+{{- $_ := set $config "grants" (append (.Values.config.grants | default list) $grant) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 {{ include "barbless.own" . }}

@@ -69,6 +69,16 @@ fn the_program_understands_what_the_chart_gives_it() {
 }
 
 #[test]
+fn grant_approved_adds_a_last_rule() {
+    let own_rule = json!({"packages": ["agent"], "podSecurity": "privileged"});
+    let objects = rendered(json!({"grantApproved": true, "config": {"grants": [own_rule]}})).unwrap();
+    let text = own(&objects, "ConfigMap")["data"]["config.yaml"].as_str().unwrap();
+    let added = json!({"packages": ["*"], "asApproved": true, "attachments": "Approved"});
+    assert_eq!(serde_saphyr::from_str::<Value>(text).unwrap()["grants"], json!([own_rule, added]));
+    Configuration::parse("config.yaml", text).unwrap();
+}
+
+#[test]
 fn shards_and_persistence_reach_the_program() {
     let objects = rendered(json!({"shards": 3, "persistence": {"enabled": true, "storageClassName": "fast"}})).unwrap();
     let set = own(&objects, "StatefulSet");
