@@ -65,8 +65,13 @@ class RandomFields:
 
 
 def is_release_record(item: Object) -> bool:
-    """tests/helm-records compares these."""
     return bool(item.get("type") == "helm.sh/release.v1")
+
+
+def history(snapshot: Object) -> list[tuple[str, str]]:
+    """The name and status of each release record. tests/helm-records compares their contents."""
+    records = [item["metadata"] for item in snapshot.values() if is_release_record(item)]
+    return sorted((record["name"], record["labels"]["status"]) for record in records)
 
 
 def without_server_fields(item: Object) -> Object:
@@ -120,6 +125,8 @@ def shown(value: Any, is_secret: bool) -> str:
 
 
 def differences(helm_snapshot: Object, barbless_snapshot: Object, random: RandomFields) -> Iterator[str]:
+    if history(helm_snapshot) != history(barbless_snapshot):
+        yield f"history: Helm has {history(helm_snapshot)}, Barbless has {history(barbless_snapshot)}"
     helm, barbless = comparable(helm_snapshot, random), comparable(barbless_snapshot, random)
     for key in sorted(helm.keys() | barbless.keys()):
         kind, namespace, name = key

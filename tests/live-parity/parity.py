@@ -1,8 +1,8 @@
-"""Installs and upgrades charts with Helm and with Barbless, and compares the live objects after each step.
+"""Installs, upgrades and rolls back charts with Helm and with Barbless, and compares the live objects after each step.
 
 Each line of LIST is: NAME OLD_ARCHIVE NEW_ARCHIVE ORIGIN [requires=NAME] [barbless:FLAG...] [FLAG...]
-Archives are relative to LIST. ORIGIN is only printed. Both programs get the flags that have no prefix. `requires`
-names another line, whose chart Helm installs first.
+Archives are relative to LIST. ORIGIN is only printed. Both programs get the flags that have no prefix, except for the
+rollback. `requires` names another line, whose chart Helm installs first.
 
 Exits with 1 if a chart that Helm installs differs. Snapshots and errors are cached by archives, flags and
 program; delete a chart's files in the cache to repeat it.
@@ -29,7 +29,7 @@ import kubelet
 from control_plane import Client, ControlPlane, Object
 from differences import RandomFields, differences
 
-STEPS = ("install", "upgrade")
+STEPS = ("install", "upgrade", "rollback")
 COMMAND_SECONDS = 300
 REQUIRES = "requires="
 BARBLESS_ONLY = "barbless:"
@@ -86,7 +86,7 @@ class Comparison:
         ).stdout
 
     def cached(self, chart: Chart, what: str, version: str, compute: Callable[[], Object]) -> Object:
-        inputs = [digest(*chart.archives.values()), chart.flags, chart.requires, self.kubernetes, version]
+        inputs = [digest(*chart.archives.values()), chart.flags, chart.requires, self.kubernetes, version, STEPS]
         file = self.cache / f"{chart.name}.{what}.{hashlib.sha256(repr(inputs).encode()).hexdigest()[:12]}.json.gz"
         if not file.exists():
             file.write_bytes(gzip.compress(json.dumps(compute()).encode(), compresslevel=1))
@@ -94,7 +94,7 @@ class Comparison:
         return result
 
     def record(self, chart: Chart, program: list[str], flags: list[str]) -> Object:
-        """The live objects after each step, and the error that ended the steps early."""
+        """The live objects after each step, and the error that ended the steps early. Each step gets `flags`."""
         result: Object = {}
         try:
             for name in chart.requires:
@@ -102,9 +102,13 @@ class Comparison:
                 archive = str(other.archives["upgrade"])
                 self.run(["helm", "install", name, archive, "-n", name, "--create-namespace", *other.flags])
             known = frozenset(inventory.snapshot(self.client)) if chart.requires else self.builtin
-            for step, archive_path in chart.archives.items():
-                create = ["--create-namespace"] if step == "install" else []
-                self.run([*program, step, chart.name, str(archive_path), "-n", chart.name, *create, *flags])
+            arguments = {
+                "install": [str(chart.archives["install"]), "--create-namespace", *chart.flags],
+                "upgrade": [str(chart.archives["upgrade"]), *chart.flags],
+                "rollback": ["1"],
+            }
+            for step in STEPS:
+                self.run([*program, step, chart.name, *arguments[step], "-n", chart.name, *flags])
                 result[step] = inventory.snapshot(self.client, known)
         except subprocess.CalledProcessError as error:
             result["error"] = f"{STEPS[len(result)]} failed: {' '.join((error.stderr or error.stdout).split())[-700:]}"
@@ -114,10 +118,10 @@ class Comparison:
         return result
 
     def by_helm(self, chart: Chart) -> Object:
-        return self.cached(chart, "helm", self.helm_version, lambda: self.record(chart, ["nice", "helm"], chart.flags))
+        return self.cached(chart, "helm", self.helm_version, lambda: self.record(chart, ["nice", "helm"], []))
 
     def by_barbless(self, chart: Chart, program: Path, version: str) -> Object:
-        flags = ["--yes", "--wait=false", *chart.flags, *chart.barbless_flags]
+        flags = ["--yes", "--wait=false", *chart.barbless_flags]
         version = " ".join([version, *chart.barbless_flags])
         return self.cached(chart, "barbless", version, lambda: self.record(chart, [str(program)], flags))
 
@@ -132,7 +136,7 @@ class Comparison:
     def random_fields(self, chart: Chart) -> RandomFields:
         """Of both versions, because an object of the first one can outlive the upgrade."""
         fields = RandomFields()
-        for step in STEPS:
+        for step in chart.archives:
             render = functools.partial(self.render_twice, chart, step)
             renders = self.cached(chart, f"{step}-renders", self.helm_version, render)
             fields.learn(renders["first"], renders["second"])
@@ -184,9 +188,9 @@ def main() -> int:
                 verdict = "different" if lines else "equal"
                 equal += not lines
             print(f"{verdict:10} {chart.name} ({chart.origin})", *lines, sep="\n    ", flush=True)
-    print(f"Helm installs and upgrades {installable} of {len(selected)} charts")
+    print(f"Helm installs, upgrades and rolls back {installable} of {len(selected)} charts")
     if options.barbless:
-        print(f"{equal} of {installable} have equal live objects after both steps")
+        print(f"{equal} of {installable} have equal live objects after each step")
     return int(bool(options.barbless) and equal < installable)
 
 
