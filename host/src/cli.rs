@@ -8,10 +8,12 @@ use barbless_domain::queue::Time;
 use barbless_engine::flags::duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+mod arguments;
 pub mod authoring;
 mod debug;
 mod eject;
 mod health;
+mod helm_flags;
 mod help;
 mod history;
 mod install;
@@ -21,10 +23,15 @@ mod permissions;
 mod run;
 mod source;
 
+#[doc(hidden)]
+pub use arguments::from_helm_form;
+pub(crate) use arguments::parse_bool;
 pub use barbless_engine::health::HealthChecks;
 pub use barbless_operator::config::Operator;
 pub use barbless_operator::server::Https;
 pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Rollback, Skip, Ui};
+#[doc(hidden)]
+pub use debug::{DebugTool, Recorded, RevisionPart};
 #[doc(hidden)]
 pub use eject::Eject;
 pub use health::Health;
@@ -42,6 +49,7 @@ pub use source::{AttachFlags, ChartSource, ValueFlags};
 /// Run the hooks of Kubernetes packages in a WebAssembly sandbox.
 #[derive(Debug, Parser)]
 #[command(name = "barbless", version = env!("BARBLESS_VERSION"), about, propagate_version = true)]
+#[command(args_override_self = true)]
 #[command(
     help_template = help::template(),
     after_help = "`barbless COMMAND --help` describes a command.\nExit codes: 0 success, 1 failure, 2 usage error, 3 a difference was found, 4 timed out, 5 not found, 6 \
@@ -55,6 +63,9 @@ pub struct Cli {
     /// Log format. Default: `text`, or `json` for an operator that does not write to a terminal.
     #[arg(long, global = true, env = "BARBLESS_LOG_FORMAT", value_enum)]
     pub log_format: Option<LogFormat>,
+    /// Log what Barbless does in detail, unless --log-level is given.
+    #[arg(long, global = true)]
+    pub debug: bool,
     /// What to do.
     #[command(subcommand)]
     pub command: Command,
@@ -68,6 +79,7 @@ pub enum Command {
     /// Upgrade a release to another version or other values.
     Upgrade(Box<Upgrade>),
     /// Uninstall a release.
+    #[command(aliases = ["delete", "del", "un"])]
     Uninstall(Box<Uninstall>),
     /// Run an action of an application, or list its actions.
     Run(Box<RunAction>),
@@ -114,7 +126,12 @@ pub enum Command {
     /// Replay a recorded run with its own component or another, and compare the results.
     Replay(Replay),
     /// Describe a component: imports, hooks, requested interfaces, digest and size.
+    #[command(hide = true)]
     Inspect(Inspect),
+    /// Look into the operator and into components.
+    #[doc(hidden)]
+    #[command(subcommand, name = "debug")]
+    DebugTool(DebugTool),
     /// Serve a Kubernetes API from this process, for kubectl and other clients, until it is interrupted; the URL is
     /// printed.
     Devcluster(Devcluster),
@@ -284,7 +301,7 @@ pub struct Build {
          lowest to highest precedence: --values, --set-json, --set, --set-string, --set-file, --set-literal.\nRandom \
          functions (randAlphaNum, uuidv4, genCA, htpasswd, …) are seeded from the namespace and the name, and `now` \
          is 1970, or SOURCE_DATE_EPOCH if that is set: the same chart always renders the same output. --random \
-         behaves as Helm does."
+         behaves as Helm does, and so does `barbless template NAME CHART`."
 )]
 pub struct Render {
     /// Folder of the package or chart, a chart archive (.tgz);
@@ -296,7 +313,7 @@ pub struct Render {
     /// the package's requirements.
     #[arg(long, value_name = "FILE")]
     pub platform: Option<PathBuf>,
-    /// Settings of a package, or values of a chart (YAML or JSON files, `-` for standard input; later ones win).
+    /// Settings of a package, or values of a chart (YAML or JSON files or URLs, `-` for standard input; later ones win).
     #[arg(short = 'f', long = "values", value_name = "FILE")]
     pub values: Vec<PathBuf>,
     /// Set values (`a.b=1,c[0]=x,d={y,z}`); numbers, booleans and null keep their types.
@@ -320,7 +337,7 @@ pub struct Render {
     /// Namespace of the application or release. Default: $HELM_NAMESPACE, or `default`.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default", hide_default_value = true)]
     pub namespace: String,
-    /// Name of the application or release. Default: the name of the package, or `release-name`.
+    /// Name of the application or release, which can also precede the chart. Default: the name of the package, or `release-name`.
     #[arg(long)]
     pub name: Option<String>,
     /// Kubernetes version for `.Capabilities.KubeVersion`. Default: v1.37.0 for a package, Helm's default for a chart.
@@ -413,7 +430,7 @@ pub struct Plan {
     /// Namespace of the release. Default: $HELM_NAMESPACE, or that of the context.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default", hide_default_value = true)]
     pub namespace: String,
-    /// Name of the release. Default: the name of the package.
+    /// Name of the release, which can also precede the chart. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
     /// Settings of the application, as with --values. Default without any value flag: those of the release or
@@ -442,6 +459,9 @@ pub struct Plan {
     /// Plan the adoption of the release of this name that Helm or Flux installed, or that was installed without an operator.
     #[arg(long)]
     pub take_ownership: bool,
+    /// Overwrite the fields that other managers own.
+    #[arg(long)]
+    pub force_conflicts: bool,
     /// Plan an installation from the command line, even if the cluster has an operator.
     #[arg(long)]
     pub no_operator: bool,

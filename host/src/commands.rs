@@ -38,11 +38,17 @@ mod web;
 /// A report for the user.
 pub fn run(cli: Cli) -> Result<Exit, Report> {
     let _telemetry = telemetry::start(&cli)?;
-    match cli.command {
-        Command::Install(args) => runtime()?.block_on(Box::pin(install::install(&args))),
-        Command::Upgrade(args) => runtime()?.block_on(Box::pin(install::upgrade(&args))),
+    dispatch(cli.command)
+}
+
+fn dispatch(command: Command) -> Result<Exit, Report> {
+    match command {
+        Command::Install(args) => runtime()?.block_on(Box::pin(install::install(&args))).map_err(install::for_command),
+        Command::Upgrade(args) => runtime()?.block_on(Box::pin(install::upgrade(&args))).map_err(install::for_command),
         Command::Run(args) => runtime()?.block_on(Box::pin(install::run::command(&args))),
-        Command::Uninstall(args) => runtime()?.block_on(Box::pin(install::uninstall::command(&args))),
+        Command::Uninstall(args) => {
+            runtime()?.block_on(Box::pin(install::uninstall::command(&args))).map_err(install::for_command)
+        }
         Command::Dev(args) if platform::is_platform(&args.package) => runtime()?.block_on(dev::platform::run(&args)),
         Command::Dev(args) => runtime()?.block_on(dev::run(&args)),
         Command::Operator(args) => runtime()?.block_on(operator::command(&args)),
@@ -54,12 +60,13 @@ pub fn run(cli: Cli) -> Result<Exit, Report> {
         Command::Render(args) => render::command(&args),
         Command::PostRender(args) => runtime()?.block_on(post_render::command(&args)),
         Command::Types(args) => types::command(&args),
-        Command::Plan(args) => runtime()?.block_on(plan::command(&args)),
+        Command::Plan(args) => runtime()?.block_on(plan::command(&args)).map_err(install::for_command),
         Command::Permissions(args) => runtime()?.block_on(permissions::command(&args)),
         Command::Health(args) => runtime()?.block_on(health::command(&args)),
         Command::Test(crate::cli::Test { health: Some(folder), output, .. }) => health::suite::test(&folder, output),
         Command::Test(args) => runtime()?.block_on(test::command(&args)),
         Command::Debug(command) => runtime()?.block_on(debug::command(&command)),
+        Command::DebugTool(tool) => dispatch(tool.into()),
         Command::Eject(args) => runtime()?.block_on(eject::command(&args)),
         Command::Ui(args) => runtime()?.block_on(web::command(&args)),
         Command::Runs(args) => runs::runs(&args),

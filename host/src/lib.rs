@@ -10,6 +10,7 @@ pub mod cli;
 mod commands;
 mod connection;
 mod difference;
+mod helm_config;
 mod hook_output;
 mod local_cluster;
 mod local_package;

@@ -2,17 +2,14 @@
 
 use std::process::ExitCode;
 
+use barbless::cli::{Cli, Command};
+use barbless::report::Report;
 use barbless_domain::reason::Code;
 use clap::Parser as _;
 
 fn main() -> ExitCode {
-    let cli = barbless::cli::Cli::parse();
-    if matches!(cli.command, barbless::cli::Command::CompileComponent) {
-        // The child of the sandbox: nothing else is started in it.
-        return barbless::app::compile_component();
-    }
-    match barbless::app::run(cli) {
-        Ok(exit) => exit.into(),
+    match run() {
+        Ok(exit) => exit,
         Err(report) if report.code == Code::OutputClosed && report.message.is_empty() => report.exit.into(),
         Err(report) => {
             // Standard error may be gone; there is nobody left to tell then.
@@ -20,4 +17,13 @@ fn main() -> ExitCode {
             report.exit.into()
         }
     }
+}
+
+fn run() -> Result<ExitCode, Report> {
+    let cli = Cli::parse_from(barbless::cli::from_helm_form(std::env::args_os().collect())?);
+    if matches!(cli.command, Command::CompileComponent) {
+        // The child of the sandbox: nothing else is started in it.
+        return Ok(barbless::app::compile_component());
+    }
+    barbless::app::run(cli).map(ExitCode::from)
 }

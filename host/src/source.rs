@@ -1,18 +1,19 @@
 //! Turns the chart argument of a command into a local folder or archive, and downloads it if necessary.
 
 pub(crate) mod credentials;
-mod helm_config;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use barbless_catalog::image::{Image, Part, digest};
 use barbless_catalog::pull;
-use barbless_catalog::registry::Registry;
+use barbless_catalog::registry::{NOT_FOUND, Registry};
+use barbless_catalog::typed_url::TypedUrl;
 use barbless_domain::catalogue::chart_index::Entry;
 use barbless_domain::catalogue::repository::{Access, Credentials};
-use barbless_domain::catalogue::selection::Wanted;
+use barbless_domain::catalogue::selection::{Wanted, version_of_tag};
 use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
+use barbless_domain::event::Failure;
 use barbless_domain::package::PackageSource;
 use barbless_domain::package::chart::package_name;
 use barbless_domain::reason::Code;
@@ -22,13 +23,14 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::cli::ChartSource;
+use crate::helm_config;
 use crate::local_package::DOWNLOAD_PREFIX;
 
 /// A chart or package on this machine.
 pub(crate) struct Resolved {
     /// A folder or a `.tgz` that the local loaders accept. A downloaded one exists as long as this value.
     pub(crate) path: PathBuf,
-    /// How an operator can get the same package. `None` for a local one, the URL of an archive, a digest that no
+    /// How an operator can get the same package. `None` for a local one, the URL of an archive, a URL with a query, a digest that no
     /// version's tag points to, and a chart whose `Chart.yaml` has another name or version than its repository says.
     pub(crate) origin: Option<Origin>,
     folder: Option<TempDir>,
@@ -80,10 +82,45 @@ async fn locate(reference: &Path, flags: &ChartSource) -> Result<Resolved, Repor
     {
         return Box::pin(from_index(repository, name, flags)).await;
     }
+    let is_chart_name =
+        |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    if text.splitn(2, '/').all(is_chart_name) && !reference.exists() {
+        return Err(unknown_chart(text));
+    }
     if !flags.is_empty() && reference.exists() {
         tracing::warn!("{} is a local path, so --version and the other source flags are ignored", reference.display());
     }
     Ok(Resolved { path: reference.to_owned(), origin: None, folder: None })
+}
+
+/// The error for a reference that can be a mistyped folder, or a chart without its repository.
+fn unknown_chart(reference: &str) -> Report {
+    let (message, remedy) = match reference.split_once('/') {
+        Some((repository, name)) => (
+            format!("there is no such folder, and Helm has no repository '{repository}'"),
+            format!("run `helm repo add {repository} URL`, or write `{name} --repo URL`"),
+        ),
+        None => (
+            "there is no such file or folder".to_owned(),
+            format!(
+                "for a chart of a repository, add --repo URL, also beside --repository, or write oci://HOST/PATH/{reference}"
+            ),
+        ),
+    };
+    let hint = format!("pass the folder that holds package.yaml or Chart.yaml, or a chart archive (.tgz); {remedy}");
+    Report::new(Code::PackageNotFound.as_str(), message).at(reference).hint(hint)
+}
+
+/// A reference without the login and the query that a URL can have.
+pub(crate) fn shown(reference: &Path) -> String {
+    let text = reference.display().to_string();
+    if text.contains("://") { TypedUrl::parse(&text).map(|it| it.public.to_string()).unwrap_or_default() } else { text }
+}
+
+/// Downloads a file, with the login that Helm has for its folder.
+pub(crate) async fn download(url: &str, most: u64) -> Result<Vec<u8>, Report> {
+    let url = TypedUrl::parse(url)?;
+    Ok(Box::pin(file_client(&url, &ChartSource::default())?.file(&url.with_query(), most)).await?)
 }
 
 async fn from_registry(reference: &str, flags: &ChartSource) -> Result<Resolved, Report> {
@@ -106,13 +143,17 @@ async fn from_registry(reference: &str, flags: &ChartSource) -> Result<Resolved,
     let (image, root) = match (pin, tag) {
         (Some(hex), _) => Image::read(&registry, name, Part::Manifest(&format!("sha256:{hex}"))).await?,
         (None, Some(tag)) => Box::pin(pull::by_tag(&registry, name, tag)).await?,
-        (None, None) => Box::pin(pull::newest(&registry, name, &wanted(flags)?)).await?,
+        (None, None) => Box::pin(by_version(&registry, name, flags)).await?,
     };
     let mut resolved = match image.chart_archive() {
         Some(archive) => Resolved::of_archive(name, archive)?,
         None => Resolved::of_files(name, &image.clone().unpack().await?)?,
     };
-    let Some(id) = resolved.identify().filter(|id| id.package() == name) else { return Ok(resolved) };
+    let id = resolved.identify();
+    if let Some(id) = id.as_ref().filter(|_| pin.is_some()) {
+        check_pinned_version(id, tag, flags)?;
+    }
+    let Some(id) = id.filter(|id| id.package() == name) else { return Ok(resolved) };
     let offers = async |registry: &Registry| Box::pin(pull::has_version(registry, &id, &root)).await;
     if !offers(&registry).await? {
         return Ok(resolved);
@@ -129,35 +170,76 @@ async fn from_registry(reference: &str, flags: &ChartSource) -> Result<Resolved,
     Ok(resolved)
 }
 
+/// As in Helm, a `--version` such as `1.2` or `2024.01.05` is a tag if the registry has one.
+async fn by_version(registry: &Registry, name: &str, flags: &ChartSource) -> Result<(Image, String), Report> {
+    let is_numbers = |text: &&str| text.trim_start_matches('v').split('.').all(|it| it.parse::<u64>().is_ok());
+    if let Some(tag) = flags.version.as_deref().filter(is_numbers).filter(|it| version_of_tag(it).is_none()) {
+        match Box::pin(pull::by_tag(registry, name, tag)).await {
+            Err(failure) if failure.reason == NOT_FOUND => {}
+            found => return Ok(found?),
+        }
+    }
+    Ok(Box::pin(pull::newest(registry, name, &wanted(flags)?)).await?)
+}
+
+/// A digest decides what is read, so a version beside it must be that of the chart.
+fn check_pinned_version(id: &VersionId, tag: Option<&str>, flags: &ChartSource) -> Result<(), Report> {
+    let of_tag = tag.and_then(version_of_tag).map(|it| it.to_string());
+    let Some(named) = flags.version.clone().or(of_tag) else { return Ok(()) };
+    if Wanted::new(Some(&named), true).is_ok_and(|it| it.select("", std::iter::once(id.version())).is_ok()) {
+        return Ok(());
+    }
+    Err(usage(&format!("the digest is that of version {}, not {named}", id.version()))
+        .hint("correct or remove one of them"))
+}
+
 async fn from_index(repository: helm_config::Repository, name: &str, flags: &ChartSource) -> Result<Resolved, Report> {
-    let (wanted, client) = (wanted(flags)?, index_client(repository, flags)?);
+    let wanted = wanted(flags)?;
+    let url = TypedUrl::parse(&repository.url).map_err(bad_address)?;
+    let client = client_of(&url, url.public.as_str(), repository, flags)?;
     let index = Box::pin(client.chart_index([package_name(name)].into())).await?;
     let versions = index.versions(name)?;
     let version = wanted.select(name, versions.keys())?;
     let archive = Box::pin(client.chart_archive(&version.to_string(), &versions[version])).await?;
     let mut resolved = Resolved::of_archive(name, &archive)?;
     let id = resolved.identify().filter(|id| id.package() == package_name(name) && id.version() == version);
+    // A PackageRepository has no place for a query, which is often a secret.
+    let id = id.filter(|_| url.query.is_none());
     resolved.origin =
         id.map(|id| Origin::new(&id, &client.access.url(), &client.access, digest(&archive)).with_chart());
     Ok(resolved)
 }
 
 async fn from_url(url: &str, flags: &ChartSource) -> Result<Resolved, Report> {
-    let (folder, file) = url.rsplit_once('/').unwrap_or_default();
-    if !file.split('?').next().is_some_and(|it| it.ends_with(".tgz") || it.ends_with(".tar.gz")) {
+    let url = TypedUrl::parse(url).map_err(bad_address)?;
+    if ![".tgz", ".tar.gz"].iter().any(|it| url.public.path().ends_with(it)) {
         return Err(usage("the URL is not that of a chart archive (.tgz)")
             .hint("for a chart repository, pass the name of the chart and --repo URL"));
     }
-    let client = index_client(helm_config::repository_at(folder), flags)?;
-    let entry = Entry { url: url.to_owned(), digest: None };
-    Resolved::of_archive("chart", &Box::pin(client.chart_archive("", &entry)).await?)
+    let entry = Entry { url: url.with_query().into(), digest: None };
+    Resolved::of_archive("chart", &Box::pin(file_client(&url, flags)?.chart_archive("", &entry)).await?)
 }
 
-fn index_client(repository: helm_config::Repository, flags: &ChartSource) -> Result<Registry, Report> {
-    let access = Access::to_url(&repository.url).map_err(|failure| Report::from(failure).exit(Exit::Usage))?;
-    let credentials = given_credentials(flags)?.or(repository.credentials);
-    let ca = credentials::read_ca(flags.ca_file.as_deref().or(repository.ca_file.as_deref()))?;
-    Ok(Registry::new(Access { ca, credentials, ..access })?)
+/// The client of the repository that a file is in.
+fn file_client(url: &TypedUrl, flags: &ChartSource) -> Result<Registry, Report> {
+    let folder = url.public.as_str().rsplit_once('/').unwrap_or_default().0;
+    client_of(url, folder, helm_config::repository_at(folder), flags)
+}
+
+fn client_of(
+    url: &TypedUrl,
+    address: &str,
+    stored: helm_config::Repository,
+    flags: &ChartSource,
+) -> Result<Registry, Report> {
+    let access = Access::to_url(address).map_err(bad_address)?;
+    let credentials = given_credentials(flags)?.or(stored.credentials).or_else(|| url.credentials.clone());
+    let ca = credentials::read_ca(flags.ca_file.as_deref().or(stored.ca_file.as_deref()))?;
+    Ok(Registry::for_user(Access { ca, credentials, ..access }, url.query.clone())?)
+}
+
+fn bad_address(failure: Failure) -> Report {
+    Report::from(failure).exit(Exit::Usage)
 }
 
 fn wanted(flags: &ChartSource) -> Result<Wanted, Report> {
@@ -185,7 +267,7 @@ impl Resolved {
         Self::temporary(&format!("{}.tgz", package_name(name)), |path| fs::write(path, archive))
     }
 
-    fn of_files(name: &str, files: &PackageSource) -> Result<Self, Report> {
+    pub(crate) fn of_files(name: &str, files: &PackageSource) -> Result<Self, Report> {
         Self::temporary(name, |folder| {
             files.iter().try_for_each(|(path, bytes)| {
                 let path = folder.join(path);

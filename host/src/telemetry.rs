@@ -13,7 +13,7 @@ use tracing_subscriber::prelude::*;
 use tracing_subscriber::{EnvFilter, fmt};
 
 pub use crate::cli::LogFormat;
-use crate::cli::{Cli, Command};
+use crate::cli::{Cli, Command, parse_bool};
 
 mod json;
 mod otlp;
@@ -24,6 +24,8 @@ const QUIET_KUBE: &str = "kube_client::client::builder=off,kube_client::client::
 const OPERATOR_FILTER: &str = "warn,barbless=info";
 /// What other commands log. They show what happens to an application in their own output.
 const COMMAND_FILTER: &str = "warn,barbless::progress=info,barbless::application=off,barbless::hook=off";
+/// What `--debug` logs.
+const DEBUG_FILTER: &str = "warn,barbless=debug";
 
 /// Released module paths that a `--log-level` filter may name, and the modules that log in their place.
 const LOG_TARGETS: &[(&str, &[&str])] = &[
@@ -69,7 +71,13 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
     let (is_operator, is_terminal) = (matches!(cli.command, Command::Operator(_)), std::io::stderr().is_terminal());
     let traces = is_operator || matches!(cli.command, Command::Dev(_));
     let format = cli.log_format.unwrap_or(if is_operator && !is_terminal { LogFormat::Json } else { LogFormat::Text });
-    let filter = cli.log_level.as_deref().unwrap_or(if is_operator { OPERATOR_FILTER } else { COMMAND_FILTER });
+    let is_helm_debug = || std::env::var("HELM_DEBUG").is_ok_and(|it| parse_bool(&it) == Some(true));
+    let filter = match cli.log_level.as_deref() {
+        Some(filter) => filter,
+        None if cli.debug || (!is_operator && is_helm_debug()) => DEBUG_FILTER,
+        None if is_operator => OPERATOR_FILTER,
+        None => COMMAND_FILTER,
+    };
     let quiet = if filter.contains("kube") { "" } else { QUIET_KUBE };
     let filter = EnvFilter::try_new(format!("{quiet}{},{SPANS}=off", with_moved_targets(filter))).map_err(|error| {
         Report::new(Code::BadFlag.as_str(), format!("--log-level {filter:?}: {error}"))

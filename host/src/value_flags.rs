@@ -5,13 +5,15 @@ use std::io::Read as _;
 use std::path::Path;
 
 use barbless_domain::reason::Code;
+use barbless_domain::sensitive::REDACTED;
 use barbless_domain::values::integers::{self, Integers};
-use barbless_engine::bundle;
 use barbless_engine::report::{Exit, Report};
+use barbless_engine::{bundle, process};
 use barbless_template::{self as template, Assigned};
 use serde_json::{Map, Value};
 
 use crate::cli::ValueFlags;
+use crate::source;
 
 /// Bytes of one file of values.
 const FILE_BYTES: u64 = 4 * 1024 * 1024;
@@ -31,6 +33,7 @@ impl ValueFlags {
         let mut settings =
             if bundle::chart::is_chart(package) { self.chart_values()? } else { self.package_settings()? };
         settings.values_mut().for_each(restore_integers);
+        refuse_redacted(&settings)?;
         let mut assigned = Map::new();
         assign(&Self { set: self.set.clone(), ..Self::default() }, &mut assigned)?;
         let integers = integers::remaining(&assigned.into(), &settings.clone().into());
@@ -41,8 +44,7 @@ impl ValueFlags {
     fn chart_values(&self) -> Result<Map<String, Value>, Report> {
         let mut given = Map::new();
         for path in &self.values {
-            let more =
-                template::read_values(&path.display().to_string(), &text_of(path)?, &template::Limits::default());
+            let more = template::read_values(&source::shown(path), &text_of(path)?, &template::Limits::default());
             let more = more.map_err(|error| {
                 let report = Report::new(error.code(), error.to_string()).exit(Exit::Usage);
                 Report { hint: error.hint().map(str::to_owned), ..report }
@@ -57,7 +59,7 @@ impl ValueFlags {
     fn package_settings(&self) -> Result<Map<String, Value>, Report> {
         let mut given = Map::new();
         for path in &self.values {
-            let bad = |code: &str, why: &str| Report::new(code, why).at(path.display().to_string());
+            let bad = |code: &str, why: &str| Report::new(code, why).at(source::shown(path));
             let document = barbless_yaml::from_str(&text_of(path)?, serde_saphyr::Options::default());
             match document.map_err(|error| bad(Code::BadYaml.as_str(), &error.to_string()).exit(Exit::Usage))? {
                 Value::Object(more) => template::merge(&mut given, more),
@@ -68,6 +70,17 @@ impl ValueFlags {
         assign(self, &mut given)?;
         Ok(given)
     }
+}
+
+/// The output of `barbless get values` must not replace a password.
+fn refuse_redacted(settings: &Map<String, Value>) -> Result<(), Report> {
+    let has_marker = |value: &Value| value.to_string().contains(REDACTED);
+    let Some((key, _)) = settings.iter().find(|(_, value)| has_marker(value)) else { return Ok(()) };
+    Err(Report::new(
+        Code::BadSettings.as_str(),
+        format!("the value of '{key}' contains {REDACTED} in place of a secret"),
+    )
+    .hint("print the values with --show-secrets, or keep them with --reuse-values"))
 }
 
 /// Writes `2.0` as `2`, as the API server does, so that stored settings compare equal to given ones.
@@ -92,7 +105,7 @@ fn assign(args: &ValueFlags, given: &mut Map<String, Value>) -> Result<(), Repor
     let read = |name: &str| {
         text_of(Path::new(name)).map_err(|report| {
             missing.set(report.exit == Exit::NotFound);
-            format!("{name}: {}", report.message)
+            format!("{}: {}", source::shown(Path::new(name)), report.message)
         })
     };
     let family: [(&str, &[String], Assigned<'_>); 5] = [
@@ -114,10 +127,24 @@ fn assign(args: &ValueFlags, given: &mut Map<String, Value>) -> Result<(), Repor
     Ok(())
 }
 
-/// The text of a file, or of standard input for `-`.
+/// It has a thread and a runtime of its own, because values are read both inside and outside of one.
+fn download(url: &str) -> Result<Vec<u8>, Report> {
+    let work = || process::runtime()?.block_on(source::download(url, FILE_BYTES));
+    let downloaded = std::thread::scope(|scope| scope.spawn(work).join());
+    let downloaded = downloaded.map_err(|_| Report::new(Code::InternalError.as_str(), "the download has panicked"))?;
+    downloaded.map_err(|report| {
+        let exit = if report.code == Code::VersionNotFound { Exit::NotFound } else { Exit::Failed };
+        Report::new(Code::FileUnreadable.as_str(), report.message).hint("check the URL, and the login in it").exit(exit)
+    })
+}
+
+/// The text of a file or URL, or of standard input for `-`.
 fn text_of(path: &Path) -> Result<String, Report> {
-    let place = path.display().to_string();
-    let bytes = if path == Path::new("-") {
+    let place = source::shown(path);
+    let url = path.to_str().filter(|it| it.starts_with("http://") || it.starts_with("https://"));
+    let bytes = if let Some(url) = url {
+        download(url)?
+    } else if path == Path::new("-") {
         let mut bytes = Vec::new();
         std::io::stdin()
             .lock()

@@ -87,7 +87,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'A task of the queue {{ $labels.queue }} keeps failing.'
-          description: 'Modules that come after it wait. Run: barbless queue list'
+          description: 'Modules that come after it wait. Run: barbless debug queue list'
       - alert: ApplicationHookFailing
         expr: |-
           sum by (application, hook) (rate(barbless_hook_runs_total{result!~"success|cancelled|not-yet"}[10m]))

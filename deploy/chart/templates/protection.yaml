@@ -15,7 +15,7 @@ spec:
         scope: {{ if .Values.watchNamespace }}Namespaced{{ else }}"*"{{ end }}
     objectSelector:
       matchExpressions:
-        - {key: heritage, operator: In, values: [deckhouse]}
+        - {key: heritage, operator: Exists}
         - {key: packages.deckhouse.io/instance, operator: Exists}
     {{- with .Values.watchNamespace }}
     namespaceSelector:

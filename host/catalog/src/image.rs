@@ -19,8 +19,11 @@ const LAYERS: usize = 32;
 /// The archive that `helm push` stores, and the signature that it may add.
 const CHART_LAYER: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
 const PROVENANCE_LAYER: &str = "application/vnd.cncf.helm.chart.provenance.v1.prov";
-const LAYER_TYPES: [&str; 7] = [
+/// The archive that Helm stored before version 3.7.
+const LEGACY_CHART_LAYER: &str = "application/tar+gzip";
+const LAYER_TYPES: [&str; 8] = [
     CHART_LAYER,
+    LEGACY_CHART_LAYER,
     PROVENANCE_LAYER,
     oci::LAYER_ZSTD,
     oci::LAYER_GZIP,
@@ -138,7 +141,8 @@ impl Image {
     /// The archive of a chart that `helm push` has stored.
     pub fn chart_archive(&self) -> Option<&[u8]> {
         let oci::Document::Manifest(manifest) = parse(&self.manifest).ok()? else { return None };
-        let position = manifest.layers.iter().position(|layer| layer.media_type == CHART_LAYER)?;
+        let position =
+            manifest.layers.iter().position(|layer| [CHART_LAYER, LEGACY_CHART_LAYER].contains(&&*layer.media_type))?;
         self.blobs.get(position + 1).map(Vec::as_slice)
     }
 

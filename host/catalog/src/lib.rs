@@ -55,6 +55,7 @@ pub mod scan;
 pub mod signature;
 #[cfg(test)]
 mod tests;
+pub mod typed_url;
 
 pub use barbless_domain::catalogue::LOCAL;
 

@@ -49,10 +49,13 @@ impl Reach {
     }
 
     /// Why a URL is not followed, as far as it shows without DNS.
-    pub(super) fn objection(&self, url: &Url) -> Option<&'static str> {
+    pub(super) fn objection(&self, url: &Url, allows_http: bool) -> Option<&'static str> {
         if url.origin() == self.registry.origin() {
             None
-        } else if url.scheme() != "https" && url.scheme() != self.registry.scheme() {
+        } else if url.scheme() != "https"
+            && url.scheme() != self.registry.scheme()
+            && !(allows_http && url.scheme() == "http")
+        {
             Some("it is not HTTPS")
         } else {
             literal(url).filter(|address| !self.allows(*address)).map(|_| "it is an internal address")

@@ -52,6 +52,14 @@ pub struct Registry {
     actions: &'static str,
     /// The registry has asked for no requests before this.
     paused_until: Mutex<Option<Instant>>,
+    /// Set if the user of a command has typed the address.
+    typed: Option<TypedAddress>,
+}
+
+/// What Helm accepts in an address, and an operator does not.
+struct TypedAddress {
+    /// It is added to the URL of the index, and to relative URLs in it.
+    query: Option<String>,
 }
 
 struct Request<'a> {
@@ -59,11 +67,15 @@ struct Request<'a> {
     url: &'a Url,
     /// Media type and body.
     content: Option<(&'a str, &'a [u8])>,
+    /// The header `Accept`. Default: the types of manifests.
+    accept: Option<&'a str>,
+    /// Whether it may use HTTP although the repository has HTTPS.
+    allows_http: bool,
 }
 
 impl<'a> Request<'a> {
     const fn get(url: &'a Url) -> Self {
-        Self { method: Method::GET, url, content: None }
+        Self { method: Method::GET, url, content: None, accept: None, allows_http: false }
     }
 }
 
@@ -84,6 +96,12 @@ impl Registry {
     /// Blocks while the certificates of the system are read.
     pub fn new(access: Access) -> Result<Self, Failure> {
         Self::with(access, "pull", |builder| builder.read_timeout(SILENCE))
+    }
+
+    /// A client of a chart repository whose URL the user of a command has typed, with the query of that URL. Like Helm, it keeps
+    /// the login in a redirect to HTTPS on the same host, and follows an index to HTTP if that has a digest for the archive.
+    pub fn for_user(access: Access, query: Option<String>) -> Result<Self, Failure> {
+        Ok(Self { typed: Some(TypedAddress { query }), ..Self::new(access)? })
     }
 
     /// Its reads use a token for pushing too: with any other, some registries deny a repository that does not exist yet.
@@ -129,7 +147,7 @@ impl Registry {
 
     fn sharing(client: reqwest::Client, reach: Reach, access: Access, actions: &'static str) -> Result<Self, Failure> {
         let (logins, paused_until) = Default::default();
-        Ok(Self { base: base_url(&access)?, client, access, reach, logins, actions, paused_until })
+        Ok(Self { base: base_url(&access)?, client, access, reach, logins, actions, paused_until, typed: None })
     }
 
     /// Whether a tag names this manifest. It tries HEAD first, which registries do not count as a pull.
@@ -288,7 +306,7 @@ impl Registry {
                 query.extend(grant.map(|(name, value)| (name, value.to_owned())));
                 let form = serde_urlencoded::to_string(query).unwrap_or_default();
                 let content = Some(("application/x-www-form-urlencoded", form.as_bytes()));
-                self.retrying(&Request { method: Method::POST, url: &realm, content }, None).await?
+                self.retrying(&Request { method: Method::POST, content, ..Request::get(&realm) }, None).await?
             }
             None => {
                 realm.query_pairs_mut().extend_pairs(query);
@@ -309,27 +327,30 @@ impl Registry {
 
     /// Sends a request and follows redirects. The login goes to the origin of the first URL only.
     async fn follow(&self, request: &Request<'_>, login: Option<&Login>) -> Result<Response, Failure> {
-        let Request { ref method, url: first, content } = *request;
-        let accepted = [oci::MANIFEST, oci::INDEX, oci::DOCKER_MANIFEST, oci::DOCKER_INDEX, "*/*"];
+        let Request { ref method, url: first, content, accept, allows_http } = *request;
+        let manifests = [oci::MANIFEST, oci::INDEX, oci::DOCKER_MANIFEST, oci::DOCKER_INDEX, "*/*"].join(", ");
+        let is_secured = |url: &Url| first.scheme() == "http" && url.scheme() == "https" && url.host() == first.host();
         let mut url = first.clone();
         for _ in 0..=REDIRECTS {
-            if let Some(why) = self.reach.objection(&url) {
+            if let Some(why) = self.reach.objection(&url, allows_http) {
                 let message = format!("{} points to {}: {why}", self.access.host, shown(&url));
                 return Err(Code::RedirectRefused
                     .failure(message)
                     .hint("check the storage and token settings of the registry"));
             }
-            let request = self.client.request(method.clone(), url.clone()).header(header::ACCEPT, accepted.join(", "));
+            let request =
+                self.client.request(method.clone(), url.clone()).header(header::ACCEPT, accept.unwrap_or(&manifests));
             let request = match content {
                 Some((media_type, bytes)) => request.header(header::CONTENT_TYPE, media_type).body(bytes.to_vec()),
                 None if *method == Method::POST => request.header(header::CONTENT_LENGTH, 0),
                 None => request,
             };
-            let request = match login.filter(|_| url.origin() == first.origin()) {
-                Some(Login::Basic(Credentials { user, password })) => request.basic_auth(user, Some(password)),
-                Some(Login::Bearer(token, _)) => request.bearer_auth(token),
-                None => request,
-            };
+            let request =
+                match login.filter(|_| url.origin() == first.origin() || (self.typed.is_some() && is_secured(&url))) {
+                    Some(Login::Basic(Credentials { user, password })) => request.basic_auth(user, Some(password)),
+                    Some(Login::Bearer(token, _)) => request.bearer_auth(token),
+                    None => request,
+                };
             let answer = request.send().await.map_err(|error| unavailable(&url, &chain(&error.without_url())))?;
             if !answer.status().is_redirection() {
                 return Ok(answer);

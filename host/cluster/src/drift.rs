@@ -120,7 +120,9 @@ impl Cluster {
             Err(error) => {
                 let Some(conflict) = error.field_conflict(at.object) else { return Err(error) };
                 let fields = Vec::from_iter(conflict.fields.iter().map(|it| it.field.as_str()));
-                let Settled::Retry { object, .. } = conflict::settle(at.object, &expected, &fields, rules) else {
+                // The platform would repeat its edit after each correction.
+                let rules = [&conflict.platform_rules(Settlement::Yield), rules.as_slice()].concat();
+                let Settled::Retry { object, .. } = conflict::settle(at.object, &expected, &fields, &rules) else {
                     return Err(error);
                 };
                 expected = object;

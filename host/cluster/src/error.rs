@@ -5,6 +5,7 @@ use std::fmt;
 pub(crate) use barbless_domain::error::chain;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::reason::Code;
+use barbless_domain::release::conflict;
 
 /// A request that failed.
 #[derive(Debug, thiserror::Error)]
@@ -122,6 +123,14 @@ pub struct ConflictingField {
     pub manager: String,
     /// The field, for example `.spec.replicas`.
     pub field: String,
+}
+
+impl FieldConflict {
+    /// See [`conflict::platform_rules`].
+    pub(crate) fn platform_rules(&self, settlement: conflict::Settlement) -> Vec<conflict::Rule> {
+        let fields = self.fields.iter().map(|it| (it.field.as_str(), it.manager.as_str()));
+        conflict::platform_rules(&self.object, fields, settlement)
+    }
 }
 
 impl fmt::Display for FieldConflict {

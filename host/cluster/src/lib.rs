@@ -119,6 +119,8 @@ pub struct Cluster {
     record_snapshot: Option<Arc<RecordSnapshot>>,
     /// See [`Self::expecting_first_revision`].
     expects_first_revision: bool,
+    /// See [`Self::taking_unowned_objects`].
+    takes_unowned_objects: bool,
     /// See [`Self::with_revision_fence`].
     revision_fence: Option<Arc<RevisionFence>>,
     /// See [`Self::with_confirmed_plan`].
@@ -164,6 +166,7 @@ impl Cluster {
             record_source: None,
             record_snapshot: None,
             expects_first_revision: false,
+            takes_unowned_objects: false,
             revision_fence: None,
             confirmed_plan: None,
             record_key: record::CurrentKey::default(),
@@ -204,6 +207,7 @@ impl Cluster {
         // Around `self.client()`, each retry would be retried.
         Self {
             record_key: self.record_key.clone(),
+            takes_unowned_objects: self.takes_unowned_objects,
             host: self.host.as_ref().map(|it| Arc::new(it.for_dry_runs())),
             ..Self::new(harmless(self.inner.plain.clone()))
         }

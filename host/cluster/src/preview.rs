@@ -245,6 +245,7 @@ impl Look<'_> {
             let is_taken = self.take_over && helm_marks(live).is_some_and(|marks| marks.are_of(self.application));
             let takes_back = self.take_over && seen.role == Role::Object;
             let owner = match owned {
+                true if seen.role == Role::Object && self.imports(target, live) => None,
                 true if takes_back => owner_by_label(self.application, target, live, managed || is_taken),
                 true => foreign_owner(self.application, target, live, managed || is_taken),
                 false => claimed_by(self.application, target, live),
@@ -312,6 +313,8 @@ impl Look<'_> {
 
     /// Tries the apply, and settles what other managers have.
     async fn apply(&self, at: &Target<'_>, object: &Value, mut seen: Foreseen) -> Result<Foreseen, Error> {
+        let is_imported = seen.before.as_ref().is_some_and(|live| self.imports(at.object, live));
+        let imported = Vec::from_iter(is_imported.then(|| conflict::take_object(at.object)));
         let (mut object, mut force) = (object.clone(), false);
         for _ in 0..SETTLE_ROUNDS {
             let error = match self.cluster.apply_in(at, None, MANAGER, force, &object).await {
@@ -334,7 +337,8 @@ impl Look<'_> {
                 continue;
             }
             let fields: Vec<&str> = conflict.fields.iter().map(|it| it.field.as_str()).collect();
-            let settled = settle(at.object, &object, &fields, &self.rules);
+            let rules = [self.rules.clone(), imported.clone(), conflict.platform_rules(Settlement::Take)].concat();
+            let settled = settle(at.object, &object, &fields, &rules);
             let open: BTreeSet<usize> = match &settled {
                 Settled::Open(open) => open.iter().copied().collect(),
                 Settled::Retry { .. } => BTreeSet::new(),
@@ -342,7 +346,7 @@ impl Look<'_> {
             for (index, field) in conflict.fields.iter().enumerate() {
                 let settlement = match &settled {
                     _ if open.contains(&index) => None,
-                    _ => self.settlement(at.object, &object, &field.field),
+                    _ => settlement(at.object, &object, &field.field, &rules),
                 };
                 let field = SettledField { field: field.field.clone(), manager: field.manager.clone(), settlement };
                 if !seen.fields.contains(&field) {
@@ -361,13 +365,8 @@ impl Look<'_> {
         Ok(seen)
     }
 
-    /// What is done about a field that has a rule: the question is put for this field alone.
-    fn settlement(&self, target: &ObjectRef, object: &Value, field: &str) -> Option<Settlement> {
-        match settle(target, object, &[field], &self.rules) {
-            Settled::Retry { force: true, .. } => Some(Settlement::Take),
-            Settled::Retry { force: false, .. } => Some(Settlement::Yield),
-            Settled::Open(_) => None,
-        }
+    fn imports(&self, target: &ObjectRef, live: &Value) -> bool {
+        self.cluster.imports(self.application, target, live)
     }
 
     /// What an apply that failed means.
@@ -477,6 +476,15 @@ impl Look<'_> {
 
     fn is_defined(&self, target: &ObjectRef) -> bool {
         self.defined.contains(&(target.gvk.group.clone(), target.gvk.kind.clone()))
+    }
+}
+
+/// What is done about a field that has a rule: the question is put for this field alone.
+fn settlement(target: &ObjectRef, object: &Value, field: &str, rules: &[Rule]) -> Option<Settlement> {
+    match settle(target, object, &[field], rules) {
+        Settled::Retry { force: true, .. } => Some(Settlement::Take),
+        Settled::Retry { force: false, .. } => Some(Settlement::Yield),
+        Settled::Open(_) => None,
     }
 }
 

@@ -30,6 +30,7 @@ mod deploy;
 mod executor;
 mod external;
 mod hooks;
+mod import;
 mod output;
 mod ownership;
 mod pods;
@@ -341,13 +342,13 @@ impl ReleaseError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::NotOurs { .. } => Some(
-                "remove or rename these objects, or label them as this application's to adopt them; if Helm has taken \
-                     one from this release, an upgrade with the annotation packages.deckhouse.io/take-over takes it back",
+                "remove or rename these objects, or import them: without an operator with --take-ownership; with one, use \
+                 kubectl to give each the label app.kubernetes.io/managed-by=Helm and the annotations meta.helm.sh/release-name \
+                 and meta.helm.sh/release-namespace. If Helm has taken one from this release, --take-ownership takes it back",
             ),
             Self::FieldConflict { .. } => Some(
-                "have the other field manager release the fields, remove them from the templates, or resolve the \
-                 conflict with the annotation packages.deckhouse.io/field-conflicts of the Application \
-                 (docs/operating/releases.md)",
+                "overwrite the fields once with --force-conflicts, remove them from the templates, or take or yield them for \
+                 good with the annotation packages.deckhouse.io/field-conflicts",
             ),
             Self::Immutable { .. } => Some(
                 "annotate the object with werf.io/delete-policy: before-creation-if-immutable to have it deleted and \

@@ -11,5 +11,5 @@ pub mod status;
 pub use confirmation::{CONFIRMATION_BYTES, Confirmation};
 pub use input::{ApplicationInput, Observed};
 pub use intent::{Intent, ReconcileMode};
-pub use requests::AnnotationRequests;
+pub use requests::{AnnotationRequests, UndoExtent};
 pub use retention::{OtherOwner, Retention, UnclaimedRelease};

@@ -10,6 +10,7 @@ use crate::pipeline::App;
 use crate::reason::Code;
 
 pub mod approvals;
+pub mod recovery;
 #[cfg(test)]
 mod tests;
 
@@ -154,6 +155,9 @@ pub fn outcome(app: &App) -> Option<Result<(), Failure>> {
     }
     let is_deleting = app.input()?.observed.is_deleting;
     let Some(head) = app.lifecycle().head() else {
+        if let Some(refusal) = &app.facts().refused_rollback {
+            return Some(Err(refusal.clone()));
+        }
         return match app.unmet() {
             _ if is_deleting => None,
             [] => Some(Ok(())),

@@ -108,8 +108,8 @@ pub struct App {
     pending: Option<Box<PendingSubject>>,
     /// The ID of a deletion approval that has served its purpose and is removed next.
     used_approval: Option<String>,
-    /// The ID of the confirmation that the current run has removed.
-    used_confirmation: Option<String>,
+    /// The IDs of the single-use requests that the current run has removed.
+    removed_requests: BTreeSet<String>,
     package_conditions: Tracked<Vec<StatusCondition>>,
     /// The ModuleConfig of this module has `enabled: false`.
     is_switched_off: bool,
@@ -264,7 +264,7 @@ impl App {
             retention: None,
             pending: None,
             used_approval: None,
-            used_confirmation: None,
+            removed_requests: BTreeSet::new(),
             package_conditions: Tracked::default(),
             is_switched_off: false,
             is_namespace_terminating: false,

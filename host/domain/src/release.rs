@@ -27,6 +27,8 @@ pub mod data_loss;
 mod definition;
 mod digest;
 mod directives;
+#[doc(hidden)]
+pub mod earlier_failure;
 mod execution;
 mod failures;
 #[doc(hidden)]

@@ -17,6 +17,14 @@ pub const SKIP_HOOKS: &str = "packages.deckhouse.io/skip-hooks";
 pub const RETRY: &str = "packages.deckhouse.io/retry";
 /// Number of a revision: the release goes back to it once; 0 is the revision before the last.
 pub const ROLLBACK_TO: &str = "packages.deckhouse.io/rollback-to";
+/// Any new value asks for one upgrade, even if nothing has changed. The operator removes it afterwards.
+pub const UPGRADE: &str = "packages.deckhouse.io/upgrade";
+/// `true`: the next reconciliation takes the fields that other managers own. The operator removes it afterwards.
+pub const FORCE_CONFLICTS: &str = "packages.deckhouse.io/force-conflicts";
+/// `objects`: the requested rollback undoes a failed upgrade. `spec`: the spec has gone back too. The operator removes it.
+pub const UNDO_UPGRADE: &str = "packages.deckhouse.io/undo-upgrade";
+/// `true`: the values that the release was adopted with no longer apply.
+pub const RESET_VALUES: &str = "packages.deckhouse.io/reset-values";
 /// `true`: objects that somebody else owns are taken over.
 pub const TAKE_OVER: &str = "packages.deckhouse.io/take-over";
 /// `true`: a take-over may delete or recreate objects, restart Pods and replace Secret data.

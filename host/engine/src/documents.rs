@@ -51,6 +51,9 @@ impl Redacted {
         if !plan.attachments.is_empty() {
             redacted.0["attachments"] = json!(plan.attachments);
         }
+        if let Some(permissions) = &plan.package_permissions {
+            redacted.0["packagePermissions"] = json!(permissions);
+        }
         redacted
     }
 

@@ -34,7 +34,7 @@ pub use control::handle::{Handle, purge_module, start};
 pub use control::inspect::{ADDON_OPERATOR, Inspection};
 pub use control::post_render::post_render;
 pub use control::prediction::action::plan_action;
-pub use control::prediction::rollback::{RollbackPrediction, RollbackRequest};
+pub use control::prediction::rollback::{RollbackPrediction, RollbackRequest, StandaloneRollbackPlan, plan_rollback};
 pub use control::prediction::uninstall::plan_uninstall;
 pub use control::prediction::{PlanSubject, Prediction};
 pub use control::settings_from::{SpecObserver, resolve_settings};

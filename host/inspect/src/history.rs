@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::attachment::draft::edits_of;
+use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseObject;
@@ -41,7 +42,7 @@ pub(super) async fn revision(
     if options.plan_rollback == Some(true) {
         let request =
             RollbackRequest { history: &history, target: record, mask: &mask, show_secrets: options.show_secrets };
-        let plan = Box::pin(rollback_plan(inspection, &request)).await;
+        let plan = rollback_plan(&request, Box::pin(inspection.plan_rollback(&request)).await);
         return Ok(Redacted::new(&plan, mask.secrets()).with_review(plan.review.as_ref()));
     }
     let previous = history.iter().rfind(|it| it.revision < record.revision);
@@ -58,11 +59,12 @@ pub(super) async fn revision(
     Ok(Redacted::new(&document, mask.secrets()))
 }
 
-async fn rollback_plan(inspection: &Inspection, request: &RollbackRequest<'_>) -> RollbackPlan {
+/// The document of a rollback's dry run. Only its objects are masked.
+pub fn rollback_plan(request: &RollbackRequest<'_>, prediction: Result<RollbackPrediction, Failure>) -> RollbackPlan {
     let RollbackRequest { history, target, mask, .. } = *request;
     let from = history.last().map_or(0, |it| it.revision);
     let mut document = RollbackPlan { revision: target.revision, from, ..RollbackPlan::default() };
-    match inspection.plan_rollback(request).await {
+    match prediction {
         Ok(RollbackPrediction { review: scoped, plan, pending_deletion }) => {
             // The newest record of an object counts.
             let recorded = history.iter().flat_map(|it| &it.objects);

@@ -10,7 +10,7 @@ pub mod endpoint;
 pub mod errors;
 pub mod health;
 mod held_hooks;
-mod history;
+pub mod history;
 pub mod leader;
 pub mod query;
 mod recording;

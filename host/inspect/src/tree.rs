@@ -23,6 +23,8 @@ const WORKLOADS: [(&str, &str); 7] = [
     ("batch", "Job"),
     ("", "Pod"),
 ];
+/// The note for a user without access to Secrets, such as a tenant. It is no cause of a problem.
+pub(super) const ONLY_WORKLOADS: &str = "only workloads are shown, since the list of all objects is in a Secret";
 /// Requests at once.
 const PARALLEL: usize = 8;
 /// Objects of a release that are read, at worst with one request each. A forged record can list any number.
@@ -89,7 +91,10 @@ pub(super) struct Container {
 pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
     let mut notes = Vec::new();
     let history = cluster.release_history(id).await.unwrap_or_else(|error| {
-        notes.push(format!("only workloads are shown, since the release cannot be read: {}", error.chain()));
+        notes.push(match error.code() {
+            Some(403) => ONLY_WORKLOADS.to_owned(),
+            _ => format!("only workloads are shown, since the release cannot be read: {}", error.chain()),
+        });
         Vec::new()
     });
     let is_deployed = history.last().is_some_and(|last| last.status == ReleaseStatus::Deployed);

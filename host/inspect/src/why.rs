@@ -36,7 +36,7 @@ pub(super) async fn explain(reader: &Reader<'_>, cluster: &Cluster, status: &Sta
     let operator = reader.operator_of(status).await;
     let (mut diagnosis, origin) = diagnose(status, &operator, reader.operator_namespace, &tree.roots);
     diagnosis.causes.extend(tree.next_hook.as_ref().and_then(|it| it.held_back(status)).map(|it| vec![it]));
-    diagnosis.notes.extend_from_slice(&tree.notes);
+    diagnosis.notes.extend(tree.notes.iter().filter(|it| *it != crate::tree::ONLY_WORKLOADS).cloned());
     for Node { object, .. } in worst_path(&tree.roots) {
         let (kind, name) = (&object.gvk.kind, &object.name);
         diagnosis.notes.extend(edits_of(&tree.changes, kind, name).map(|it| format!("{kind}/{name}: {it}")));
@@ -105,11 +105,11 @@ fn diagnose<'a>(
             it.suggest(format!("barbless runs {application} --failed"), "failures of webhooks, which no status shows");
         }
         ("Ready", false) => {}
-        (_, false) => it.suggest(format!("barbless queue dump {application}"), "what the operator is doing"),
-        ("Disabled", true) => it.suggest("barbless scheduler module/".to_owned(), "which modules are enabled"),
+        (_, false) => it.suggest(format!("barbless debug queue dump {application}"), "what the operator is doing"),
+        ("Disabled", true) => it.suggest("barbless debug scheduler module/".to_owned(), "which modules are enabled"),
         (_, true) => {
-            it.suggest(format!("barbless scheduler {application}"), "the modules that it waits for");
-            it.suggest("barbless queue dump module/".to_owned(), "what the operator is doing");
+            it.suggest(format!("barbless debug scheduler {application}"), "the modules that it waits for");
+            it.suggest("barbless debug queue dump module/".to_owned(), "what the operator is doing");
         }
     }
     it.next.retain(|it| has_operator || !it.command.starts_with("barbless"));
@@ -240,7 +240,7 @@ impl Findings {
         let mut chain = vec![link(subject, said)];
         let last = own_runs(status).rfind(|run| run.hook == *hook);
         if blocked.binding.is_some() {
-            self.suggest(format!("barbless snapshots {application} --hook {name}"), "the state of its watches");
+            self.suggest(format!("barbless debug snapshots {application} --hook {name}"), "the state of its watches");
         } else if let Some(RecentRun { id, result, binding, start_time, .. }) = last.filter(|run| is_failure(run)) {
             chain.push(link(format!("run {id}"), format!("{result} ({binding}, {start_time})")));
             self.suggest(format!("barbless runs {application} --run {id}"), "its log, operations and backtrace");
@@ -309,7 +309,7 @@ impl Findings {
                     continue;
                 }
                 (_, Some(Code::RequirementsUnmet | Code::RequirementsUnknown)) => {
-                    (format!("barbless scheduler {application}"), "required and available versions")
+                    (format!("barbless debug scheduler {application}"), "required and available versions")
                 }
                 (_, Some(Code::AwaitingApproval)) => {
                     (format!("barbless approve {application}"), "review the permissions and the plan")
@@ -322,13 +322,13 @@ impl Findings {
                     ("kubectl get packagerepositories,applicationpackageversions".to_owned(), "the available versions")
                 }
                 (_, Some(Code::LoadFromFilesystemFailed)) => {
-                    (format!("barbless queue dump {application} -o yaml"), "the full error")
+                    (format!("barbless debug queue dump {application} -o yaml"), "the full error")
                 }
                 _ if barbless_domain::status::is_denial(reason) => {
-                    (format!("barbless queue dump {application} -o yaml"), "the full error")
+                    (format!("barbless debug queue dump {application} -o yaml"), "the full error")
                 }
                 (_, Some(Code::BindingNotSynchronised)) if self.causes.is_empty() => {
-                    (format!("barbless snapshots {application}"), "the state of its watches")
+                    (format!("barbless debug snapshots {application}"), "the state of its watches")
                 }
                 (_, Some(Code::SettingsInvalid)) => (edit.clone(), "fix spec.settings"),
                 (_, Some(Code::ManifestsApplyFailed)) if self.causes.is_empty() => {

@@ -85,7 +85,7 @@ async fn take_stock(
     let seen = BTreeMap::from_iter(try_join_all(writes).await?);
     let removed = Code::ModuleRemoved
         .failure("the platform no longer has this module: its hooks and webhooks do not run")
-        .hint("it is purged when a converge has finished; see barbless queue list");
+        .hint("it is purged when a converge has finished; see barbless debug queue list");
     for module in cluster.modules().await? {
         if module.namespace == modules.namespace
             && set.graph.id(&module.name).is_none()

@@ -7,7 +7,8 @@ use std::time::Duration;
 use barbless_engine::flags::duration;
 use clap::{Args, Subcommand};
 
-use super::Listing;
+use super::install::{WITHOUT_OPERATOR, dry_run, wait};
+use super::{ChartSource, Command, HistoryFlags, Inspect, Listing, Output, PodSecurityLevel};
 
 /// Commands that need a kubeconfig.
 #[derive(Debug, Subcommand)]
@@ -22,6 +23,34 @@ pub enum DebugCommand {
     /// Show the objects of an application with their dependents, and their health.
     Tree(One),
     /// Show the task queues of the operator: those of modules (addon-operator) and of applications (marketplace).
+    #[command(subcommand, hide = true)]
+    Queue(Queue),
+    /// Show the objects that the hooks of an application see.
+    #[command(hide = true)]
+    Snapshots(Snapshots),
+    /// Show which applications may run, their unmet requirements, and when their hooks are due.
+    #[command(hide = true)]
+    Scheduler(Many),
+    /// Print the operator's internal state for applications: internal conditions, package, grant, hooks, values.
+    #[command(hide = true, mut_arg("output", |output| output.default_value("yaml")))]
+    Dump(Many),
+    /// Retry failed tasks now, or reconcile an idle application.
+    Retry(Retry),
+    /// Skip some hooks, until --undo.
+    Skip(Skip),
+    /// Review and approve what an application or module waits for: its permissions, or a deletion of data.
+    Approve(Approve),
+    /// List the revisions of an application or module, or show what one of them changed.
+    #[command(alias = "hist")]
+    History(History),
+    /// Restore the objects, values and attachments of an earlier revision.
+    Rollback(Rollback),
+}
+
+/// Internal. The commands of `barbless debug`.
+#[derive(Debug, Subcommand)]
+pub enum DebugTool {
+    /// Show the task queues of the operator: those of modules (addon-operator) and of applications (marketplace).
     #[command(subcommand)]
     Queue(Queue),
     /// Show the objects that the hooks of an application see.
@@ -31,16 +60,21 @@ pub enum DebugCommand {
     /// Print the operator's internal state for applications: internal conditions, package, grant, hooks, values.
     #[command(mut_arg("output", |output| output.default_value("yaml")))]
     Dump(Many),
-    /// Retry failed tasks now, or reconcile an idle application.
-    Retry(Retry),
-    /// Skip some hooks, until --undo.
-    Skip(Skip),
-    /// Review and approve what an application or module waits for: its permissions, or a deletion of data.
-    Approve(Approve),
-    /// List the revisions of an application or module, or show what one of them changed.
-    History(History),
-    /// Restore the objects of an earlier revision, until the rendered objects change.
-    Rollback(Rollback),
+    /// Describe a component: imports, hooks, requested interfaces, digest and size.
+    Inspect(Inspect),
+}
+
+/// The released command that does the same.
+impl From<DebugTool> for Command {
+    fn from(tool: DebugTool) -> Self {
+        match tool {
+            DebugTool::Queue(args) => Self::Debug(DebugCommand::Queue(args)),
+            DebugTool::Snapshots(args) => Self::Debug(DebugCommand::Snapshots(args)),
+            DebugTool::Scheduler(args) => Self::Debug(DebugCommand::Scheduler(args)),
+            DebugTool::Dump(args) => Self::Debug(DebugCommand::Dump(args)),
+            DebugTool::Inspect(args) => Self::Inspect(args),
+        }
+    }
 }
 
 /// Which cluster, as whom, and where its operator is.
@@ -145,13 +179,47 @@ pub struct Many {
 
 /// `barbless get`
 #[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 pub struct Get {
+    #[doc(hidden)]
+    #[command(subcommand)]
+    pub part: Option<RevisionPart>,
     /// Which.
     #[command(flatten)]
     pub many: Many,
     /// Label selector, such as `team=shop,tier!=test`.
     #[arg(short = 'l', long, conflicts_with = "application")]
     pub selector: Option<String>,
+}
+
+/// Internal. What `barbless get` prints of a revision.
+#[derive(Debug, Subcommand)]
+pub enum RevisionPart {
+    /// Print the values that a revision was given.
+    Values(Recorded),
+    /// Print the objects of a revision.
+    Manifest(Recorded),
+    /// Print the notes of a revision.
+    Notes(Recorded),
+    /// Print the attachments of a revision, as a file for --attach.
+    Attachments(Recorded),
+}
+
+/// Internal. One revision of a release.
+#[derive(Debug, Args)]
+pub struct Recorded {
+    /// Which release.
+    #[command(flatten)]
+    pub named: Named,
+    /// The revision. Default: the last one.
+    #[arg(long)]
+    pub revision: Option<u32>,
+    /// Show the contents of Secrets and other redacted values.
+    #[arg(long)]
+    pub show_secrets: bool,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value = "table")]
+    pub output: Output,
 }
 
 /// `barbless queue`
@@ -253,19 +321,51 @@ pub struct Rollback {
     /// Which application or module.
     #[command(flatten)]
     pub named: Named,
-    /// A revision, as `barbless history` lists it. Default: the newest successful one before the last.
-    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    /// A revision, as `barbless history` lists it. Default, or 0: the newest successful one before the last.
     pub revision: Option<u32>,
     /// Show what the rollback would change, and whether it would be refused, without requesting it.
-    #[arg(long, conflicts_with = "wait")]
+    #[arg(
+        long, value_name = "BOOL", num_args = 0..=1, require_equals = true, action = clap::ArgAction::Set,
+        default_value = "false", default_missing_value = "true", value_parser = dry_run, hide_default_value = true
+    )]
     pub dry_run: bool,
-    /// Wait until the objects are restored and ready.
-    #[arg(long)]
+    /// Wait until the objects are restored and ready. Without it, a rollback by the operator is only requested.
+    #[arg(
+        long, value_name = "BOOL", num_args = 0..=1, require_equals = true, action = clap::ArgAction::Set,
+        default_value = "false", default_missing_value = "true", value_parser = wait, hide_default_value = true
+    )]
     pub wait: bool,
     /// How long to wait.
-    #[arg(long, default_value = "5m", value_name = "DURATION", value_parser = duration, requires = "wait")]
+    #[arg(long, default_value = "5m", value_name = "DURATION", value_parser = duration)]
     pub timeout: Duration,
     /// Output format.
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Listing,
+    /// Overwrite the fields that other managers own.
+    #[arg(long)]
+    pub force_conflicts: bool,
+    #[doc(hidden)]
+    #[command(flatten)]
+    pub history: HistoryFlags,
+    /// Do not ask for confirmation. With an operator, the command never asks.
+    #[arg(short, long)]
+    pub yes: bool,
+    /// With --yes, also confirm the deletion of PVCs, Namespaces and CRDs.
+    #[arg(long, help_heading = WITHOUT_OPERATOR)]
+    pub allow_data_loss: bool,
+    /// Skip Helm hooks, and beforeApply and onFailure hooks.
+    #[arg(long, help_heading = WITHOUT_OPERATOR)]
+    pub no_hooks: bool,
+    /// The installed package, if it has beforeApply or onFailure hooks of its own.
+    #[arg(long, value_name = "CHART", help_heading = WITHOUT_OPERATOR)]
+    pub package: Option<PathBuf>,
+    /// The Pod Security level that Pods must meet. Default: baseline.
+    #[arg(long, value_enum, value_name = "LEVEL", help_heading = WITHOUT_OPERATOR)]
+    pub pod_security: Option<PodSecurityLevel>,
+    /// Grant only this (YAML file: one grant, as in the operator configuration) instead of what the revision needs.
+    #[arg(long, value_name = "FILE", conflicts_with = "pod_security", help_heading = WITHOUT_OPERATOR)]
+    pub grants: Option<PathBuf>,
+    /// Where the chart of --package comes from.
+    #[command(flatten)]
+    pub source: ChartSource,
 }

@@ -18,6 +18,7 @@ pub(super) const WITHOUT_OPERATOR: &str = "Without an operator";
 #[non_exhaustive]
 pub struct Install {
     /// Name of the release, at most 53 characters.
+    #[arg(value_name = "[NAMESPACE/]NAME")]
     pub name: String,
     /// A folder, a chart archive, oci://HOST/PATH/NAME, a name with --repo, or REPO/NAME of `helm repo add`.
     pub chart: PathBuf,
@@ -48,6 +49,12 @@ pub struct Install {
     /// Has no effect: --wait includes Jobs.
     #[arg(long, hide = true)]
     pub wait_for_jobs: bool,
+    /// Wait, and if the release fails, roll it back; a new release is uninstalled.
+    #[arg(long, visible_alias = "atomic", conflicts_with = "output")]
+    pub rollback_on_failure: bool,
+    /// Overwrite the fields that other managers own.
+    #[arg(long, conflicts_with = "output")]
+    pub force_conflicts: bool,
     /// How long to wait. Default: 5m.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub timeout: Option<Duration>,
@@ -66,7 +73,8 @@ pub struct Install {
     /// Do not print the chart's NOTES.txt.
     #[arg(long)]
     pub hide_notes: bool,
-    /// Adopt the release of this name that Helm or Flux installed, or that was installed without an operator.
+    /// Adopt the release of this name that Helm or Flux installed, or that was installed without an operator. Without an
+    /// operator, also take existing objects that belong to no release.
     #[arg(long)]
     pub take_ownership: bool,
     /// With --yes, also confirm the deletion of PVCs, Namespaces and CRDs.
@@ -127,7 +135,7 @@ impl Install {
         let ReleaseSettings { name, wait, timeout, crds, skip_schema_validation, history_limit } = previous;
         ReleaseSettings {
             name,
-            wait: self.wait.or(wait),
+            wait: self.rollback_on_failure.then_some(true).or(self.wait).or(wait),
             timeout: self.timeout.map(whole_seconds).or(timeout),
             crds: match self.skip_crds.then_some(Crds::Skip).or(self.crds) {
                 None => crds,
@@ -153,6 +161,8 @@ impl Install {
             output: None,
             wait: None,
             wait_for_jobs: false,
+            rollback_on_failure: false,
+            force_conflicts: plan.force_conflicts,
             timeout: None,
             crds: plan.crds,
             skip_crds: false,
@@ -190,10 +200,13 @@ pub struct Upgrade {
     #[arg(short, long)]
     pub install: bool,
     /// Keep the values of the release, and merge the value flags into them. This is the default without value flags.
-    #[arg(long, alias = "reset-then-reuse-values")]
+    #[arg(long)]
     pub reuse_values: bool,
-    /// Drop the values of the release, except those that it was adopted with. This is the default with value flags.
-    #[arg(long, conflicts_with = "reuse_values")]
+    /// The same as --reuse-values, which also takes the defaults of the new version.
+    #[arg(long)]
+    pub reset_then_reuse_values: bool,
+    /// Drop the values of the release. This is the default if value flags give any value.
+    #[arg(long, conflicts_with_all = ["reuse_values", "reset_then_reuse_values"])]
     pub reset_values: bool,
     /// Apply the plan that `barbless plan --out` saved, without asking. It fails if the release, the chart, the values or the
     /// attachments have changed since.
@@ -209,6 +222,7 @@ pub struct Upgrade {
 #[non_exhaustive]
 pub struct Uninstall {
     /// Name of the release.
+    #[arg(value_name = "[NAMESPACE/]NAME")]
     pub name: String,
     /// Namespace of the release. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
@@ -226,7 +240,10 @@ pub struct Uninstall {
     #[arg(long)]
     pub no_hooks: bool,
     /// Has no effect: the command always waits.
-    #[arg(long, hide = true)]
+    #[arg(
+        long, hide = true, num_args = 0..=1, require_equals = true, action = clap::ArgAction::Set,
+        default_value = "false", default_missing_value = "true", value_parser = wait
+    )]
     pub wait: bool,
     /// How long to wait.
     #[arg(long, default_value = "5m", value_name = "DURATION", value_parser = duration)]
@@ -288,7 +305,7 @@ pub enum PodSecurityLevel {
 }
 
 /// Also takes Helm's strategies.
-fn wait(text: &str) -> Result<bool, String> {
+pub(super) fn wait(text: &str) -> Result<bool, String> {
     match text {
         "true" | "watcher" | "legacy" => Ok(true),
         "false" | "hookOnly" => Ok(false),
@@ -297,7 +314,7 @@ fn wait(text: &str) -> Result<bool, String> {
 }
 
 /// Also takes Helm's strategies.
-fn dry_run(text: &str) -> Result<bool, String> {
+pub(super) fn dry_run(text: &str) -> Result<bool, String> {
     match text {
         "true" | "client" | "server" => Ok(true),
         "false" | "none" => Ok(false),

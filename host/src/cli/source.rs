@@ -62,7 +62,7 @@ impl fmt::Debug for ChartSource {
 #[derive(Debug, Clone, Default, Args)]
 #[non_exhaustive]
 pub struct ValueFlags {
-    /// Values of a chart, or settings of a package (YAML or JSON files, `-` for standard input; later ones win).
+    /// Values of a chart, or settings of a package (YAML or JSON files or URLs, `-` for standard input; later ones win).
     #[arg(short = 'f', long = "values", value_name = "FILE", help_heading = VALUES)]
     pub values: Vec<PathBuf>,
     /// Set values (`a.b=1,c[0]=x,d={y,z}`); numbers, booleans and null keep their types.

@@ -28,6 +28,7 @@ pub(crate) mod approve;
 mod client;
 mod dev_client;
 pub(crate) mod requests;
+mod revision;
 pub(crate) mod rollback;
 mod session;
 mod text;
@@ -39,6 +40,9 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
     let plain = Options::default();
     match command {
         DebugCommand::Get(args) => {
+            if let Some(part) = &args.part {
+                return Box::pin(revision::command(part)).await;
+            }
             let options = Options { label_selector: args.selector.clone(), ..plain };
             many(&args.many, View::Applications, options, text::applications).await
         }
@@ -61,7 +65,7 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
                 None => one(&args.one, View::History, options, text::history).await,
             }
         }
-        DebugCommand::Rollback(args) => Box::pin(rollback::command(args)).await,
+        DebugCommand::Rollback(args) => Box::pin(rollback::command(args)).await.map_err(super::install::for_command),
         DebugCommand::Skip(args) => {
             let skip = requests::Skip { hooks: args.hooks.clone(), delete_hooks: args.delete_hooks, undo: args.undo };
             annotate(&args.named, args.output, async |session, scope| requests::skip(session, scope, &skip).await).await
@@ -71,13 +75,13 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
 
 async fn one<T: DeserializeOwned>(args: &One, view: View, options: Options, table: Table<T>) -> Result<Exit, Report> {
     let session = Session::open(&args.named.connection).await?;
-    let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
+    let scope = session.named(&args.named.application, args.named.namespace.as_deref()).await?;
     show(&session, Query { scope, view, options }, &args.format, table).await
 }
 
 async fn many<T: DeserializeOwned>(args: &Many, view: View, options: Options, table: Table<T>) -> Result<Exit, Report> {
     let session = Session::open(&args.connection).await?;
-    let scope = session.scope(args.application.as_deref(), args.namespace.as_deref(), args.all_namespaces)?;
+    let scope = session.scope(args.application.as_deref(), args.namespace.as_deref(), args.all_namespaces).await?;
     show(&session, Query { scope, view, options }, &args.format, table).await
 }
 
@@ -89,7 +93,7 @@ async fn queues(args: &Many, table: Table<List<QueueDocument>>) -> Result<Exit, 
     let session = Session::open(&args.connection).await?;
     let options = Options { show_secrets: args.format.show_secrets, ..Options::default() };
     let (mut items, mut refusals) = (Vec::new(), Vec::new());
-    for scope in [Scope::Modules, session.scope(None, None, args.all_namespaces)?] {
+    for scope in [Scope::Modules, session.scope(None, None, args.all_namespaces).await?] {
         match session.items::<Value>(&Query { scope, view: View::Queues, options: options.clone() }).await {
             Ok(queues) => items.extend(queues),
             Err(report) if report.exit == Exit::Denied && refusals.is_empty() => refusals.push(report),
@@ -147,7 +151,7 @@ pub(crate) async fn records(
     logs: bool,
 ) -> Result<Vec<Value>, Report> {
     let session = Session::open(&selection.connection).await.map_err(no_cluster)?;
-    let scope = session.scope(application, selection.namespace.as_deref(), selection.all_namespaces)?;
+    let scope = session.scope(application, selection.namespace.as_deref(), selection.all_namespaces).await?;
     let is_one = options.run.is_some() && !logs;
     let query = Query { scope, view: if logs { View::Logs } else { View::Runs }, options };
     if is_one { Ok(vec![session.ask(&query).await?]) } else { session.items(&query).await }
@@ -156,7 +160,7 @@ pub(crate) async fn records(
 /// What `barbless replay` needs of a run, from the operator.
 pub(crate) async fn recording(args: &cli::Replay) -> Result<Recording, Report> {
     let session = Session::open(&args.connection).await.map_err(no_cluster)?;
-    let scope = session.scope(args.application.as_deref(), args.namespace.as_deref(), false)?;
+    let scope = session.scope(args.application.as_deref(), args.namespace.as_deref(), false).await?;
     session.recording(scope, args.run).await
 }
 
@@ -179,7 +183,7 @@ fn no_cluster(report: Report) -> Report {
 pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Report> {
     let found = async {
         let session = Session::open(&args.connection).await?;
-        let scope = session.one(name, None)?;
+        let scope = session.named(name, None).await?;
         session.application(&scope).await?;
         Ok((session, scope))
     };
@@ -207,6 +211,6 @@ async fn annotate(
     change: impl AsyncFnOnce(&Session, &Scope) -> Result<AnnotationChange, Report>,
 ) -> Result<Exit, Report> {
     let session = Session::open(&named.connection).await?;
-    let scope = session.one(&named.application, named.namespace.as_deref())?;
+    let scope = session.named(&named.application, named.namespace.as_deref()).await?;
     print(&Box::pin(change(&session, &scope)).await?, output, true, text::annotated)
 }

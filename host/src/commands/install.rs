@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use barbless_cluster::Record;
 use barbless_domain::attachment::AttachmentSpec;
 use barbless_domain::package::Manifest;
 use barbless_domain::reason::Code;
@@ -13,6 +12,7 @@ use barbless_inspect::errors::refusal;
 
 use self::application::Draft;
 use self::release::{Reconciler, Release};
+use self::values::ValuesPolicy;
 use super::debug::Session;
 use crate::cli::{Install, Upgrade};
 use crate::source::{self, Resolved};
@@ -30,12 +30,15 @@ mod operator_plan;
 pub(super) mod plan;
 mod plan_file;
 mod preview;
+mod recovery;
 pub(crate) mod release;
 mod repository;
+pub(super) mod rollback;
 pub(crate) mod run;
 mod standalone;
 mod terminal;
 pub(crate) mod uninstall;
+mod values;
 
 /// Helm's default.
 const TIMEOUT: Duration = Duration::from_secs(300);
@@ -62,8 +65,10 @@ struct Request<'a> {
     package_digest: String,
     /// The merged value flags.
     values: GivenValues,
-    /// Whether they are merged into the values of the release.
-    reuses_values: bool,
+    /// What becomes of the values of the release.
+    values_policy: ValuesPolicy,
+    /// The value of the annotation that makes it an upgrade even if nothing changes.
+    upgrade_id: Option<String>,
     /// `None` keeps those of the release.
     attachments: Option<AttachmentSpec>,
     /// The plan of `--plan`.
@@ -71,18 +76,22 @@ struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
-    async fn new(args: &'a Install, reuses_values: bool) -> Result<Self, Report> {
+    async fn new(args: &'a Install, values_policy: ValuesPolicy) -> Result<Self, Report> {
         release::check_name(&args.name)?;
+        if args.output.is_some() && args.yes {
+            return Err(Report::new(Code::BadArguments.as_str(), "-o prints objects for Git, and installs nothing")
+                .hint("remove --yes to print them; or remove -o, and run `barbless status -o json` afterwards"));
+        }
         let attachments = args.attachments.read()?;
         let chart = Box::pin(source::resolve(&args.chart, &args.source)).await?;
-        Self::of_chart(args, chart, attachments, reuses_values, RequestPurpose::Apply)
+        Self::of_chart(args, chart, attachments, values_policy, RequestPurpose::Apply)
     }
 
     fn of_chart(
         args: &'a Install,
         chart: Resolved,
         attachments: Option<AttachmentSpec>,
-        reuses_values: bool,
+        values_policy: ValuesPolicy,
         purpose: RequestPurpose,
     ) -> Result<Self, Report> {
         let manifest = local_package::manifest(&chart.path)?;
@@ -101,8 +110,9 @@ impl<'a> Request<'a> {
             is_bare,
             has_hooks,
             package_digest: files.digest(),
+            values_policy: values_policy.with_given(&values),
             values,
-            reuses_values,
+            upgrade_id: args.output.is_none().then(|| jiff::Timestamp::now().to_string()),
             attachments,
             saved_plan: None,
         })
@@ -119,12 +129,21 @@ pub(crate) async fn install(args: &Install) -> Result<Exit, Report> {
         true => Err(Code::ReleaseExists.failure("the release exists").hint("change it with barbless upgrade").into()),
         false => Ok(()),
     };
-    Box::pin(run(Request::new(args, false).await?, check)).await
+    Box::pin(run(Request::new(args, ValuesPolicy::Start).await?, check)).await
 }
 
 /// Runs `barbless upgrade`.
 pub(crate) async fn upgrade(args: &Upgrade) -> Result<Exit, Report> {
-    let reuses_values = args.reuse_values || (!args.reset_values && args.release.values.is_empty());
+    let values_policy = match (args.reuse_values || args.reset_then_reuse_values, args.reset_values) {
+        (true, _) => ValuesPolicy::Reuse,
+        (false, true) => ValuesPolicy::Reset,
+        (false, false) => ValuesPolicy::ReuseUnlessGiven,
+    };
+    let saved_plan = args.plan.as_deref().map(plan_file::read).transpose()?;
+    let mut request = Request::new(&args.release, values_policy).await?;
+    request.upgrade_id = request.upgrade_id.filter(|_| saved_plan.as_ref().is_none_or(|it| it.makes_revision));
+    request.saved_plan = saved_plan;
+    let version = request.manifest.version.to_string();
     let check = |release: &Release| {
         // Helm's records may be where this command does not look.
         let is_elsewhere = args.release.annotation.iter().any(|(name, _)| name == TAKE_OVER_FROM);
@@ -133,14 +152,14 @@ pub(crate) async fn upgrade(args: &Upgrade) -> Result<Exit, Report> {
             release.require_known()?;
             return Err(release::not_found().hint("check --namespace, or add --install"));
         }
-        let adopted = release.current().and_then(Record::identity).is_some_and(|it| !it.helm_values.is_empty());
-        if adopted && args.reset_values {
-            output::tell("the values that the release was adopted with stay; set one to null to remove it");
+        if args.reuse_values && release.current().is_some_and(|it| it.package.1 != version) {
+            output::tell(
+                "warning: the defaults are those of the new version, as with --reset-then-reuse-values; Helm's \
+                 --reuse-values keeps the earlier ones",
+            );
         }
         Ok(())
     };
-    let saved_plan = args.plan.as_deref().map(plan_file::read).transpose()?;
-    let request = Request { saved_plan, ..Request::new(&args.release, reuses_values).await? };
     Box::pin(run(request, check)).await
 }
 
@@ -178,10 +197,17 @@ impl Target {
         check: impl Fn(&Release, Reconciler) -> Result<(), Report>,
     ) -> Result<Self, Report> {
         let args = request.args;
-        let session = Session::open(&args.connection).await?;
+        let mut session = Session::open(&args.connection).await?;
         let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
-        let release = Box::pin(Release::find(&session, namespace, &args.name, args.no_operator)).await?;
+        let find = || Box::pin(Release::find(&session, namespace, &args.name, args.no_operator));
+        let mut release = find().await?;
+        if request.purpose == RequestPurpose::Apply && !args.dry_run {
+            release = Box::pin(operator::after_rollback(release, find, request.timeout())).await?;
+        }
         let reconciler = release.reconciler(args.no_operator, args.take_ownership)?;
+        if reconciler == Reconciler::ThisProcess && args.take_ownership {
+            session.cluster = session.cluster.taking_unowned_objects();
+        }
         check(&release, reconciler)?;
         let draft = Draft::new(request, &release, reconciler)?;
         Ok(Self { session, release, reconciler, draft })
@@ -210,6 +236,21 @@ fn check_flags(args: &Install, reconciler: Reconciler) -> Result<(), Report> {
     match flags.iter().find(|(_, is_given)| *is_given) {
         Some((flag, _)) => Err(Report::new(Code::BadArguments.as_str(), format!("{flag} {why}")).hint(hint)),
         None => Ok(()),
+    }
+}
+
+/// Adapts an error of the reconciler to a command that changes a release.
+pub(super) fn for_command(report: Report) -> Report {
+    match Code::parse(&report.code) {
+        // The reconciler does not class these as denials, because no approval lifts them.
+        Some(Code::Forbidden | Code::RbacMissing | Code::OperatorRbacMissing | Code::TakeOverForbidden) => {
+            report.exit(Exit::Denied)
+        }
+        Some(Code::FieldConflict) => {
+            let known = report.hint.as_ref().map(|it| format!("\n{it}")).unwrap_or_default();
+            report.hint(format!("to overwrite these fields, add --force-conflicts{known}"))
+        }
+        _ => report,
     }
 }
 

@@ -56,14 +56,14 @@ pub(crate) fn command(args: &Render) -> Result<Exit, Report> {
     Ok(Exit::Ok)
 }
 
-/// The application that is meant. `a/b` can be a path too; one that exists wins unless a flag of a cluster is given.
+/// The application that is meant. `a/b` can be a path or a chart too; one that exists wins unless a flag of a cluster is given.
 fn application(args: &Render) -> Result<Option<&str>, Report> {
     let parts = args.package.to_str().and_then(|text| text.split_once('/')).filter(|_| !args.has_local_flags());
     let is_name =
         |(namespace, name)| namespace == barbless_engine::format::MODULE || ApplicationId::new(namespace, name).is_ok();
     let id = args.package.to_str().filter(|_| parts.is_some_and(is_name));
     if !args.connection.is_given() && args.output.is_none() && !args.show_secrets {
-        return Ok(id.filter(|_| !args.package.exists()));
+        return Ok(id.filter(|it| !args.package.exists() && !crate::helm_config::has_repository_of(it)));
     }
     id.map(Some).ok_or_else(|| {
         Report::new(

@@ -10,6 +10,8 @@ use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use barbless_engine::setup::{ConfigOverrides, Override};
 
+use crate::cli::parse_bool;
+
 const NAMESPACE: &str = "BARBLESS_NAMESPACE";
 const HELM_NAMESPACE: &str = "HELM_NAMESPACE";
 const DRIVER: &str = "HELM_DRIVER";
@@ -82,13 +84,9 @@ impl Environment {
         names.into_iter().any(|name| !matches!(self.get(name), Ok(None))) || self.is_insecure() != Ok(false)
     }
 
-    /// The spellings are those of Go's `strconv.ParseBool`.
     fn is_insecure(&self) -> Result<bool, Report> {
-        match self.get(INSECURE)?.as_ref().map(|it| it.value.as_str()) {
-            Some("1" | "t" | "T" | "true" | "True" | "TRUE") => Ok(true),
-            None | Some("0" | "f" | "F" | "false" | "False" | "FALSE") => Ok(false),
-            Some(other) => Err(invalid(format!("{INSECURE} is {other:?}")).hint("set it to true or false")),
-        }
+        let Some(Override { value, .. }) = self.get(INSECURE)? else { return Ok(false) };
+        parse_bool(&value).ok_or_else(|| invalid(format!("{INSECURE} is {value:?}")).hint("set it to true or false"))
     }
 
     fn get(&self, name: &'static str) -> Result<Option<Override>, Report> {

@@ -138,7 +138,7 @@ async fn a_saved_plan_applies_once_and_only_with_its_inputs() {
     }
     run(&env, "plan packages/web --name alone --set note=c --no-hooks --out plan.json", 3).await;
     let with_hooks = "upgrade alone packages/web --set note=c --plan plan.json";
-    assert!(run(&env, with_hooks, 1).await.contains("--no-hooks, the annotations"));
+    assert!(run(&env, with_hooks, 1).await.contains("--no-hooks, --force-conflicts"));
     run(&env, &format!("{with_hooks} --no-hooks"), 0).await;
 
     run(&env, "plan packages/web --name alone --set checked=no --out plan.json", 1).await;

@@ -106,7 +106,8 @@ async fn a_setting_without_effect_is_no_upgrade_in_the_plan_either() {
     let upgrade = format!("upgrade web packages/web --install --yes {}", operator_flags(&env));
     run(&env, &upgrade, 0).await;
     for value in ["first", "second"] {
-        let shown = run(&env, &format!("{upgrade} --set unused={value}"), 0).await;
+        let shown = run(&env, &format!("plan web packages/web --set unused={value} --out plan.json"), 0).await;
+        run(&env, &format!("{upgrade} --set unused={value} --plan plan.json"), 0).await;
         assert!(shown.contains("revision 1 is unchanged"), "{shown}");
         assert_eq!(env.config_map("web-config").await["data"]["revision"], "1");
     }

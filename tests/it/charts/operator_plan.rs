@@ -272,6 +272,18 @@ async fn a_tenant_gets_only_the_plans_and_the_objects_that_their_roles_allow() {
     assert_eq!(object("Deployment")["difference"], Value::Null);
     assert!(object("ConfigMap")["difference"].is_object(), "{shown}");
 
+    // Without access to Secrets, a right guess at the password has the plan of a wrong one.
+    let mut plans = Vec::new();
+    for guess in [PASSWORD, "a-wrong-guess-at-it-1"] {
+        let draft = with(&["spec", "settings"], json!({"tag": "one", "password": guess}));
+        let (status, mut response) = fixture.post(&deployer, namespace, &draft).await;
+        assert!(status == 200 && !response.to_string().contains(PASSWORD), "{response}");
+        let review = response["planned"]["review"].take();
+        let secret = review["objects"].as_array().unwrap().iter().find(|it| it["target"].to_string().contains("login"));
+        plans.push(json!([review["action"], review["changedSecretKeys"], review["writes"], secret.unwrap()]));
+    }
+    assert_eq!(plans[0], plans[1]);
+
     let mut with_repository = with(&["spec", "packageRepositoryName"], "theirs".into());
     with_repository["repositorySpec"] = json!({});
     let unapproved = json!({"packageName": "other", "packageVersion": "1.0.0", "release": {"name": "other"}});
@@ -280,7 +292,6 @@ async fn a_tenant_gets_only_the_plans_and_the_objects_that_their_roles_allow() {
         ("unknown", namespace, draft.clone(), 401, "Unauthorized"),
         (tenant.as_str(), "kube-public", draft.clone(), 403, "cannot get applications/inspect"),
         (reader.as_str(), namespace, draft.clone(), 403, "cannot patch applications"),
-        (deployer.as_str(), namespace, draft.clone(), 403, "cannot list secrets"),
         (tenant.as_str(), namespace, with(&["showSecrets"], true.into()), 403, "cannot reveal"),
         (tenant.as_str(), namespace, with(&take_over_from, "kube-public".into()), 403, "cannot list secrets"),
         (tenant.as_str(), namespace, with_repository, 403, "cannot create packagerepositories"),
@@ -328,4 +339,24 @@ async fn the_leader_makes_the_plan_and_a_standby_replica_does_not() {
     let address = standby.shared.config.https.secure_listen.unwrap();
     let printed = fixture.run(&format!("{install} --operator-address {address}"), 0).await;
     assert!(printed.stdout.contains(FALLBACK) && printed.stderr.contains("[NotLeader]"), "{}", printed.stderr);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_approval_shows_and_covers_the_package_and_its_attachments() {
+    let grant = json!({"packages": ["*"], "asApproved": true, "attachments": "Approved"});
+    let fixture = PlanFixture::start(json!({"grants": [grant]}), &[SECURE]).await;
+    let env = &fixture.env;
+    chart(&env.path("packages"), "web", &[ROLE]);
+    let patches = json!([{"target": {"kind": "ConfigMap"}, "patch": "data: {note: patched}"}]);
+    let spec = json!({"packageName": "web", "packageVersion": "1.0.0", "patches": patches});
+    let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "web"}, "spec": spec});
+    env.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &application).await.unwrap();
+    env.wait_for_application("web", "waiting", |it| it["status"]["pendingApproval"].is_object()).await;
+
+    let shown = fixture.run("approve web --yes", 0).await.stdout;
+    for part in ["Roles of rbac.authorization.k8s.io", "| data: {note: patched}", "create Role"] {
+        assert!(shown.contains(part), "{part}: {shown}");
+    }
+    env.ready("web").await;
+    env.shows("web", "note", "patched".into()).await;
 }

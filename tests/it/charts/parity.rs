@@ -93,14 +93,20 @@ async fn helm_install(env: &OperatorEnv, release: &str, set: &str) -> bool {
     true
 }
 
-/// Requires that `plan` prints what `upgrade --dry-run` does, and that it exits with `code`.
+/// Requires that `plan` prints what `upgrade --dry-run` does, and that it exits with `code`. Without a change, only the dry run
+/// has the steps of a revision.
 async fn assert_plan_equals_dry_run(env: &OperatorEnv, release: &str, flags: &str, upgrade_flags: &str, code: i32) {
     let plan = run(env, &format!("plan packages/web --name {release} {flags}"), code).await;
     let dry_run =
         run(env, &format!("upgrade {release} packages/web --install --dry-run {flags} {upgrade_flags}"), 0).await;
     // This operator has no inspect API. The warning about that follows the standard output.
     let plan = plan.split("warning: the plan is not the operator's").next().unwrap();
-    assert!(dry_run.starts_with(plan), "{flags}: plan printed\n{plan}\nand the dry run\n{dry_run}");
+    let summary = |text: &str| text.lines().find(|it| it.starts_with("plan: ")).map(str::to_owned);
+    let is_equal = match code {
+        0 => dry_run.contains("the upgrade was requested") && summary(plan).unwrap() == summary(&dry_run).unwrap(),
+        _ => dry_run.starts_with(plan),
+    };
+    assert!(is_equal, "{flags}: plan printed\n{plan}\nand the dry run\n{dry_run}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -206,12 +212,12 @@ async fn an_adoption_stops_if_the_types_of_its_numbers_cannot_be_found() {
     let adopt = format!("upgrade web packages/web --take-ownership --yes {own}");
     let blocked = run(&env, &adopt, 1).await;
     assert!(blocked.contains("AdoptionBlocked") && blocked.contains("/a, /file, /tag"), "{blocked}");
-    run(&env, &format!("{adopt} --set {numbers}"), 0).await;
+    run(&env, &format!("{adopt} --reuse-values --set {numbers}"), 0).await;
     assert_eq!(data(&env, "web").await, expected);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plan_names_the_rollback_that_holds_its_objects_back() {
+async fn a_plan_starts_from_the_revision_that_a_rollback_has_restored() {
     let (env, _running) = with_operator(&[]).await;
     let of_operator = operator_flags(&env);
     for number in [1, 2] {
@@ -220,10 +226,8 @@ async fn a_plan_names_the_rollback_that_holds_its_objects_back() {
     run(&env, &format!("rollback web --operator-namespace {}", env.api.namespace()), 0).await;
     env.shows("web", "count", "int64 1".into()).await;
 
-    let plan = run(&env, "plan packages/web --name web --set count=2", 1).await;
-    assert!(plan.contains("[RolledBack]") && !plan.contains("modified in the cluster"), "{plan}");
-    let other = run(&env, "plan packages/web --name web --set count=3", 3).await;
-    assert!(!other.contains("RolledBack"), "{other}");
+    let plan = run(&env, "plan packages/web --name web --set count=2", 3).await;
+    assert!(plan.contains("-count: 1") && !plan.contains("modified in the cluster"), "{plan}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -84,7 +84,8 @@ async fn commands_take_a_chart_of_a_repository_and_its_password_stays_there() {
         (format!("render {web} --version new"), 2, "--version: "),
         (format!("render x{web}"), 5, "has no chart 'xweb'"),
         (format!("render web --repo {url}"), 1, "error[BadChartIndex]"),
-        (format!("render web --repo http://user:secret@{}", server.host), 2, "error[BadAddress]"),
+        (format!("render web --repo http://user:secret@{}/Stable", server.host), 0, "version: '1.2.0'"),
+        (format!("render http://user:secret@{}/Stable/absent.tgz", server.host), 5, "/Stable/absent.tgz"),
         (format!("render {elsewhere}/rc.tgz"), 0, "version: '2.0.0-rc.1'"),
         (format!("plan {web} --settings a.yaml -f b.yaml --set role=null"), 3, "word: b"),
         (format!("permissions {web} -f a.yaml -f b.yaml"), 0, "kinds: [ClusterRole]"),
@@ -100,6 +101,23 @@ async fn commands_take_a_chart_of_a_repository_and_its_password_stays_there() {
     home.expect(&format!("render web --repo {url}/"), 0, "version: '1.2.0'").await;
     let requests = storage.requests();
     assert!(requests.len() > 3 && requests.iter().all(|it| it.ends_with(".tgz")), "{requests:?}");
+}
+
+#[tokio::test]
+async fn a_query_goes_to_the_index_its_archives_and_a_values_file_and_is_never_printed() {
+    let server =
+        ChartServer::start(|line, _| (!line.ends_with("?sig=secret")).then(|| StatusCode::FORBIDDEN.into_response()))
+            .await;
+    let chart = archive("1.0.0", "hello");
+    server.put("/index.yaml", index(&[entry("1.0.0", "web.tgz", &chart)]));
+    server.put("/web.tgz", chart);
+    server.put("/values.yaml", "word: downloaded");
+    let home = Home::new();
+    let url = format!("http://{}", server.host);
+    let web = format!("template shop web --repo {url}/?sig=secret");
+    home.expect(&format!("{web} -f {url}/values.yaml?sig=secret"), 0, "word: 'downloaded'").await;
+    home.expect(&format!("{web} -f {url}/absent.yaml?sig=secret"), 5, "/absent.yaml").await;
+    home.expect(&format!("template shop {url}/web.tgz?sig=secret"), 0, "shop-config").await;
 }
 
 #[tokio::test]
@@ -121,6 +139,7 @@ async fn commands_take_a_chart_of_a_registry_with_the_login_of_helm() {
         (" --version 1.1.0", 0, "version: 'v1.1.0+b'"),
         (" --version <1.1", 0, "version: '1.0.0'"),
         (&format!("@{pin}"), 0, "version: '1.0.0'"),
+        (&format!("@{pin} --version 1.1.0"), 2, "the digest is that of version 1.0.0"),
         (":3.0.0", 5, "error[VersionNotFound]"),
         (":1.0.0 --version 1.1.0", 2, "differs from --version"),
     ] {
@@ -264,4 +283,13 @@ async fn an_index_that_breaks_off_is_not_taken_for_a_shorter_one() {
     });
     let failure = Registry::new(access).unwrap().chart_index(["web".to_owned()].into()).await.unwrap_err();
     assert_eq!(failure.reason, "RegistryUnavailable");
+}
+
+#[tokio::test]
+async fn template_with_a_name_draws_new_passwords_as_helm_does() {
+    let home = Home::new();
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: '{{ randAlphaNum 24 }}'}}";
+    let folder = chart(home.0.path(), "web", &[("templates/db.yaml", secret)]);
+    let render = || crate::support::barbless(&["template", "web", folder.to_str().unwrap()]).stdout;
+    assert_ne!(render(), render());
 }

@@ -107,9 +107,7 @@ async fn the_policy_holds_and_yes_alone_deletes_no_data() {
     let why = run(&env, "why web", 0).await;
     assert!(why.contains("revision 1, without an operator") && !why.contains("barbless "), "{why}");
     run(&env, "why nosuch", 5).await;
-    for line in ["rollback web", "runs web"] {
-        assert!(run(&env, line, 1).await.contains("installed without one"));
-    }
+    assert!(run(&env, "runs web", 1).await.contains("installed without one"));
 
     let refused = run(&env, "upgrade web web --set dsik=true --yes", 1).await;
     assert!(refused.contains("--allow-data-loss") && refused.contains("PersistentVolumeClaim"), "{refused}");

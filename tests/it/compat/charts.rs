@@ -139,13 +139,14 @@ async fn a_release_without_an_operator_is_listed_upgraded_and_uninstalled() {
     let listed = run(&["list"]);
     assert!(listed.lines().any(|line| line.contains("standalone") && line.contains("1.0.0")), "{listed}");
 
+    run(&["plan", "standalone", &chart]);
     run(&["upgrade", "standalone", &chart, "--yes"]);
     assert_eq!(release.objects().await, recorded);
-    assert_eq!(release.revisions().await, [1]);
+    assert_eq!(release.revisions().await, [1, 2]);
 
     run(&["upgrade", "standalone", &chart, "--yes", "--set", "build=20261230"]);
     assert_eq!(release.image().await, "mirror.example.com/hub/library/web:20261230");
-    assert_eq!(release.revisions().await, [1, 2]);
+    assert_eq!(release.revisions().await, [1, 2, 3]);
     release.assert_upgraded_from(&recorded).await;
 
     run(&["uninstall", "standalone", "--yes"]);

@@ -80,7 +80,7 @@ reasons! {
         NotUtf8(Failed, "A text file is not valid Unicode.").fix("Save it as UTF-8.")
             .except("2 for most files given as an argument, and for test files"),
         OutputClosed(Failed, "Writing to standard output failed."),
-        PackageNeeded(Usage, "Uninstalling the release runs hooks that its record does not contain.")
+        PackageNeeded(Usage, "An uninstall, a rollback or an action runs hooks that the release record does not contain.")
             .fix("Pass `--package`, or skip them with `--no-hooks`."),
         PackageUnknown(Failed, "An Application names a package other than the one that `barbless dev` runs.")
             .fix("Run `barbless dev` on the folder of that package."),
@@ -138,7 +138,7 @@ reasons! {
         ForeignOrigin(Denied, "A request to the web UI names another host, or comes from another site.")
             .fix("Open the URL that `barbless ui` or `barbless dev` printed."),
         Forbidden(Failed, "RBAC does not allow the request, or a module's validating webhook rejected it.")
-            .fix("For RBAC, bind the role that the message describes.").except("6 in commands that query the operator"),
+            .fix("For RBAC, bind the role that the message describes.").except("6 in commands that change a release or query the operator"),
         ModuleNotFound(NotFound, "There is no such Module.").fix("List them with `barbless get module/`."),
         NoSuchHook(NotFound, "A flag or the skip-hooks annotation names a hook that the package does not have."),
         NoSuchRoute(NotFound, "The operator's API has no such path.").fix("`GET /api/v1` lists the paths."),
@@ -362,7 +362,7 @@ reasons! {
     }
     "Hook runs" {
         BindingNotSynchronised(Failed, "A hook cannot run because a Kubernetes binding has no current snapshot.")
-            .fix("Check the watch and its filter with `barbless snapshots`."),
+            .fix("Check the watch and its filter with `barbless debug snapshots`."),
         FilterFailed(Failed, "The filter of a binding failed on an object.").except("2 in test files"),
         HookBadOutput(Failed, "The hook's output is malformed or exceeds a limit."),
         HookCallsExceeded(Failed, "The hook called the host more often than the limit."),
@@ -604,7 +604,8 @@ reasons! {
             "The rollback would restore generated values that have since been rotated.")
             .fix("Set the version and settings of that revision instead."),
         TakeOverForbidden(Failed, "The user may not read the records of the Helm release to adopt, or they are in a namespace that is not granted.")
-            .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant. For another namespace, set `takeOverFrom`."),
+            .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant. For another namespace, set `takeOverFrom`.")
+            .except("6 in commands that change a release"),
         TooManyObjects(Failed, "The release has more objects than the limit."),
         UninstallTimedOut(Failed, "Deleted objects still exist after the timeout.")
             .fix("Check the controllers behind their finalizers."),
@@ -630,10 +631,12 @@ reasons! {
         Malformed(Failed, "A response of the API server, or a stored document, cannot be parsed."),
         NotFound(Failed, "The object does not exist."),
         OperatorRbacMissing(Failed, "The operator lacks RBAC permissions that a release needs. Nothing was applied.")
-            .fix("Add the values in the tip to the operator's chart."),
+            .fix("Add the values in the tip to the operator's chart.")
+            .except("6 in commands that change a release"),
         RbacMissing(Failed,
             "Your user, or the ServiceAccount of the grant, lacks RBAC permissions that a release needs. Nothing was applied.")
-            .fix("Bind a role with the rules in the tip."),
+            .fix("Bind a role with the rules in the tip.")
+            .except("6 in commands that change a release"),
         ScopeMismatch(Failed, "A watch names a namespace for a cluster-scoped kind."),
     }
     "Repositories and bundles" {
@@ -703,7 +706,7 @@ reasons! {
             .fix("Remove the entry."),
         KubernetesVersionUnmet(Failed, "The Kubernetes version does not satisfy the package's constraint."),
         ModuleNotEnabled(Failed, "A required module is not enabled.")
-            .fix("Enable it; `barbless scheduler` shows the requirements."),
+            .fix("Enable it; `barbless debug scheduler` shows the requirements."),
         ModuleUnlisted(Failed, "An installed module is no longer in the operator's configuration, or the operator has no modules directory.")
             .fix("List it in `modules` again, or disable it to remove it."),
         ModuleVersionUnmet(Failed,
@@ -714,9 +717,9 @@ reasons! {
             .fix("Install what is required, or use another version of the package."),
         RequirementsUnknown(Failed,
             "It is not known whether a requirement is met, so the application or module is frozen.")
-            .fix("Run `barbless scheduler`."),
+            .fix("Run `barbless debug scheduler`."),
         RequirementsUnmet(Failed, "The requirements of the package are not met. It continues once they are.")
-            .fix("Run `barbless scheduler`."),
+            .fix("Run `barbless debug scheduler`."),
     }
     "Operator and admission" {
         AccessReviewFailed(Failed, "The webhook could not check the user's access to a `settingsFrom` source.")
@@ -812,7 +815,7 @@ reasons! {
         DriftCorrected(Failed, "Manual edits of the release's objects were undone.")
             .fix("Change the settings instead, or add the field to `spec.driftDetection.ignore`."),
         EventHookFailed(Failed,
-            "In `barbless dump`: a hook with a schedule or a Kubernetes binding is failing."),
+            "In `barbless debug dump`: a hook with a schedule or a Kubernetes binding is failing."),
         Failed(Failed, "The installation or update failed, or the Application was refused.")
             .fix("Run `barbless why`."),
         Frozen(Failed,
@@ -826,8 +829,8 @@ reasons! {
             "The application is in maintenance mode, so its objects are left alone and rollbacks are refused."),
         Installed(Failed, "The first installation has finished."),
         LoadFromFilesystemFailed(Failed, "The package was fetched but could not be loaded.")
-            .fix("`barbless queue dump NAME -o yaml` shows the whole error."),
-        Loading(Failed, "In `barbless scheduler`: the package is not loaded yet."),
+            .fix("`barbless debug queue dump NAME -o yaml` shows the whole error."),
+        Loading(Failed, "In `barbless debug scheduler`: the package is not loaded yet."),
         Managed(Failed, "Barbless is reconciling the application's objects."),
         ManifestsApplyFailed(Failed, "Rendering, applying or rolling back the release failed.")
             .fix("Run `barbless why`."),
@@ -842,7 +845,7 @@ reasons! {
         Reconciling(Failed, "An object is not ready yet, or health has not been assessed yet."),
         ReleaseKept(Failed, "The Application is deleted, and its objects and release records stay.")
             .fix("Create an Application of the same name to resume the release, or to delete it."),
-        Removing(Failed, "In `barbless scheduler`: the application is being removed."),
+        Removing(Failed, "In `barbless debug scheduler`: the application is being removed."),
         ResourceMissing(Failed,
             "An object of the release does not exist. It is restored, except in maintenance mode."),
         RollbackForbidden(Failed, "An upgrade failed, and its `versionCompatibilityRules` forbid the downgrade.")
@@ -853,12 +856,12 @@ reasons! {
         SettingsInvalid(Failed, "The settings failed validation, or could not be read.")
             .fix("Correct `spec.settings` or its sources."),
         SettingsUnknown(Failed,
-            "In `barbless scheduler`: the module is frozen because its settings are not known."),
+            "In `barbless debug scheduler`: the module is frozen because its settings are not known."),
         SkippedByOperator(Failed, "An administrator disabled some hooks with the skip-hooks annotation.")
             .fix("Undo it with `barbless skip --undo`."),
         Succeeded(Failed, "A hook run, a repository scan or the check of a ModuleConfig succeeded."),
         Suspended(Failed, "The application was installed, but its requirements are no longer met.")
-            .fix("Run `barbless scheduler`."),
+            .fix("Run `barbless debug scheduler`."),
         Suspending(Failed,
             "A requirement was lost, but the application still runs because its suspension is pending.")
             .fix("Run `barbless why`."),
@@ -886,7 +889,7 @@ reasons! {
         RetryRequested(Failed, "A user requested a retry."),
         RollbackRequested(Failed, "A user requested a rollback."),
         RollbackWithdrawn(Failed, "The rollback request was removed."),
-        Scheduled(Failed, "The application is new to this process. In `barbless scheduler`: it may run."),
+        Scheduled(Failed, "The application is new to this process. In `barbless debug scheduler`: it may run."),
         SettingsChanged(Failed, "The settings changed and are not applied yet."),
         UpdateStarted(Failed, "`spec.packageVersion` changed, or an automatic update or rollback began."),
     }

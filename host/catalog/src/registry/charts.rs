@@ -16,6 +16,8 @@ use crate::pull;
 
 /// Bytes of an index. It is never in memory as a whole.
 const INDEX_BYTES: u64 = 128 * 1024 * 1024;
+/// What Helm accepts for an archive. The API of GitHub answers with JSON otherwise.
+const ARCHIVE_TYPES: &str = "application/gzip,application/octet-stream";
 /// Chunks that wait for the parser.
 const CHUNKS: usize = 4;
 
@@ -25,13 +27,14 @@ impl Registry {
         let url = self.index_url()?;
         let bad = |why: &str| Code::BadChartIndex.failure(format!("{}: {why}", shown(&url)));
         let exchange = async {
-            let mut answer =
-                successful(self.get_file(&url).await?).map_err(|failure| match failure.reason == NOT_FOUND {
+            let mut answer = successful(self.get_file(Request::get(&url)).await?).map_err(|failure| {
+                match failure.reason == NOT_FOUND {
                     true => bad("there is no such file").hint(
                         "use the URL that `helm repo add` takes; the address of an OCI registry starts with oci://",
                     ),
                     false => failure,
-                })?;
+                }
+            })?;
             let (sender, mut receiver) = mpsc::channel(CHUNKS);
             let download = async {
                 // The end of this block is the end of the parser's input.
@@ -58,11 +61,17 @@ impl Registry {
 
     /// The archive of an entry. It matches the entry's digest, if there is one.
     pub async fn chart_archive(&self, version: &str, entry: &Entry) -> Result<Vec<u8>, Failure> {
-        let url = self.index_url()?.join(&entry.url).map_err(|_| bad_url())?;
+        let mut url = self.index_url()?.join(&entry.url).map_err(|_| bad_url())?;
+        if let Some(query) =
+            self.query().filter(|_| Url::parse(&entry.url).is_err() && url.origin() == self.base.origin())
+        {
+            url.set_query(Some(query));
+        }
         let archive = match url.scheme() {
             "oci" => Box::pin(self.linked_chart(&url, version)).await?,
             _ => {
-                within(patience(IMAGE_BYTES), &url, async { body(self.get_file(&url).await?, IMAGE_BYTES).await })
+                let allows_http = self.typed.is_some() && entry.digest.is_some();
+                self.download(Request { accept: Some(ARCHIVE_TYPES), allows_http, ..Request::get(&url) }, IMAGE_BYTES)
                     .await?
             }
         };
@@ -70,9 +79,21 @@ impl Registry {
         match &entry.digest {
             Some(listed) if *listed != found => Err(Code::DigestMismatch
                 .failure(format!("{} has the digest {found}, but the index lists {listed}", shown(&url)))
-                .hint("use another version, or ask the publisher to regenerate index.yaml")),
+                .hint(match self.typed {
+                    Some(_) => "use another version, or ask the publisher to regenerate index.yaml; to trust the archive as it is, pass its URL as the chart",
+                    None => "use another version, or ask the publisher to regenerate index.yaml",
+                })),
             _ => Ok(archive),
         }
+    }
+
+    /// A file of at most so many bytes, such as one with values.
+    pub async fn file(&self, url: &Url, most: u64) -> Result<Vec<u8>, Failure> {
+        self.download(Request { accept: Some("*/*"), ..Request::get(url) }, most).await
+    }
+
+    async fn download(&self, request: Request<'_>, most: u64) -> Result<Vec<u8>, Failure> {
+        within(patience(most), request.url, async { body(self.get_file(request).await?, most).await }).await
     }
 
     /// Reads a chart from the registry that an entry points to: anonymously, and within the reach of the repository.
@@ -88,14 +109,22 @@ impl Registry {
 
     /// Sends the credentials at once, as Helm does: many servers answer 404 without them. A challenge is never answered,
     /// because it can name another host.
-    async fn get_file(&self, url: &Url) -> Result<Response, Failure> {
-        let login = self.access.credentials.clone().filter(|_| url.origin() == self.base.origin()).map(Login::Basic);
-        self.retrying(&Request::get(url), login.as_ref()).await
+    async fn get_file(&self, request: Request<'_>) -> Result<Response, Failure> {
+        let is_own = request.url.origin() == self.base.origin();
+        let login = self.access.credentials.clone().filter(|_| is_own).map(Login::Basic);
+        self.retrying(&request, login.as_ref()).await
+    }
+
+    fn query(&self) -> Option<&str> {
+        self.typed.as_ref()?.query.as_deref()
     }
 
     fn index_url(&self) -> Result<Url, Failure> {
         let url = Url::parse(&format!("{}/index.yaml", self.access.url()));
-        url.map_err(|error| Code::BadAddress.failure(format!("the URL of the chart repository: {error}")))
+        let mut url =
+            url.map_err(|error| Code::BadAddress.failure(format!("the URL of the chart repository: {error}")))?;
+        url.set_query(self.query());
+        Ok(url)
     }
 }
 

@@ -39,7 +39,7 @@ impl Registry {
     ) -> Result<Response, Failure> {
         let bytes = content.map_or(0, |(_, bytes)| bytes.len() as u64);
         let patience = SILENCE * 10 + std::time::Duration::from_secs(bytes / BYTES_PER_SECOND_MIN);
-        let request = Request { method, url, content };
+        let request = Request { method, content, ..Request::get(url) };
         super::within(patience, url, async {
             let answer = self.send(path, &request).await?;
             if answer.status().is_success() { Ok(answer) } else { Err(refusal(&request.method, answer).await) }

@@ -147,7 +147,11 @@ async fn a_registry_leads_no_further_inward_than_it_is() {
         ("http://127.0.0.1", "http://169.254.169.254", false),
         ("http://127.0.0.1", "file:///etc/passwd", false),
     ] {
-        assert_eq!(reach(registry).objection(&target.parse().unwrap()).is_none(), followed, "{registry} {target}");
+        assert_eq!(
+            reach(registry).objection(&target.parse().unwrap(), false).is_none(),
+            followed,
+            "{registry} {target}"
+        );
     }
     for (registry, dialled) in [("https://r.test", false), ("https://localhost", true)] {
         assert_eq!(reach(registry).resolve("localhost".parse().unwrap()).await.is_ok(), dialled);

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::conflict::{self, Settled};
+use barbless_domain::release::conflict::{self, Settled, Settlement};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
@@ -295,7 +295,8 @@ impl Run<'_> {
     ) -> Result<(Value, bool), ReleaseError> {
         let target = at.object;
         let fields: Vec<&str> = conflict.fields.iter().map(|it| it.field.as_str()).collect();
-        match conflict::settle(target, wanted, &fields, &self.rules) {
+        let rules = [self.rules.clone(), conflict.platform_rules(Settlement::Take)].concat();
+        match conflict::settle(target, wanted, &fields, &rules) {
             Settled::Open(open) => {
                 let fields = open.into_iter().filter_map(|index| conflict.fields.get(index).cloned()).collect();
                 let conflicts = vec![FieldConflict { object: target.clone(), fields }];

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::limits::{TIMEOUT_NAMES, TRACKING_INTERVAL};
-use barbless_domain::release::conflict::own_rules;
+use barbless_domain::release::conflict::{own_rules, take_object};
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
     DeleteCause, Directives, Execution, HelmHook, HookEvent, Outcome, Plan, Readiness, ReleaseAction, Step, StepId,
@@ -128,6 +128,8 @@ impl<'a> Run<'a> {
         let mut rules = options.rules.clone();
         rules.extend(own_rules(&plan.objects));
         let Prepared { started, live } = prepared;
+        let imported = live.iter().filter(|(target, object)| cluster.imports(&plan.application, target, object));
+        rules.extend(imported.map(|(target, _)| take_object(target)));
         let until = started + options.deadline;
         Self { cluster, plan, options, started, until, live, asks, rules, chronicle, removal: OnceCell::new() }
     }

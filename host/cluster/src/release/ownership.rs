@@ -204,8 +204,10 @@ impl Run<'_> {
             // Helm's marks are taken for ours where the operator has asked for that.
             let is_marked = || helm_marks(object).is_some_and(|marks| marks.are_of(self.application()));
             let of_helm = take_over && (hooks_of_helm.contains(&hook_identity(target)) || is_marked());
-            let takes_back = take_over && plan.objects().any(|it| it.target == *target);
+            let is_object = || plan.objects().any(|it| it.target == *target);
+            let takes_back = take_over && is_object();
             let owner = match own {
+                true if self.cluster.imports(self.application(), target, object) && is_object() => None,
                 true if takes_back => owner_by_label(self.application(), target, object, of_helm || is_managed(target)),
                 true => foreign_owner(self.application(), target, object, of_helm || is_managed(target)),
                 false => claimed_by(self.application(), target, object),

@@ -12,7 +12,7 @@ use barbless_domain::hook::LabelSelector;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::json::Selector;
 use barbless_domain::reason::Code;
-use barbless_domain::release::{Readiness, StepId};
+use barbless_domain::release::{Readiness, StepId, earlier_failure};
 use futures::StreamExt;
 use futures::stream::{BoxStream, SelectAll};
 use serde_json::Value;
@@ -409,7 +409,7 @@ impl<'a> Waiter<'a> {
             (Goal::Ready, None) => Verdict::Pending("it was deleted or lost its labels".to_owned()),
             (Goal::Ready, Some(_)) if deleted => Verdict::Pending("it was deleted or lost its labels".to_owned()),
             (Goal::Established | Goal::Present, Some(_)) if deleted => Verdict::Pending("it is gone".to_owned()),
-            (Goal::Ready | Goal::Present, Some(object)) => match (self.run.options.ready)(object) {
+            (Goal::Ready | Goal::Present, Some(object)) => match self.run.readiness(object, wanted.seen.as_ref()) {
                 Readiness::Ready => Verdict::Done,
                 Readiness::Waiting(why) => Verdict::Pending(why),
                 // The object of somebody else may yet be mended.
@@ -547,6 +547,13 @@ impl<'a> Waiter<'a> {
                 }
             }
         }
+    }
+}
+
+impl Run<'_> {
+    /// `applied` is the response to the object's apply.
+    fn readiness(&self, object: &Value, applied: Option<&Value>) -> Readiness {
+        (self.options.ready)(&earlier_failure::without(object, applied.unwrap_or(&Value::Null)))
     }
 }
 

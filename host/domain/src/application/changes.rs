@@ -63,6 +63,10 @@ impl Changes {
         let AnnotationRequests {
             // A rollback is a task of its own.
             rollback_to: _,
+            undo: _,
+            upgrade,
+            forces_conflicts,
+            resets_values,
             skip_delete_hooks,
             skip_hooks,
             retry,
@@ -93,10 +97,18 @@ impl Changes {
             || (is_module && *skip_delete_hooks != old.requests.skip_delete_hooks)
             || *take_over != old.requests.take_over
             || *field_conflicts != old.requests.field_conflicts;
+        // Only a reconciliation that began after such a request may remove it. Its removal needs no reaction.
+        let has_new_single_use_request = (upgrade.is_some() && *upgrade != old.requests.upgrade)
+            || (*forces_conflicts && !old.requests.forces_conflicts)
+            || (confirmation.as_ref().is_some_and(|it| !it.is_for_uninstall())
+                && *confirmation != old.requests.confirmation);
 
         let reaction = if new.version() != old.version() || has_other_attachments {
             Some(Reaction::Update)
-        } else if new.settings() != old.settings() || *integer_settings != old.spec.integer_settings {
+        } else if new.settings() != old.settings()
+            || *integer_settings != old.spec.integer_settings
+            || *resets_values != old.requests.resets_values
+        {
             Some(Reaction::Reschedule(Cause::SettingsChanged))
         } else if *maintenance != old.spec.maintenance {
             Some(Reaction::Reschedule(Cause::MaintenanceChanged))
@@ -105,10 +117,7 @@ impl Changes {
         } else if new.release() != old.release() {
             // The running apply may be waiting for something that the new spec does not wait for.
             Some(Reaction::Reschedule(Cause::RetryRequested))
-        } else if confirmation.as_ref().is_some_and(|it| !it.is_for_uninstall())
-            && *confirmation != old.requests.confirmation
-        {
-            // Only a reconciliation that began after it may remove it.
+        } else if has_new_single_use_request {
             Some(Reaction::Reschedule(Cause::RetryRequested))
         } else if *take_over && !old.requests.take_over && !is_module {
             // The values of the Helm release now apply, so hooks have to run again.

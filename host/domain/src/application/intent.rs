@@ -40,6 +40,12 @@ pub struct Intent {
 }
 
 impl Intent {
+    /// The intent of a command that has not begun any step.
+    #[must_use]
+    pub fn of_command(input: ApplicationInput) -> Self {
+        Self { input: Arc::new(input), mode: ReconcileMode::Once, ..Self::default() }
+    }
+
     /// Whether the application is being deleted, or an earlier process has begun to suspend it.
     #[must_use]
     pub fn is_uninstalling(&self) -> bool {
@@ -54,10 +60,13 @@ impl Intent {
         confirmation.scope_for(&self.input).filter(|_| confirmation.is_for_uninstall() || !is_other_work)
     }
 
-    /// Whether `spec.autoRollback` asked for the rollback to this revision.
+    /// Whether `spec.autoRollback` or `--rollback-on-failure` asked for the rollback to this revision.
     #[must_use]
     pub fn is_rollback_automatic(&self, revision: u32) -> bool {
-        self.input.requests.rollback_to.is_none() && self.input.observed.automatic_rollback == Some(revision)
+        match self.input.requests.rollback_to {
+            Some(requested) => requested == revision && self.input.requests.undo.is_some(),
+            None => self.input.observed.automatic_rollback == Some(revision),
+        }
     }
 
     /// The conflict rules of an apply, in order of precedence. `restoring` ends maintenance. `only_recreates` says that the
@@ -70,6 +79,10 @@ impl Intent {
         let drift = self.input.drift();
         rules.extend(drift.iter().flat_map(|it| it.apply_rules(&plan.objects)));
         rules.extend_from_slice(restoring);
+        if self.input.requests.forces_conflicts {
+            rules.extend(conflict::restoring(&plan.objects));
+            rules.extend(conflict::take_all(&plan.definitions));
+        }
         if self.input.release().crds == Some(CrdPolicy::Replace) {
             rules.extend(conflict::take_all(&plan.definitions));
         }

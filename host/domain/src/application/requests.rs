@@ -2,16 +2,36 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Confirmation;
+use super::{ApplicationInput, Confirmation};
 use crate::approval::{APPROVE_DELETION, approved_id};
 use crate::event::RefusedRequest;
 use crate::limits::FIELD_CONFLICTS_BYTES;
 use crate::reason::Code;
 use crate::release::{conflict, rendering};
 use crate::request::{
-    CONFIRMED_PLAN, FIELD_CONFLICTS, KEEP_SECRETS, RETRY, ROLLBACK_TO, SKIP_DELETE_HOOKS, SKIP_HOOKS, TAKE_OVER,
-    TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM,
+    CONFIRMED_PLAN, FIELD_CONFLICTS, FORCE_CONFLICTS, KEEP_SECRETS, RESET_VALUES, RETRY, ROLLBACK_TO,
+    SKIP_DELETE_HOOKS, SKIP_HOOKS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM, UNDO_UPGRADE, UPGRADE,
 };
+
+/// What goes back with a rollback that undoes a failed upgrade.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UndoExtent {
+    /// The spec still asks for the upgrade, so the rollback holds.
+    Objects,
+    /// The spec is that of the restored revision.
+    Spec,
+}
+
+impl UndoExtent {
+    /// The value of [`UNDO_UPGRADE`].
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Objects => "objects",
+            Self::Spec => "spec",
+        }
+    }
+}
 
 /// All requests of one object.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -24,6 +44,14 @@ pub struct AnnotationRequests {
     pub retry: String,
     /// [`ROLLBACK_TO`].
     pub rollback_to: Option<u32>,
+    /// [`UNDO_UPGRADE`].
+    pub undo: Option<UndoExtent>,
+    /// [`UPGRADE`].
+    pub upgrade: Option<String>,
+    /// [`FORCE_CONFLICTS`].
+    pub forces_conflicts: bool,
+    /// [`RESET_VALUES`].
+    pub resets_values: bool,
     /// [`TAKE_OVER`].
     pub take_over: bool,
     /// [`TAKE_OVER_ALLOW_CHANGES`].
@@ -60,6 +88,8 @@ impl AnnotationRequests {
         let take_over = yes(TAKE_OVER);
         let adoption_allows_changes = yes(TAKE_OVER_ALLOW_CHANGES);
         let keeps_secrets = yes(KEEP_SECRETS);
+        let forces_conflicts = yes(FORCE_CONFLICTS);
+        let resets_values = yes(RESET_VALUES);
         let rollback_to = text(ROLLBACK_TO).and_then(|value| {
             // A sign or a space is no number of Helm's.
             let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
@@ -69,6 +99,13 @@ impl AnnotationRequests {
                 refused.push(refusal(ROLLBACK_TO, value, "not a revision number", hint));
             }
             number
+        });
+        let undo = text(UNDO_UPGRADE).filter(|it| !it.is_empty()).and_then(|value| {
+            let extent = [UndoExtent::Objects, UndoExtent::Spec].into_iter().find(|it| it.as_str() == value);
+            if extent.is_none() {
+                refused.push(refusal(UNDO_UPGRADE, value, "neither objects nor spec", "remove it"));
+            }
+            extent
         });
         let field_conflicts = text(FIELD_CONFLICTS).filter(|value| {
             let fits = value.len() <= FIELD_CONFLICTS_BYTES;
@@ -106,6 +143,10 @@ impl AnnotationRequests {
             skip_hooks: skip_hooks.into_iter().collect(),
             retry: text(RETRY).unwrap_or_default().to_owned(),
             rollback_to,
+            undo,
+            upgrade: text(UPGRADE).filter(|it| !it.is_empty()).map(str::to_owned),
+            forces_conflicts,
+            resets_values,
             take_over,
             adoption_allows_changes,
             take_over_from: text(TAKE_OVER_FROM).filter(|it| !it.is_empty()).map(str::to_owned),
@@ -117,6 +158,38 @@ impl AnnotationRequests {
         };
         (requests, refused)
     }
+
+    /// Whether an annotation is the approval or the single-use request with this ID.
+    #[must_use]
+    pub fn has_id(name: &str, value: &str, id: &str) -> bool {
+        match name {
+            APPROVE_DELETION => approved_id(value) == id,
+            CONFIRMED_PLAN => Confirmation::read(value).is_some_and(|it| it.id() == id),
+            FORCE_CONFLICTS | UNDO_UPGRADE => id == name,
+            UPGRADE => upgrade_id(value) == id,
+            _ => false,
+        }
+    }
+}
+
+impl ApplicationInput {
+    /// The IDs of the requests that a reconciliation uses up, in the order in which they are removed. A command waits for the
+    /// last one. In maintenance nothing is applied, so an upgrade stays requested.
+    pub fn single_use_ids(&self) -> impl Iterator<Item = String> {
+        let requests = &self.requests;
+        let confirmation = requests.confirmation.as_ref().filter(|it| !it.is_for_uninstall());
+        let of_apply = [
+            requests.undo.map(|_| UNDO_UPGRADE.to_owned()),
+            requests.forces_conflicts.then(|| FORCE_CONFLICTS.to_owned()),
+            requests.upgrade.as_deref().map(upgrade_id),
+        ];
+        let of_apply = of_apply.into_iter().flatten().filter(|_| !self.is_in_maintenance());
+        confirmation.map(|it| it.id().to_owned()).into_iter().chain(of_apply)
+    }
+}
+
+fn upgrade_id(value: &str) -> String {
+    format!("{UPGRADE}={value}")
 }
 
 fn refusal(place: &str, value: &str, what: &str, hint: &str) -> RefusedRequest {

@@ -117,7 +117,8 @@ impl AttachmentPolicy {
         for attachment in attachments.into_iter().filter(|it| !it.is_required()) {
             if self.mode == AttachmentMode::Denied {
                 let failure = Code::AttachmentsDenied.failure("the grant of this application allows no attachments");
-                let hint = "an administrator can set `attachments: Approved` or `attachments: Allowed` in the grant";
+                let hint = "an administrator can set `attachments: Approved` in its grant, under config.grants in the values of \
+                            the operator's chart; `grantApproved: true` there adds such a grant for all other packages";
                 return Err(attachment.locate(failure.hint(hint)));
             }
             if let Content::Extension(Extension { package_repository_name: Some(repository), package_name, .. }) =

@@ -13,6 +13,7 @@ use crate::package::chart::package_name;
 use crate::reason::Code;
 use crate::requirement::parse_version;
 
+mod aliases;
 #[cfg(test)]
 mod tests;
 
@@ -48,7 +49,7 @@ impl Index {
         let chunks = chunks.take_while(|chunk| unparsed.replace(unparsed.get() + chunk.len()) <= SCALAR_BYTES);
         let mut options = Options::default();
         options.emit_comments = false;
-        let mut events = Parser::new_from_iter_with_options(characters(chunks), options).map(|event| match event {
+        let events = Parser::new_from_iter_with_options(characters(chunks), options).map(|event| match event {
             _ if unparsed.take() > SCALAR_BYTES => Err(bad(&format!("has a value of more than {SCALAR_BYTES} bytes"))),
             Ok((event, _)) if event.anchor_id() > Some(ANCHORS) => {
                 Err(bad(&format!("has more than {ANCHORS} anchors")))
@@ -56,7 +57,7 @@ impl Index {
             Ok((event, _)) => Ok(event),
             Err(error) => Err(bad(&format!("is not valid YAML at line {}", error.marker().line()))),
         });
-        Reader { events: &mut events, kept_bytes: 0 }.index(packages)
+        Reader { events: &mut aliases::Expanded::new(events), kept_bytes: 0 }.index(packages)
     }
 
     /// The versions of the chart with this name, or else with this package name.
@@ -122,8 +123,14 @@ impl Reader<'_> {
 
     fn entry(&mut self, chart: &str, node: &Node) -> Result<Option<(Version, Entry)>, Failure> {
         let (mut version, mut url, mut digest) = (String::new(), String::new(), String::new());
+        let not_expanded = || bad(&format!("has a merge key or too large an alias in the chart '{chart}'"));
+        if matches!(node, Event::Alias(_)) {
+            return Err(not_expanded());
+        }
         self.map(node, |reader, key, value| {
             match key {
+                "<<" => return Err(not_expanded()),
+                "version" | "digest" | "urls" if matches!(value, Event::Alias(_)) => return Err(not_expanded()),
                 "version" => text(value).clone_into(&mut version),
                 "digest" => digest = format!("{:.64}", text(value).trim_start_matches("sha256:")).to_lowercase(),
                 "urls" => {
@@ -185,12 +192,7 @@ impl Reader<'_> {
     }
 
     fn skip(&mut self, node: &Node) -> Result<(), Failure> {
-        let nesting = |event: &Node| match event {
-            Event::MappingStart(..) | Event::SequenceStart(..) => 1,
-            Event::MappingEnd | Event::SequenceEnd => -1,
-            _ => 0,
-        };
-        let mut depth: i32 = nesting(node);
+        let mut depth = nesting(node);
         while depth > 0 {
             depth += nesting(&self.event()?);
         }
@@ -199,6 +201,14 @@ impl Reader<'_> {
 
     fn event(&mut self) -> Result<Node, Failure> {
         self.events.next().unwrap_or_else(|| Err(bad("is incomplete")))
+    }
+}
+
+fn nesting(event: &Node) -> i32 {
+    match event {
+        Event::MappingStart(..) | Event::SequenceStart(..) => 1,
+        Event::MappingEnd | Event::SequenceEnd => -1,
+        _ => 0,
     }
 }
 

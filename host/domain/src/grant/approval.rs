@@ -105,6 +105,13 @@ impl ApprovalRequest<'_> {
         self.approval().id()
     }
 
+    /// Internal. Identifies this request together with one for attachments.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn id_with(&self, attachments_id: &str) -> String {
+        hex::encode(&Sha256::digest(format!("{} {attachments_id}", self.id()))[..16])
+    }
+
     /// `None` if one approval covers the request. Approvals do not add up: nobody has reviewed their combination.
     #[must_use]
     pub fn changes(&self, approvals: &[Approval]) -> Option<Changes> {

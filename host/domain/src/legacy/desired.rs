@@ -150,6 +150,9 @@ impl ApplicationInput {
             rotations: live.requests.rotations,
             deletion_approval: live.requests.deletion_approval,
             confirmation: live.requests.confirmation,
+            upgrade: live.requests.upgrade,
+            forces_conflicts: live.requests.forces_conflicts,
+            resets_values: live.requests.resets_values,
             ..self.requests
         };
         let observed = Observed { retention: live.observed.retention, is_partial: false, ..self.observed };

@@ -177,11 +177,11 @@ impl App {
         })
     }
 
-    /// Removes the confirmation of a plan at the end of a run. If that fails, the next run tries again.
-    fn clear_confirmation(&mut self) -> Option<Act> {
-        let id = self.input()?.requests.confirmation.as_ref().filter(|it| !it.is_for_uninstall())?.id().to_owned();
-        let is_cleared = self.used_confirmation.replace(id.clone()).is_some_and(|it| it == id);
-        (!is_cleared).then(|| Act::effect(Effect::ClearApproval { ticket: self.ticket(), id }))
+    /// Removes the next single-use request at the end of a run. If that fails, the next run tries again.
+    fn remove_used_request(&mut self) -> Option<Act> {
+        let id = self.input()?.single_use_ids().find(|id| !self.removed_requests.contains(id))?;
+        self.removed_requests.insert(id.clone());
+        Some(Act::effect(Effect::ClearApproval { ticket: self.ticket(), id }))
     }
 
     fn run_act(&mut self, at: RunAt, applies: u32, changed: bool, attempt: u32) -> Act {
@@ -214,7 +214,7 @@ impl App {
                     // afterHelm hooks are not run again: what they changed is applied once more, and that is all.
                     Act::Become(Task::Run { at: RunAt::Render, applies, changed: false })
                 } else {
-                    self.clear_confirmation().unwrap_or(Act::Finish)
+                    self.remove_used_request().unwrap_or(Act::Finish)
                 }
             }
         }

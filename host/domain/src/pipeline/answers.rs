@@ -446,7 +446,7 @@ impl App {
             Task::Run { .. } => {
                 let version = self.loaded.as_ref().map(|loaded| loaded.version.clone()).unwrap_or_default();
                 let maintenance = self.maintenance();
-                self.used_confirmation = None;
+                self.removed_requests.clear();
                 self.facts.ran(version, maintenance);
                 self.reconciliation_finished(now);
                 self.probe_readiness(now);

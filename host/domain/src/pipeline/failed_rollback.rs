@@ -10,12 +10,12 @@ impl App {
     pub(super) fn name_rollback(&self, task: &Task, failure: Failure) -> Failure {
         let Task::Rollback(at) = task else { return failure };
         let Some(revision) = at.pending_revision() else { return failure };
-        if failure.reason == APPROVAL_REQUIRED {
+        if failure.reason == APPROVAL_REQUIRED || self.is_only_for_rollback() {
             return failure;
         }
         let is_automatic = self.intent().is_rollback_automatic(revision);
         let kind = if is_automatic { "automatic rollback" } else { "rollback" };
-        let remedy = if is_automatic {
+        let remedy = if is_automatic && self.intent().input.requests.rollback_to.is_none() {
             "change spec.packageVersion".to_owned()
         } else if self.id.is_module() {
             format!("run `kubectl annotate modules.deckhouse.io {} {ROLLBACK_TO}-`", self.id.name())

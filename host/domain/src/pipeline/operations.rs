@@ -2,6 +2,7 @@
 
 use super::App;
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
+use crate::application::ReconcileMode;
 use crate::effect::{Cause, Effect};
 use crate::event::Failure;
 
@@ -16,7 +17,7 @@ impl App {
     }
 
     pub(super) fn push_update(&mut self, now: Time) {
-        let Some(input) = self.input.as_ref() else { return };
+        let Some(input) = self.input.as_ref().filter(|_| !self.is_only_for_rollback()) else { return };
         let version = input.version().to_owned();
         self.candidate = None;
         if self.facts.target.replace(version.clone()).as_ref() != Some(&version) {
@@ -88,6 +89,11 @@ impl App {
             now,
         );
         self.begin_again(update, now);
+    }
+
+    /// Whether a command rolls the release back. There is no spec to reconcile afterwards.
+    pub(super) fn is_only_for_rollback(&self) -> bool {
+        self.mode == ReconcileMode::Once && self.input().is_some_and(|it| it.rollback_to().is_some())
     }
 
     fn begin_again(&mut self, update: bool, now: Time) {

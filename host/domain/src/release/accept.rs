@@ -201,7 +201,7 @@ impl Judge<'_> {
                 annotations.insert(CRD_POLICY_ANNOTATION.to_owned(), serde_json::json!(policy));
             }
             match self.input.application.is_module() {
-                true => stamp(&mut object, &target, self.input, false),
+                true => stamp(&mut object, &target, self.input, self.options, false),
                 false => Ok(()),
             }
         });
@@ -259,7 +259,7 @@ impl Judge<'_> {
         let mark = hook_mark(&object, &directives);
         // Helm does not mark hooks either; here they are, so that nothing of a package is without an owner.
         let placed = place(&mut object, &target).and_then(|()| match directives.ownership {
-            Ownership::Release => stamp(&mut object, &target, self.input, self.input.maintenance),
+            Ownership::Release => stamp(&mut object, &target, self.input, self.options, self.input.maintenance),
             Ownership::Anyone => Ok(()),
         });
         if let Err(why) = placed {
@@ -530,7 +530,13 @@ fn place(object: &mut Value, target: &ObjectRef) -> Result<(), String> {
 }
 
 /// Puts our labels on the metadata of the object itself, never on templates inside it.
-fn stamp(object: &mut Value, target: &ObjectRef, input: &PlanInput<'_>, maintenance: bool) -> Result<(), String> {
+fn stamp(
+    object: &mut Value,
+    target: &ObjectRef,
+    input: &PlanInput<'_>,
+    options: PlanOptions,
+    maintenance: bool,
+) -> Result<(), String> {
     let metadata = metadata_of(object)?;
     if !input.application.may_enter(&target.namespace) {
         let annotations = text_map(metadata, "annotations")?;
@@ -539,7 +545,10 @@ fn stamp(object: &mut Value, target: &ObjectRef, input: &PlanInput<'_>, maintena
     let labels = text_map(metadata, "labels")?;
     labels.insert(INSTANCE_LABEL.to_owned(), input.application.label().into());
     labels.insert(PACKAGE_LABEL.to_owned(), input.package.into());
-    labels.insert(HERITAGE_LABEL.to_owned(), HERITAGE.into());
+    let has_own_heritage = labels.get(HERITAGE_LABEL).is_some_and(Value::is_string);
+    if !(has_own_heritage && options.keeps_heritage) || input.application.is_module() {
+        labels.insert(HERITAGE_LABEL.to_owned(), HERITAGE.into());
+    }
     if input.application.is_module() {
         labels.insert(MODULE_LABEL.to_owned(), input.application.name().into());
     }

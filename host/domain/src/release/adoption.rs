@@ -16,7 +16,7 @@ pub use changes::{changed_fields, disruptive_changes};
 #[doc(hidden)]
 pub use number_types::IntegerSearch;
 pub use pins::{PinnedAnnotation, apply_pins, pin_annotations};
-pub use values::{drop_spent_nulls, with_helm_values, without_helm_values, without_taken_back};
+pub use values::{drop_spent_nulls, settings_over, with_helm_values, without_helm_values, without_taken_back};
 #[doc(hidden)]
 pub use verdict::Adoption;
 

@@ -112,15 +112,38 @@ pub fn own_rules(objects: &[ReleaseObject]) -> Vec<Rule> {
     rules
 }
 
+/// Internal. The rules for the fields of a conflict that a controller of the platform extends, each given with its manager. AKS adds terms
+/// to the selectors of webhooks, and adds them again after every write: <https://github.com/Azure/AKS/issues/4002>.
+#[doc(hidden)]
+pub fn platform_rules<'a>(
+    target: &ObjectRef,
+    fields: impl IntoIterator<Item = (&'a str, &'a str)>,
+    settlement: Settlement,
+) -> Vec<Rule> {
+    let is_extended = |(field, manager): &(&str, &str)| {
+        *manager == "admissionsenforcer"
+            && target.gvk.group == "admissionregistration.k8s.io"
+            && (field.ends_with("].namespaceSelector") || field.ends_with("].objectSelector"))
+    };
+    let rule = |(field, _): (&str, &str)| Rule { field: field.to_owned(), settlement, ..take_object(target) };
+    fields.into_iter().filter(is_extended).map(rule).collect()
+}
+
 /// The rules by which these objects take every field that they set.
 #[must_use]
 pub fn take_all(objects: &[ReleaseObject]) -> Vec<Rule> {
-    let rule = |ReleaseObject { target, .. }: &ReleaseObject| Rule {
+    objects.iter().map(|it| take_object(&it.target)).collect()
+}
+
+/// Internal. The rule by which one object takes every field that it sets.
+#[doc(hidden)]
+#[must_use]
+pub fn take_object(target: &ObjectRef) -> Rule {
+    Rule {
         object: format!("{}/{}", qualified_kind(target), target.name),
         field: ".".to_owned(),
         settlement: Settlement::Take,
-    };
-    objects.iter().map(rule).collect()
+    }
 }
 
 /// The rules that undo manual edits at the end of maintenance: take every field that the objects do not yield.

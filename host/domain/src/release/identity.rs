@@ -119,6 +119,15 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub integer_settings: BTreeSet<String>,
+    /// Internal. The last value of [`UPGRADE`](crate::request::UPGRADE) that a revision has carried out or replaced.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade_request: Option<String>,
+    /// Internal. Whether a label `heritage` of the templates stays. Releases of 0.1.2 and earlier keep replacing it, because
+    /// another value would be an upgrade.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_heritage: bool,
 }
 
 /// Internal. The attachments of one revision.
@@ -172,6 +181,8 @@ impl ReleaseIdentity {
             attachments: AppliedAttachments::default(),
             after_render_seed: None,
             integer_settings: BTreeSet::new(),
+            upgrade_request: None,
+            keeps_heritage: true,
         }
     }
 
@@ -182,7 +193,7 @@ impl ReleaseIdentity {
             true => application.name().to_owned(),
             false => format!("{}.{}", application.namespace(), application.name()),
         };
-        Self { ecdsa_certificates: true, keeps_empty_values: false, ..Self::new(name) }
+        Self { ecdsa_certificates: true, keeps_empty_values: false, keeps_heritage: false, ..Self::new(name) }
     }
 
     /// The identity of a release that Helm installed with these values.
@@ -210,7 +221,12 @@ impl ReleaseIdentity {
     pub fn continuing(self, standalone: Self) -> Self {
         let Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, .. } = standalone;
         let kept = Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, ..self };
-        Self { after_render_seed: standalone.after_render_seed, integer_settings: standalone.integer_settings, ..kept }
+        Self {
+            after_render_seed: standalone.after_render_seed,
+            integer_settings: standalone.integer_settings,
+            keeps_heritage: standalone.keeps_heritage,
+            ..kept
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use super::object_names::ObjectNames;
 use super::rendering::RenderContext;
 use super::uninstall_work::UninstallWork;
 use super::{AppliedAttachments, ReleaseAction, ReleaseIdentity, Rendered, data_loss, helm_marks};
-use crate::application::{Intent, ReconcileMode};
+use crate::application::{Intent, ReconcileMode, UndoExtent};
 use crate::attachment::Resolved;
 use crate::attachment::draft::Change;
 use crate::event::{self, Released};
@@ -32,6 +32,19 @@ pub fn next_action(known: &[Revision]) -> ReleaseAction {
         history::Action::Upgrade => ReleaseAction::Upgrade,
         history::Action::Rollback => ReleaseAction::Rollback,
     }
+}
+
+/// Whether the next revision is an upgrade that a user has asked for. `deployed` gives the identity of the deployed revision.
+#[must_use]
+pub fn is_upgrade_requested(intent: &Intent, deployed: impl FnOnce() -> Option<ReleaseIdentity>) -> bool {
+    let requested = &intent.input.requests.upgrade;
+    requested.is_some() && deployed().is_none_or(|it| it.upgrade_request != *requested)
+}
+
+/// The last revision, as a plan is compared with it that is applied even if it is the same. That ends a rollback.
+#[must_use]
+pub fn outdated(released: Released) -> Released {
+    Released { digest: String::new(), set_aside: None, ..released }
 }
 
 /// Where a release comes from.
@@ -92,6 +105,7 @@ pub fn rendered_identity(
 ) -> ReleaseIdentity {
     identity.generated_values = Some(render.generated_values);
     identity.render = render.context;
+    identity.upgrade_request = intent.input.requests.upgrade.clone().or(identity.upgrade_request);
     identity.attachments = AppliedAttachments {
         all: source.attachments.to_vec(),
         have_delete_hooks: source.attachments_have_delete_hooks,
@@ -162,7 +176,63 @@ pub fn compared_once(
         && recorded.version == source.version
         && recorded.settings == settings
         && recorded.attachments == source.attachments;
-    if is_current { released } else { Released { digest: String::new(), set_aside: None, ..released } }
+    if is_current { released } else { outdated(released) }
+}
+
+/// The revision that a rollback restores.
+#[derive(Debug)]
+pub struct RestoredRevision<'a> {
+    /// `None` if Helm rendered it.
+    pub identity: Option<ReleaseIdentity>,
+    /// Its effective settings.
+    pub settings: &'a Value,
+    /// The default values of its chart.
+    pub chart_values: Map<String, Value>,
+    /// The permissions with which it is applied.
+    pub requested: Vec<Permission>,
+}
+
+/// Whether the spec has gone back with the requested rollback. The next render then has to repeat the restored revision.
+#[must_use]
+pub fn is_undone_with_spec(intent: &Intent) -> bool {
+    let requests = &intent.input.requests;
+    requests.rollback_to.is_some() && requests.undo == Some(UndoExtent::Spec)
+}
+
+/// The identity of a rollback: the current one, with what belongs to the restored objects.
+#[must_use]
+pub fn restored_identity(
+    mut identity: ReleaseIdentity,
+    target: RestoredRevision<'_>,
+    intent: &Intent,
+) -> ReleaseIdentity {
+    let requests = &intent.input.requests;
+    identity.requested_permissions = Some(target.requested);
+    identity.chart_values = target.chart_values;
+    // An upgrade that was requested before the rollback must not undo it.
+    identity.upgrade_request = requests.upgrade.clone().or(identity.upgrade_request);
+    let target_work = target.identity.as_ref().and_then(|it| it.uninstall_work);
+    identity.uninstall_work = UninstallWork::of_all([identity.uninstall_work, target_work]);
+    let Some(restored) = target.identity else {
+        identity.attachments = AppliedAttachments::default();
+        if requests.resets_values || intent.mode == ReconcileMode::Once {
+            identity.helm_values = target.settings.as_object().cloned().unwrap_or_default();
+        }
+        return identity;
+    };
+    identity.attachments = restored.attachments;
+    identity.helm_values = restored.helm_values;
+    if is_undone_with_spec(intent) {
+        identity.render = restored.render;
+    }
+    if intent.mode == ReconcileMode::Once {
+        // No spec remains that asks for anything else.
+        identity.integer_settings = restored.integer_settings;
+        identity.package_hooks = restored.package_hooks;
+        identity.revision_hooks = restored.revision_hooks;
+        identity.uninstall_needs_package = restored.uninstall_needs_package;
+    }
+    identity
 }
 
 /// How a render relates to the objects in the cluster.
@@ -209,6 +279,9 @@ pub fn kept_identity(
             // They made the objects of the record, and the gate checks them when those are restored.
             let requested = recorded.as_ref().and_then(|it| it.requested_permissions.clone());
             planned.requested_permissions = requested.or(planned.requested_permissions);
+            if let Some(recorded) = &recorded {
+                planned.helm_values.clone_from(&recorded.helm_values);
+            }
             planned.attachments = recorded.map(|it| it.attachments).unwrap_or_default();
         }
     }

@@ -278,8 +278,9 @@ impl InputDigests {
         found.extend((*attachments != self.attachments).then_some("the attachments differ"));
         found.extend((*values != self.values).then_some("the values differ"));
         found.extend(
-            (*options != self.options)
-                .then_some("--no-hooks, the annotations, the CRD policy or the history limit differ"),
+            (*options != self.options).then_some(
+                "--no-hooks, --force-conflicts, the annotations, the CRD policy or the history limit differ",
+            ),
         );
         if found.is_empty() && self.secrets.is_some() && *secrets != self.secrets {
             found.push(match secrets {
@@ -296,7 +297,7 @@ impl InputDigests {
 pub fn options_digest(input: &ApplicationInput) -> String {
     let requests = &input.requests;
     let release = input.release();
-    super::digest([&json!({
+    let mut options = json!({
         "rotations": requests.rotations,
         "keepsSecrets": requests.keeps_secrets,
         "fieldConflicts": requests.field_conflicts,
@@ -304,7 +305,11 @@ pub fn options_digest(input: &ApplicationInput) -> String {
         "takeOver": [requests.take_over, requests.adoption_allows_changes],
         "crds": release.crds,
         "historyLimit": release.kept_revisions,
-    })])
+    });
+    if requests.forces_conflicts {
+        options["forcesConflicts"] = true.into();
+    }
+    super::digest([&options])
 }
 
 /// Checks that an Application still has the requests that a plan was made with. The operator itself removes that for a rollback.
@@ -382,6 +387,14 @@ pub fn live_secret_changes(foreseen: &[Foreseen]) -> BTreeSet<GuardedWrite> {
     let secrets = foreseen.iter().filter(is_applied).filter(|it| it.target.gvk.is_core("Secret"));
     let changes = secrets.filter_map(|it| Some(changed_keys(&it.target, it.before.as_ref()?, it.after.as_ref()?)));
     changes.flatten().collect()
+}
+
+/// A change of each key of the Secrets among these objects.
+pub fn possible_secret_changes<'a>(
+    objects: impl Iterator<Item = (&'a ObjectRef, &'a Value)>,
+) -> BTreeSet<GuardedWrite> {
+    let secrets = objects.filter(|(target, _)| target.gvk.is_core("Secret"));
+    secrets.flat_map(|(target, secret)| changed_keys(target, secret, &Value::Null)).collect()
 }
 
 fn changed_keys(object: &ObjectRef, before: &Value, after: &Value) -> Vec<GuardedWrite> {

@@ -104,12 +104,14 @@ pub struct PlanOptions {
     pub crds: Option<CrdPolicy>,
     /// The opposite of [`super::ReleaseIdentity::keeps_empty_values`].
     pub drops_empty_values: bool,
+    /// See [`super::ReleaseIdentity::keeps_heritage`].
+    pub keeps_heritage: bool,
 }
 
 impl PlanOptions {
     /// The options that a spec asks for.
     #[must_use]
     pub fn of(spec: &ReleaseSpec) -> Self {
-        Self { skips_waiting: spec.skips_waiting, crds: spec.crds, drops_empty_values: false }
+        Self { skips_waiting: spec.skips_waiting, crds: spec.crds, ..Self::default() }
     }
 }

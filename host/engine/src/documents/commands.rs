@@ -105,6 +105,10 @@ pub struct ReviewedPlan {
     pub hint: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<super::ReviewedAttachment>,
+    /// With `attachments`: the permissions of the package, which are approved with them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<Value>>")]
+    pub package_permissions: Option<Vec<barbless_domain::grant::Permission>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use barbless_domain::grant::Permission;
 use barbless_domain::release::scope::PlanScope;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -113,6 +114,10 @@ pub struct ApprovalPlan {
     /// Set if the request is for attachments.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<ReviewedAttachment>,
+    /// With `attachments`: the permissions of the package, if they would need an approval next.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<Value>>")]
+    pub package_permissions: Option<Vec<Permission>>,
     /// The last revision.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<u32>,

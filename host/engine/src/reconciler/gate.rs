@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use barbless_cluster::RevisionFence;
-use barbless_domain::application::{Confirmation, Intent};
-use barbless_domain::approval::{APPROVE_DELETION, PendingDecision, approved_id};
+use barbless_domain::application::{AnnotationRequests, Intent};
+use barbless_domain::approval::{APPROVE_DELETION, PendingDecision};
 use barbless_domain::attachment::Resolved;
 use barbless_domain::configuration::Configuration;
 use barbless_domain::event::{Answer, Failure};
@@ -22,7 +22,6 @@ use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::scope::PlanScope;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{Plan, PlanInput, ReleaseAction};
-use barbless_domain::request::CONFIRMED_PLAN;
 
 use super::environment::instance::DeletionApproval;
 use super::environment::{Environment, cluster_failure, locked};
@@ -254,16 +253,12 @@ pub(crate) async fn propose(
     })
 }
 
-/// Removes the approval or confirmation with this ID. After an error, the next reconciliation tries again.
+/// Removes the approval or single-use request with this ID. After an error, the next reconciliation tries again.
 pub(crate) async fn clear_approval(env: &Environment, approval: &str) {
     let (cluster, id) = (&env.cluster, &env.id);
     let cleared = async {
         let annotations = cluster.application_annotations(id).await?;
-        let used = annotations.iter().find(|(name, live)| match name.as_str() {
-            APPROVE_DELETION => approved_id(live) == approval,
-            CONFIRMED_PLAN => Confirmation::read(live).is_some_and(|it| it.id() == approval),
-            _ => false,
-        });
+        let used = annotations.iter().find(|(name, live)| AnnotationRequests::has_id(name, live, approval));
         match used {
             Some((name, live)) => cluster.replace_annotation(id, name, live, None).await,
             None => Ok(false),

@@ -60,6 +60,12 @@ impl RevisionMask {
         Self { secrets: Secrets::shown(), origins: None }
     }
 
+    /// Masks the secrets of the records, and the known ones.
+    pub fn of_known(history: &[Record], known: &Secrets) -> Self {
+        let sources = SecretSources { records: history, known: Some(known), ..SecretSources::default() };
+        Self { secrets: sources.secrets(), origins: None }
+    }
+
     /// `known` are the secrets of the application. `reads_secrets` says whether its current package can get secrets that
     /// are in no record.
     pub(crate) fn new(history: &[Record], redactor: &Redactor, known: &Secrets, reads_secrets: bool) -> Self {
@@ -68,13 +74,17 @@ impl RevisionMask {
             |it: &Record| it.identity().and_then(|it| it.requested_permissions).is_none_or(|it| reads_objects(&it));
         let reads_secrets = reads_secrets || history.iter().any(reads);
         let origins = reads_secrets.then(|| LineOrigins::new(history, Arc::clone(&redactor.known().rendered)));
-        let sources = SecretSources { records: history, known: Some(known), ..SecretSources::default() };
-        Self { secrets: sources.secrets(), origins }
+        Self { origins, ..Self::of_known(history, known) }
     }
 
     /// The secrets of the application and of its records.
     pub fn secrets(&self) -> &Secrets {
         &self.secrets
+    }
+
+    /// The same, to keep.
+    pub fn into_secrets(self) -> Secrets {
+        self.secrets
     }
 
     /// An object in two revisions, ready to be shown.

@@ -1,12 +1,15 @@
 //! The plan of an Application that is not written yet, and the messages in which a command asks the operator for it.
 
+use std::collections::BTreeSet;
+
 use barbless_domain::approval::PendingDeletion;
 use barbless_domain::grant::Permission;
-use barbless_domain::release::scope::PlanScope;
+use barbless_domain::release::scope::{GuardedWrite, PlanScope};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 
-use super::{ProblemPart, Review, SerializedReview};
+use super::{Change, ProblemPart, Review, SerializedReview};
+use crate::difference::Difference;
 
 /// The body of a request for a plan. An operator refuses fields that it does not know, because it would ignore their effect.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -55,6 +58,40 @@ pub struct DraftPlan {
     pub attachments: Vec<String>,
     /// The loss of data that has to be confirmed.
     pub data_loss: Option<PendingDeletion>,
+    /// A change of each key of the release's existing Secrets. It is not sent.
+    #[serde(skip)]
+    pub possible_secret_changes: BTreeSet<GuardedWrite>,
+}
+
+impl DraftPlan {
+    /// Whether it compares the draft with a Secret.
+    pub fn has_existing_secrets(&self) -> bool {
+        self.review.document.objects.iter().any(|it| it.target.gvk.is_core("Secret") && it.change != Change::Create)
+    }
+
+    /// Makes it the plan for a user who may not read Secrets. It is the same whether or not they have guessed a stored value, so
+    /// its confirmation covers a change of every key.
+    pub fn hide_secrets(&mut self) {
+        let document = &mut self.review.document;
+        let operations = document.hooks.iter_mut().flat_map(|it| &mut it.operations).map(|it| &mut it.object);
+        for object in document.objects.iter_mut().chain(operations).filter(|it| it.target.gvk.is_core("Secret")) {
+            object.difference = Difference::default();
+            object.fields.clear();
+            object.notes = vec!["its data is not compared, because you may not read Secrets".to_owned()];
+            if matches!(object.change, Change::Change | Change::Unchanged) {
+                object.change = Change::Unknown;
+            }
+        }
+        // They include the values that a release was adopted with.
+        document.settings = Difference::default();
+        document.hooks.iter_mut().for_each(|it| it.values = Difference::default());
+        document.reason = None;
+        document.summary = document.count();
+        self.review.changed_secret_keys.clear();
+        self.review.writes.extend(self.possible_secret_changes.iter().cloned());
+        self.scope.writes.extend(self.possible_secret_changes.iter().cloned());
+        self.scope.inputs.secrets = None;
+    }
 }
 
 /// Who made the plan of a release that the operator applies.

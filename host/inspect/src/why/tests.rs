@@ -62,13 +62,13 @@ fn a_container_that_never_ran_has_no_log_and_a_finished_job_no_fault() {
 #[test]
 fn each_obstacle_has_its_next_command() {
     for (reason, message, command) in [
-        ("RequirementsUnmet", "needs postgres", "barbless scheduler shop/web"),
+        ("RequirementsUnmet", "needs postgres", "barbless debug scheduler shop/web"),
         ("SettingsInvalid", "replicas", "kubectl edit applications.deckhouse.io web -n shop"),
         ("ManifestsApplyFailed", "refused", "barbless render shop/web"),
-        ("HookFailed", "hook 'a': a message names no hook", "barbless queue dump shop/web"),
-        (NOT_SYNCHRONISED, "", "barbless snapshots shop/web"),
-        ("LoadFromFilesystemFailed", "hook 'a', binding 'b': denied", "barbless queue dump shop/web -o yaml"),
-        ("Pending", "fetching", "barbless queue dump shop/web"),
+        ("HookFailed", "hook 'a': a message names no hook", "barbless debug queue dump shop/web"),
+        (NOT_SYNCHRONISED, "", "barbless debug snapshots shop/web"),
+        ("LoadFromFilesystemFailed", "hook 'a', binding 'b': denied", "barbless debug queue dump shop/web -o yaml"),
+        ("Pending", "fetching", "barbless debug queue dump shop/web"),
     ] {
         assert_eq!(of(&application("Failed", reason, message), &[]).next[0].command, command);
     }
@@ -110,9 +110,9 @@ fn the_blocker_is_taken_from_fields_whatever_the_message_says() {
     };
     let runs = [("a", "HookError"), ("b", "HookError"), ("b", "Succeeded"), ("c", "HookCancelled")];
     assert_eq!(next("HookFailed", Value::Null, &runs), "barbless runs shop/web --run 1");
-    assert_eq!(next("Pending", Value::Null, &runs), "barbless queue dump shop/web");
+    assert_eq!(next("Pending", Value::Null, &runs), "barbless debug queue dump shop/web");
     assert_eq!(next("HookFailed", json!({"hook": "$(id)"}), &[]), "barbless logs shop/web --hook '$(id)'");
-    assert_eq!(next("", json!({"hook": "a", "binding": "b"}), &[]), "barbless snapshots shop/web --hook a");
+    assert_eq!(next("", json!({"hook": "a", "binding": "b"}), &[]), "barbless debug snapshots shop/web --hook a");
     assert_eq!(next("", json!({"module": "cni"}), &[]), "barbless why module/cni");
 }
 

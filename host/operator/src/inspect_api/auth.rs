@@ -46,7 +46,9 @@ pub(super) async fn admit(
     if query.view == View::Uninstall || (query.view == View::History && query.options.revision.is_some()) {
         // A diff or a plan shows the contents of release records, which the operator reads with its own permissions.
         super::ownership::check(shared, query)?;
-        for id in leader::ids(shared, &query.scope)? {
+        // Whoever may change the Application could also apply that revision, or uninstall it.
+        let may_change = is_allowed(cluster, &user, Access { verb: "patch", subresource: "", ..access }).await?;
+        for id in leader::ids(shared, &query.scope)?.iter().filter(|id| id.is_module() || !may_change) {
             let records = Access { verb: "list", resource: "secrets", namespace: id.namespace(), ..Access::default() };
             require(cluster, &user, records).await?;
         }

@@ -20,6 +20,7 @@ use serde::Deserialize as _;
 use serde_json::json;
 use tokio::sync::watch;
 
+use self::access::PlanView;
 use crate::shared::Shared;
 use crate::{fleet, instance};
 
@@ -62,10 +63,23 @@ pub(super) async fn answer(
     Box::pin(access::check_draft(&shared.cluster, user, &application, &request)).await?;
     request.assume_approval = request.assume_approval && access::may_approve(&shared.cluster, user).await?;
     tracing::info!(user = user.username, application = %id, reveals = request.show_secrets, "a draft is planned");
-    let draft = draft(shared, &application, live, &request);
+    let view = match access::may_read_secrets(&shared.cluster, user, id.namespace()).await? {
+        true => PlanView::Whole,
+        false => PlanView::WithoutSecrets { namespace: id.namespace() },
+    };
+    let mut draft = draft(shared, &application, live, &request);
     let mut response = Box::pin(draft.plan()).await?;
+    let has_secrets = matches!(&response, DraftResponse::Planned(plan) if plan.has_existing_secrets());
+    if view != PlanView::Whole && has_secrets {
+        // "Nothing to apply" would confirm a guess at a secret value.
+        draft.input.requests.upgrade = Some(jiff::Timestamp::now().to_string());
+        response = Box::pin(draft.plan()).await?;
+    }
     if let DraftResponse::Planned(plan) = &mut response {
-        Box::pin(access::hide_unreadable(&shared.cluster, user, &mut plan.review.document)).await?;
+        Box::pin(access::hide_unreadable(&shared.cluster, user, &mut plan.review.document, view)).await?;
+        if view != PlanView::Whole {
+            plan.hide_secrets();
+        }
     }
     let document = Redacted::draft_plan(&response);
     if Sum::of(&document).bytes > ANSWER_BYTES {

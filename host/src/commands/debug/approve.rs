@@ -2,6 +2,8 @@
 
 use barbless_cluster::crd::PendingApproval;
 use barbless_domain::approval::APPROVE_DELETION;
+use barbless_domain::grant::Permission;
+use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::{PlanScope, outdated, overtaken};
@@ -27,6 +29,11 @@ pub(crate) struct Pending {
     object: Value,
     /// None for a deletion.
     permissions: Option<PendingApproval>,
+    /// The operator's plan, if it has been asked for already.
+    plan: Option<ReviewedPlan>,
+    /// The permissions of the package that are approved together with its attachments.
+    package_permissions: Option<Vec<Permission>>,
+    /// It covers all that is approved.
     id: String,
 }
 
@@ -48,7 +55,7 @@ impl Pending {
             Report::new(code, message).at(name.clone()).hint(format!("see barbless why {name}"))
         };
         let permissions = serde_json::from_value(object["status"]["pendingApproval"].clone()).ok();
-        let id = match (&permissions, status::status(&object).pending_deletion) {
+        let mut id = match (&permissions, status::status(&object).pending_deletion) {
             (Some(pending), _) => permissions::id(&permissions::request(&application, &object, pending), pending),
             (None, Some(deletion)) => deletion.id,
             (None, None) => {
@@ -61,10 +68,23 @@ impl Pending {
                 "the operator has not seen the latest change yet".to_owned(),
             ));
         }
+        let mut plan = None;
+        // The ID in the status stands for the attachments alone.
+        if let Some(pending) = permissions.as_ref().filter(|it| !it.attachments.is_empty() && expected != Some(&id)) {
+            plan = Some(
+                Box::pin(permissions::plan(session, &permissions::request(&application, &object, pending), pending))
+                    .await?,
+            );
+        }
+        let package_permissions = plan.as_ref().and_then(|it| it.package_permissions.clone());
+        if let Some((pending, of_package)) = permissions.as_ref().zip(package_permissions.as_deref()) {
+            id = ApprovalRequest { permissions: of_package, ..permissions::request(&application, &object, pending) }
+                .id_with(&id);
+        }
         if let Some(given) = expected.filter(|given| *given != id) {
             return Err(refuse(Code::RequestChanged.as_str(), format!("the pending request is {id}, not {given}")));
         }
-        Ok(Self { application, object, permissions, id })
+        Ok(Self { application, object, permissions, plan, package_permissions, id })
     }
 
     /// For permissions, the operator makes a plan.
@@ -72,7 +92,12 @@ impl Pending {
         let Self { application, object, id, .. } = self;
         if let Some(pending) = &self.permissions {
             let request = permissions::request(application, object, pending);
-            let review = Box::pin(permissions::review(session, &request, pending)).await?;
+            let mut plan = match &self.plan {
+                Some(plan) => plan.clone(),
+                None => Box::pin(permissions::plan(session, &request, pending)).await?,
+            };
+            plan.package_permissions.clone_from(&self.package_permissions);
+            let review = Box::pin(permissions::review(session, &request, pending, id.clone(), plan)).await?;
             return Ok(Review::Permissions(Box::new(review)));
         }
         let status = status::status(object);
@@ -118,6 +143,10 @@ impl Pending {
         if let Some(pending) = &self.permissions {
             let request = permissions::request(&self.application, &self.object, pending);
             let approve = async {
+                // First, so that the operator does not ask for them when it has the attachments.
+                if let Some(permissions) = &self.package_permissions {
+                    session.cluster.approve(&ApprovalRequest { permissions, ..request }).await?;
+                }
                 match permissions::attachments(&request, pending) {
                     Some(attachments) => session.cluster.approve_attachments(&attachments).await,
                     None => session.cluster.approve(&request).await,
@@ -133,7 +162,7 @@ impl Pending {
 
 pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
     let session = Session::open(&args.named.connection).await?;
-    let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
+    let scope = session.named(&args.named.application, args.named.namespace.as_deref()).await?;
     let pending = Pending::read(&session, &scope, args.id.as_deref()).await?;
     let mut document = pending.review(&session).await?;
     if let Review::Permissions(review) = &mut document {
@@ -171,6 +200,9 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
         }),
         Review::Permissions(review) => {
             print(review, args.output, true, |it: &PermissionReview, _| match &it.approval {
+                Some(name) if it.plan.package_permissions.is_some() => {
+                    format!("\napplicationapproval/{name} created, and another for the permissions\n")
+                }
                 Some(name) => format!("\napplicationapproval/{name} created\n"),
                 None => format!(
                     "\nTo approve it: barbless approve {} --id {}\n",

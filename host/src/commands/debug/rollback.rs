@@ -1,4 +1,4 @@
-//! `barbless rollback`: asks the operator for an earlier revision, by the annotation `rollback-to`.
+//! `barbless rollback`: asks the operator for an earlier revision by the annotation `rollback-to`, or applies it without one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,23 +6,25 @@ use std::time::Duration;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
-use barbless_domain::release::history::NoSuchRevision;
+use barbless_domain::release::history::{KEPT_REVISIONS, NoSuchRevision};
 use barbless_domain::release::scope::{PlanScope, overtaken};
-use barbless_domain::request::{CONFIRMED_PLAN, ROLLBACK_TO, Requests};
+use barbless_domain::request::{CONFIRMED_PLAN, FORCE_CONFLICTS, ROLLBACK_TO, Requests, UNDO_UPGRADE};
 use barbless_engine::documents::{Revision, RollbackPlan, RollbackResult, Status, convert};
 use barbless_engine::format::{spelled, text_of};
 use barbless_engine::report::{Exit, Report, printable};
+use barbless_health::{Readiness, readiness};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::leader::NO_SUCH_HOOK;
 use barbless_inspect::query::{Options, Query, Scope, View};
+use barbless_inspect::releases::Release;
 use barbless_inspect::status;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::session::Session;
+use super::session::{Session, needs_operator};
 use super::{print, text};
 use crate::cli::{Listing, Rollback};
-use crate::commands::install::confirmation;
+use crate::commands::install::{self, confirmation};
 use crate::output;
 
 /// Polls in a row that must show `PlanOutdated`. The status may still be that of an earlier request.
@@ -31,42 +33,114 @@ const POLL: Duration = Duration::from_millis(500);
 
 pub(super) async fn command(args: &Rollback) -> Result<Exit, Report> {
     let session = Session::open(&args.named.connection).await?;
-    let scope = session.one(&args.named.application, args.named.namespace.as_deref())?;
-    let live = session.application(&scope).await?;
-    let id = status::identity(&live)?;
-    let name = spelled(scope.namespace(), id.name());
-    let revision = match (history(&session, &scope).await, args.revision) {
-        // A user who may not read the records can still name a revision. The operator checks it.
-        (Err(report), Some(revision)) if report.exit == Exit::Denied => revision,
-        (history, wanted) => choose(&history?, wanted).map_err(|report| report.at(&name))?,
+    let scope = session.named(&args.named.application, args.named.namespace.as_deref()).await?;
+    let release = Box::pin(session.release(&scope)).await?;
+    let id = release.id()?;
+    let own_name = if matches!(release, Release::Standalone(_)) { id.release_name() } else { id.name() };
+    let name = spelled(scope.namespace(), own_name);
+    let done = async {
+        let revision = match (history(&session, &scope).await, args.revision.filter(|it| *it > 0)) {
+            // A user who may not read the records can still name a revision. The operator checks it.
+            (Err(report), Some(revision)) if report.exit == Exit::Denied => revision,
+            (history, wanted) => choose(&history?, wanted)?,
+        };
+        let done = match &release {
+            Release::Application(live) => {
+                Box::pin(through_operator(&session, args, &scope, live, revision)).await?;
+                args.wait
+            }
+            Release::Standalone(release) if release.may_have_application() => return Err(needs_operator(release)),
+            Release::Standalone(_) => {
+                Box::pin(install::rollback::run(&session, args, &id, revision, |plan| show(args, plan))).await?;
+                true
+            }
+        };
+        Ok(RollbackResult {
+            namespace: scope.namespace().map(str::to_owned),
+            name: own_name.to_owned(),
+            revision,
+            done,
+        })
     };
-    let plan = Box::pin(plan(&session, &scope, revision)).await;
+    let document = Box::pin(done).await.map_err(|report| report.at(&name))?;
     if args.dry_run {
-        let plan = plan?;
-        print(&plan, args.output, true, |it: &RollbackPlan, _| text::rollback_plan(it, true))?;
-        return problem_of(plan).map_or(Ok(Exit::Ok), |report| Err(report.at(&name)));
-    }
-    // A rollback is for emergencies, so it needs neither the inspect API nor access to the records.
-    match &plan {
-        Ok(plan) if matches!(args.output, Listing::Table | Listing::Wide) => {
-            output::print(&(text::rollback_plan(plan, false) + "\n"))?;
-        }
-        Ok(_) => {}
-        Err(report) => output::tell(&format!("no plan can be shown: {}", printable(&report.message, true))),
-    }
-    let shown = plan.ok().and_then(|it| it.review).map(|it| it.scope);
-    let requested = Box::pin(request(&session, &scope, &live, revision, shown.as_ref())).await;
-    let document = RollbackResult { done: args.wait, ..requested.map_err(|report| report.at(&name))? };
-    let value = revision.to_string();
-    if args.wait {
-        let waited = tokio::time::timeout(args.timeout, Box::pin(wait(&session, &scope, &id, &value))).await;
-        let late = || Report::new(Code::TimedOut.as_str(), format!("the rollback goes on after {:?}", args.timeout));
-        waited.map_err(|_| late().hint(format!("see barbless why {name}")))?.map_err(|report| report.at(&name))?;
+        return Ok(Exit::Ok);
     }
     print(&document, args.output, true, |it: &RollbackResult, _| {
         let outcome = if it.done { "rolled back" } else { "rollback requested" };
         format!("{}: {outcome} to revision {}\n", spelled(it.namespace.as_deref(), &it.name), it.revision)
     })
+}
+
+/// Standard output has only one document, so a command that goes on shows its plan as text.
+fn show(args: &Rollback, plan: &RollbackPlan) -> Result<(), Report> {
+    if args.dry_run {
+        return print(plan, args.output, true, |it: &RollbackPlan, _| text::rollback_plan(it, true)).map(drop);
+    }
+    let text = text::rollback_plan(plan, false);
+    match args.output {
+        Listing::Table | Listing::Wide => output::print(&(text + "\n")),
+        Listing::Json | Listing::Yaml => {
+            output::tell(&text);
+            Ok(())
+        }
+    }
+}
+
+async fn through_operator(
+    session: &Session,
+    args: &Rollback,
+    scope: &Scope,
+    live: &Value,
+    revision: u32,
+) -> Result<(), Report> {
+    check_flags(args, live)?;
+    let mut plan = Box::pin(plan(session, scope, revision)).await;
+    if let Ok(plan) = &mut plan {
+        // The operator's plan does not know the flag.
+        plan.problem.take_if(|it| args.force_conflicts && it.reason == Code::FieldConflict);
+    }
+    if args.dry_run {
+        let plan = plan?;
+        show(args, &plan)?;
+        return problem_of(plan).map_or(Ok(()), Err);
+    }
+    // A rollback is for emergencies, so it needs neither the inspect API nor access to the records.
+    match &plan {
+        Ok(plan) => show(args, plan)?,
+        Err(report) => output::tell(&format!("no plan can be shown: {}", printable(&report.message, true))),
+    }
+    let shown = plan.ok().and_then(|it| it.review).map(|it| it.scope);
+    Box::pin(request(session, scope, live, revision, shown.as_ref(), args.force_conflicts)).await?;
+    if args.wait {
+        Box::pin(wait_until_ready(session, scope, &status::identity(live)?, revision, args.timeout)).await?;
+    }
+    Ok(())
+}
+
+/// A flag that would have no effect is an error.
+fn check_flags(args: &Rollback, live: &Value) -> Result<(), Report> {
+    let limit = live["spec"]["release"]["historyLimit"].as_u64().unwrap_or(KEPT_REVISIONS as u64);
+    let has_other_limit = args.history.history_max.is_some_and(|it| u64::from(it) != limit);
+    let is_from_variable = std::env::var_os("HELM_MAX_HISTORY").is_some();
+    if has_other_limit && is_from_variable {
+        output::tell("warning: the operator follows spec.release.historyLimit, and not HELM_MAX_HISTORY");
+    }
+    let flags = [
+        ("--allow-data-loss", args.allow_data_loss, "confirm a loss of data with barbless approve"),
+        ("--no-hooks", args.no_hooks, "barbless skip skips the hooks of a package"),
+        ("--package", args.package.is_some(), "the operator has the package"),
+        ("--pod-security", args.pod_security.is_some(), "the operator takes grants from its configuration"),
+        ("--grants", args.grants.is_some(), "the operator takes grants from its configuration"),
+        ("--history-max", has_other_limit && !is_from_variable, "the operator follows spec.release.historyLimit"),
+    ];
+    match flags.into_iter().find(|(_, is_given, _)| *is_given) {
+        Some((flag, _, why)) => {
+            Err(Report::new(Code::BadArguments.as_str(), format!("{flag} does not apply to a release of the operator"))
+                .hint(format!("remove it; {why}")))
+        }
+        None => Ok(()),
+    }
 }
 
 /// The rollback that a user has seen the plan of.
@@ -99,10 +173,10 @@ pub(crate) async fn request_reviewed(
         return Err(Report::new(Code::RequestChanged.as_str(), "the release has changed since the plan was made")
             .hint("review the plan again"));
     }
-    Box::pin(request(session, scope, &live, revision, reviewed.scope.as_ref())).await
+    Box::pin(request(session, scope, &live, revision, reviewed.scope.as_ref(), false)).await
 }
 
-async fn history(session: &Session, scope: &Scope) -> Result<Vec<Revision>, Report> {
+pub(crate) async fn history(session: &Session, scope: &Scope) -> Result<Vec<Revision>, Report> {
     session.items(&Query { scope: scope.clone(), view: View::History, options: Options::default() }).await
 }
 
@@ -130,17 +204,30 @@ async fn request(
     live: &Value,
     revision: u32,
     shown: Option<&PlanScope>,
+    forces_conflicts: bool,
 ) -> Result<RollbackResult, Report> {
     let id = status::identity(live)?;
     let value = revision.to_string();
     if id.is_module() {
+        if forces_conflicts {
+            let annotate = session.cluster.annotate_application(&id, FORCE_CONFLICTS, Some("true"));
+            session.within(async { annotate.await.map_err(refusal) }).await?;
+        }
         let annotate = session.cluster.annotate_application(&id, ROLLBACK_TO, Some(&value));
         session.within(async { annotate.await.map_err(refusal) }).await?;
     } else {
         let mut annotations = BTreeMap::from([(ROLLBACK_TO.to_owned(), value)]);
+        if live["metadata"]["annotations"][UNDO_UPGRADE].is_string() {
+            annotations.insert(UNDO_UPGRADE.to_owned(), String::new());
+        }
+        if forces_conflicts || live["metadata"]["annotations"][FORCE_CONFLICTS].is_string() {
+            annotations.insert(FORCE_CONFLICTS.to_owned(), forces_conflicts.to_string());
+        }
         if let Some(shown) = shown {
             let mut requested = live.clone();
-            requested["metadata"]["annotations"][ROLLBACK_TO] = revision.to_string().into();
+            for (name, value) in &annotations {
+                requested["metadata"]["annotations"][name] = value.as_str().into();
+            }
             annotations
                 .extend(confirmation::for_operator(&requested, shown)?.map(|it| (CONFIRMED_PLAN.to_owned(), it)));
         }
@@ -175,14 +262,64 @@ fn choose(history: &[Revision], wanted: Option<u32>) -> Result<u32, Report> {
     })
 }
 
+/// Waits until the operator has carried out a request, and the objects are ready.
+pub(crate) async fn wait_until_ready(
+    session: &Session,
+    scope: &Scope,
+    id: &ApplicationId,
+    revision: u32,
+    timeout: Duration,
+) -> Result<(), Report> {
+    let mut state = "the rollback goes on".to_owned();
+    let waiting = async {
+        let object = Box::pin(wait(session, scope, id, &revision.to_string())).await?;
+        // Otherwise the operator has waited.
+        if object["spec"]["release"]["wait"] == false {
+            while let Some(why) = Box::pin(unready_object(session, scope, id)).await? {
+                state = format!("the objects are restored, but {why}");
+                tokio::time::sleep(POLL).await;
+            }
+        }
+        Ok(())
+    };
+    let waited = tokio::time::timeout(timeout, waiting).await;
+    waited.unwrap_or_else(|_| {
+        Err(Report::new(Code::TimedOut.as_str(), format!("after {timeout:?}, {state}"))
+            .hint(format!("see barbless why {}", spelled(scope.namespace(), id.name()))))
+    })
+}
+
+/// The first object of the last revision that is not ready. A user who may not read them gets the operator's verdict.
+async fn unready_object(session: &Session, scope: &Scope, id: &ApplicationId) -> Result<Option<String>, Report> {
+    let cluster = &session.cluster;
+    let by_objects = async {
+        let inventory = cluster.latest_release(id).await?.map(|it| it.inventory()).unwrap_or_default();
+        for item in inventory.iter().filter(|it| !it.transient) {
+            let live = cluster.get(&item.target).await?;
+            if live.is_some_and(|it| readiness(&it) != Readiness::Ready) {
+                return Ok(Some(format!("{} is not ready", item.target)));
+            }
+        }
+        Ok::<_, barbless_cluster::Error>(None)
+    };
+    match by_objects.await {
+        Err(error) if error.code() == Some(403) => {
+            let status = status::status(&status::application(cluster, scope).await?);
+            let verdict = status.health.map(|it| it.status).unwrap_or_default();
+            Ok((!matches!(&*verdict, "Healthy" | "Suspended")).then(|| "the application is not healthy".to_owned()))
+        }
+        result => result.map_err(refusal),
+    }
+}
+
 /// The operator removes the annotation when it is done, and leaves one that it refuses.
-async fn wait(session: &Session, scope: &Scope, id: &ApplicationId, revision: &str) -> Result<(), Report> {
+async fn wait(session: &Session, scope: &Scope, id: &ApplicationId, revision: &str) -> Result<Value, Report> {
     let mut outdated_polls = 0;
     loop {
         tokio::time::sleep(POLL).await;
         let object = status::application(&session.cluster, scope).await?;
         match object["metadata"]["annotations"][ROLLBACK_TO].as_str() {
-            None => return Ok(()),
+            None => return Ok(object),
             Some(other) if other != revision => {
                 return Err(Report::new(Code::RequestChanged.as_str(), "somebody has asked for another revision"));
             }

@@ -16,7 +16,7 @@ use barbless_inspect::query::{Options, Query, Scope, View, bad_name, plan_path};
 use barbless_inspect::releases::{self, Release};
 use barbless_inspect::replica::Replica;
 use barbless_inspect::standalone::StandaloneRelease;
-use barbless_inspect::status::{Credentials, Operator, Reader};
+use barbless_inspect::status::{self, Credentials, Operator, Reader};
 use barbless_inspect::{actions, leader, why};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -59,8 +59,10 @@ impl Session {
         if let Some((MODULE, name)) = text.split_once('/') {
             return Scope::of_module(name);
         }
+        // The name of a release can have a dot too.
+        let with_dot = || text.split_once('.').filter(|(namespace, _)| flag.is_none_or(|flag| flag == *namespace));
         let (namespace, name) =
-            text.split_once(['/', '.']).unwrap_or((flag.unwrap_or(&self.config.default_namespace), text));
+            text.split_once('/').or_else(with_dot).unwrap_or((flag.unwrap_or(&self.config.default_namespace), text));
         if let Some(flag) = flag.filter(|flag| *flag != namespace) {
             return Err(Report::new(Code::BadName.as_str(), format!("'{text}' is not in the namespace '{flag}'"))
                 .hint("omit --namespace"));
@@ -70,10 +72,34 @@ impl Session {
         ApplicationId::new(namespace, name).or_else(of_release).map(Scope::One)
     }
 
-    pub(super) fn scope(&self, application: Option<&str>, namespace: Option<&str>, all: bool) -> Result<Scope, Report> {
+    /// As [`Self::one`], but the name of a release also stands for an Application that has another name.
+    pub(crate) async fn named(&self, text: &str, flag: Option<&str>) -> Result<Scope, Report> {
+        let scope = self.one(text, flag);
+        let namespace = flag.unwrap_or(&self.config.default_namespace);
+        let with_dot =
+            (text.contains('.') && !text.contains('/')).then(|| self.one(&format!("{namespace}/{text}"), flag));
+        let candidates = [scope.clone()].into_iter().chain(with_dot).flatten();
+        for candidate in candidates.filter(|it| matches!(it, Scope::One(_))) {
+            match Box::pin(self.release(&candidate)).await {
+                Ok(Release::Application(object)) => return Ok(status::identity(&object).map_or(candidate, Scope::One)),
+                Ok(Release::Standalone(_)) => return Ok(candidate),
+                // The command meets the error again, unless it needs other permissions.
+                Err(report) if report.exit == Exit::TimedOut => return Err(report),
+                Err(_) => {}
+            }
+        }
+        scope
+    }
+
+    pub(super) async fn scope(
+        &self,
+        application: Option<&str>,
+        namespace: Option<&str>,
+        all: bool,
+    ) -> Result<Scope, Report> {
         match application {
             Some(text) if text.strip_suffix('/') == Some(MODULE) => Ok(Scope::Modules),
-            Some(text) => self.one(text, namespace),
+            Some(text) => self.named(text, namespace).await,
             None if all => Ok(Scope::All),
             None => Scope::of_namespace(namespace.unwrap_or(&self.config.default_namespace)),
         }
@@ -137,7 +163,14 @@ impl Session {
     /// The response as it is on the wire.
     pub(crate) async fn ask(&self, query: &Query) -> Result<Value, Report> {
         self.within(async {
-            match (Box::pin(self.read(query)).await?, &self.local, DevClient::of(&self.config)) {
+            let read = match Box::pin(self.read(query)).await {
+                // The operator lists the revisions for a user who may not read their Secrets.
+                Err(denial) if denial.exit == Exit::Denied && query.view == View::History => {
+                    return Box::pin(client::ask(self, query)).await.map_err(|_| denial);
+                }
+                read => read?,
+            };
+            match (read, &self.local, DevClient::of(&self.config)) {
                 (Some(document), ..) => Ok(document.into_json()),
                 (None, Some(replica), _) => {
                     Box::pin(leader::document(&**replica, query)).await.map(Redacted::into_json)
@@ -261,13 +294,12 @@ impl Session {
     }
 }
 
-fn needs_operator(release: &StandaloneRelease) -> Report {
+pub(super) fn needs_operator(release: &StandaloneRelease) -> Report {
     let message = match release.may_have_application() {
         true => "this needs an operator, and the release has no Application",
         false => "this needs an operator, and the release was installed without one",
     };
     Report::new(Code::NeedsOperator.as_str(), message).hint(
-        "install and upgrade print what hooks log; `helm get values NAME --revision N -o yaml` prints the values of a \
-         revision, and barbless upgrade with them goes back to it (repeat whole numbers with --set: a file makes them floats)",
+        "install, upgrade and rollback print what hooks log; `barbless get manifest NAME --revision N` prints a revision",
     )
 }

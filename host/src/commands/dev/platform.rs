@@ -77,7 +77,10 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
         operator.shared().grant_on_demand(writer.sink());
     }
     ui.heading(&format!("platform {}", args.package.display()));
-    ui.heading(&format!("│  export KUBECONFIG={}; kubectl get modules; barbless queue list", kubeconfig.display()));
+    ui.heading(&format!(
+        "│  export KUBECONFIG={}; kubectl get modules; barbless debug queue list",
+        kubeconfig.display()
+    ));
     let mut web = None;
     if let Some(listener) = listener {
         let mut config =

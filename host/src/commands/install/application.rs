@@ -7,16 +7,16 @@ use barbless_cluster::{Record, SeenApplication};
 use barbless_domain::attachment::{self, AttachmentSpec};
 use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
-use barbless_domain::request::{CONFIRMED_PLAN, TAKE_OVER};
-use barbless_domain::values::integers::{self, Integers};
-use barbless_engine::report::{Exit, Report, printable};
+use barbless_domain::request::{CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, TAKE_OVER, UPGRADE};
+use barbless_engine::format::list;
+use barbless_engine::report::{Exit, Report};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
 use super::release::{Reconciler, Release, parse, skeleton};
-use super::{Request, RequestPurpose};
+use super::repository::MANAGER;
+use super::{Request, RequestPurpose, values};
 use crate::cli::whole_seconds;
-use crate::output;
 
 /// An Application that is not written yet. Fields of an existing one that no flag names are kept.
 pub(super) struct Draft {
@@ -39,6 +39,10 @@ impl Draft {
                 // It has a copy of an earlier spec.
                 all_annotations.remove("kubectl.kubernetes.io/last-applied-configuration");
                 all_annotations.remove(CONFIRMED_PLAN);
+                all_annotations.remove(UPGRADE);
+                if is_waiting_from_flag(live) {
+                    object["spec"]["release"]["wait"] = false.into();
+                }
             }
             None if release.is_of_helm && !args.take_ownership => {
                 return Err(Report::new(Code::ReleaseOfHelm.as_str(), "Helm manages a release of this name")
@@ -54,9 +58,10 @@ impl Draft {
         let spec = &mut object["spec"];
         (spec["packageName"], spec["packageVersion"]) =
             (manifest.name.as_str().into(), manifest.version.to_string().into());
-        set_values(spec, request, release, reconciler)?;
-        // Without an Application, only the record has them.
-        let recorded = release.current().filter(|_| release.application.is_none()).and_then(Record::identity);
+        values::set(spec, request, release, reconciler)?;
+        // Without an Application, and after a rollback, only the record has them.
+        let recorded = if release.application.is_none() { release.current() } else { release.held_rollback() };
+        let recorded = recorded.and_then(Record::identity);
         let attachments =
             request.attachments.clone().or(recorded.map(|it| AttachmentSpec::of_resolved(&it.attachments.all)));
         if let Some((attachments, spec)) = attachments.zip(spec.as_object_mut()) {
@@ -73,6 +78,14 @@ impl Draft {
         }
         let mut annotations = BTreeMap::from_iter(args.annotation.iter().cloned());
         annotations.extend(args.take_ownership.then(|| (TAKE_OVER.to_owned(), "true".to_owned())));
+        annotations.extend(request.upgrade_id.clone().map(|id| (UPGRADE.to_owned(), id)));
+        let switches =
+            [(FORCE_CONFLICTS, Some(args.force_conflicts)), (RESET_VALUES, values::resets_adopted(request, release))];
+        for (name, is_on) in switches {
+            if let Some(is_on) = is_on.filter(|is_on| *is_on || all_annotations.contains_key(name)) {
+                annotations.entry(name.to_owned()).or_insert_with(|| is_on.to_string());
+            }
+        }
         all_annotations.extend(annotations.iter().map(|(key, value)| (key.clone(), value.as_str().into())));
         if !all_annotations.is_empty() {
             object["metadata"]["annotations"] = all_annotations.into();
@@ -97,48 +110,12 @@ impl Draft {
     }
 }
 
-/// Sets `spec.settings` and `spec.integerSettings` from the value flags, and from the release if its values are reused.
-fn set_values(
-    spec: &mut Value,
-    request: &Request<'_>,
-    release: &Release,
-    reconciler: Reconciler,
-) -> Result<(), Report> {
-    let identity = release.current().and_then(Record::identity);
-    let mut settings = Map::new();
-    let mut earlier_integers = Integers::new();
-    if request.reuses_values {
-        settings = previous_values(release, reconciler)?;
-        earlier_integers = match &release.application {
-            Some(live) => Integers::deserialize(&live["spec"]["integerSettings"]).unwrap_or_default(),
-            None => identity.as_ref().map(|it| it.integer_settings.clone()).unwrap_or_default(),
-        };
-    }
-    if let Some(identity) = &identity {
-        let given = request.values.settings.clone().into();
-        for pointer in integers::repeated_as_floats(&given, &request.values.integers, identity) {
-            output::tell(&format!(
-                "warning: {} stays an integer, as Helm had it from --set; Helm would make it a float now",
-                printable(&pointer, false)
-            ));
-        }
-    }
-    let adopted = identity.map(|it| Value::Object(it.helm_values)).unwrap_or_default();
-    let mut given = request.values.settings.clone();
-    remove_nulled(&mut settings, &mut given, &adopted);
-    barbless_template::merge(&mut settings, given.clone());
-    let settings = Value::Object(settings);
-    let integers = integers::after_merge(earlier_integers, &given.into(), &request.values.integers, &settings);
-    let Some(spec) = spec.as_object_mut() else { return Ok(()) };
-    spec.remove("settings");
-    spec.remove("integerSettings");
-    if settings != json!({}) {
-        spec.insert("settings".to_owned(), settings);
-    }
-    if !integers.is_empty() {
-        spec.insert("integerSettings".to_owned(), json!(integers));
-    }
-    Ok(())
+/// Whether an earlier command has created the Application, and has turned waiting on. As in Helm, that held for one command.
+fn is_waiting_from_flag(live: &Value) -> bool {
+    let entries = list(&live["metadata"]["managedFields"]).iter().filter(|it| it["manager"] == MANAGER);
+    let specs = Vec::from_iter(entries.map(|it| &it["fieldsV1"]["f:spec"]));
+    specs.iter().any(|it| it["f:packageName"].is_object())
+        && specs.iter().any(|it| it["f:release"]["f:wait"].is_object())
 }
 
 /// Applies the flags to `spec.release`. Fields that only a newer operator knows stay.
@@ -160,18 +137,6 @@ fn set_release_settings(spec: &mut Value, request: &Request<'_>, reconciler: Rec
     Ok(())
 }
 
-/// As in Helm, a null takes back an earlier value. It has to stay over an adopted one, which would apply again.
-fn remove_nulled(previous: &mut Map<String, Value>, given: &mut Map<String, Value>, adopted: &Value) {
-    given.retain(|key, value| match (previous.get_mut(key), value) {
-        (Some(Value::Object(previous)), Value::Object(given)) => {
-            remove_nulled(previous, given, &adopted[key]);
-            true
-        }
-        (Some(earlier), Value::Null) if !earlier.is_null() && adopted[key].is_null() => previous.remove(key).is_none(),
-        _ => true,
-    });
-}
-
 fn check_change(request: &Request<'_>, live: &Value) -> Result<(), Report> {
     let (spec, wanted) = (&live["spec"], &request.manifest.name);
     let refuse = |message: String, hint| Err(Report::new(Code::BadArguments.as_str(), message).hint(hint));
@@ -187,23 +152,4 @@ fn check_change(request: &Request<'_>, live: &Value) -> Result<(), Report> {
     } else {
         Ok(())
     }
-}
-
-/// The values of an adopted release are not among them: the reconciler keeps those beneath the settings.
-fn previous_values(release: &Release, reconciler: Reconciler) -> Result<Map<String, Value>, Report> {
-    let values = match (&release.application, release.current()) {
-        (Some(live), _) => &live["spec"]["settings"],
-        (None, Some(record)) if reconciler == Reconciler::ThisProcess => &record.settings,
-        (None, Some(record)) if !release.is_standalone() => {
-            let identity = record.identity();
-            if identity.is_some_and(|it| !it.secret_settings.is_empty() || !it.helm_values.is_empty()) {
-                return Err(Report::new(Code::BadArguments.as_str(), "the values of the release may be secret")
-                    .at(release.to_string())
-                    .hint("a new Application would show them; pass its values with -f, or create it with kubectl"));
-            }
-            &record.settings
-        }
-        _ => &Value::Null,
-    };
-    Ok(values.as_object().cloned().unwrap_or_default())
 }

@@ -1,7 +1,6 @@
 //! Gets the user's consent to a plan, and makes sure that the plan still holds when it is given.
 
 use barbless_domain::application::{ApplicationInput, Confirmation};
-use barbless_domain::reason::Code;
 use barbless_domain::release::scope::{PlanScope, outdated};
 use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use barbless_engine::report::Report;
@@ -58,11 +57,7 @@ pub(super) async fn obtain(
 ) -> Result<(), Report> {
     let is_confirmed = request.args.yes || request.saved_plan.is_some();
     let loses_data = preview.is_some_and(|it| it.data_loss.is_some());
-    if is_confirmed && loses_data && !request.args.allow_data_loss {
-        return Err(Report::new(Code::ApprovalRequired.as_str(), "this would delete data; nothing was changed")
-            .hint("check the values and the version, or add --allow-data-loss"));
-    }
-    terminal::confirm(if loses_data { "Apply, and delete this data?" } else { "Apply?" }, is_confirmed)?;
+    terminal::confirm_plan("Apply", is_confirmed, loses_data, request.args.allow_data_loss)?;
     match preview {
         Some(shown) if !is_confirmed => Ok(shown.scope.covers(&Box::pin(plan_again).await?.scope)?),
         _ => Ok(()),

@@ -4,10 +4,14 @@ use std::path::PathBuf;
 
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::application::ApplicationInput;
+use barbless_domain::event::Failure;
 use barbless_domain::grant::Permission;
+use barbless_domain::package::PackageSource;
 use barbless_domain::reason::Code;
+use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::InstallRole;
 use barbless_engine::report::Report;
+use futures::future::BoxFuture;
 use serde_json::Value;
 
 use super::preview::{approvals, confirmed_deletion};
@@ -69,4 +73,13 @@ pub(super) async fn package(
         local_package::build_hooks(&package.path, &Ui::new(true))?;
     }
     Ok(Some(package))
+}
+
+/// The reconciler then works from the release records.
+pub(super) struct NoPackage;
+
+impl Bundles for NoPackage {
+    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
+        Box::pin(async { Err(Code::PackageNotFound.failure("--package is not given")) })
+    }
 }

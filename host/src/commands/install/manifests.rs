@@ -72,6 +72,7 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     if let Some(note) = repository.left_to_do(request) {
         output::tell(&note);
     }
+    output::tell("nothing is installed; apply these objects, or commit them to Git");
     output::print(&match format {
         Manifests::Json => format!("{:#}\n", json!({"apiVersion": "v1", "kind": "List", "items": objects})),
         Manifests::Yaml => objects.iter().map(output::yaml).collect::<Result<Vec<_>, _>>()?.join("---\n"),
@@ -79,20 +80,20 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     Ok(Exit::Ok)
 }
 
-async fn preview_offline(request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
+pub(super) async fn preview_offline(request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
     let devcluster = local_cluster::start(None, false).await?;
-    let client = local_cluster::client_of(&devcluster);
+    let cluster = Cluster::new(local_cluster::client_of(&devcluster));
     let preview = async {
-        Cluster::new(client.clone()).ensure_namespace(draft.seen()?.id.namespace()).await?;
+        cluster.ensure_namespace(draft.seen()?.id.namespace()).await?;
         let setup = Setup {
             grants: Grants::AsAsked,
             purpose: Some(Purpose::SurveyInstall),
             platform: LocalPlatform::of_package(&request.chart.path, None, KUBERNETES_VERSION)?,
             reconciler: Reconciler::Operator,
-            cluster: String::new(),
+            cluster: "an empty one, because you may not read this one".to_owned(),
             namespace_uid: None,
         };
-        preview::of(client, request, draft, setup).await
+        preview::of(&cluster, request, draft, setup).await
     };
     let preview = Box::pin(preview).await;
     devcluster.stop().await;

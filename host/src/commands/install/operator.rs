@@ -8,8 +8,9 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
-use barbless_domain::request::{CONFIRMED_PLAN, TAKE_OVER};
+use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER, UPGRADE};
 use barbless_engine::format::{list, text_of};
+use barbless_engine::process::interrupted;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::status::Operator;
 use serde_json::{Value, json};
@@ -21,7 +22,7 @@ use super::operator_plan::{OperatorPlan, PlanQuery, fall_back};
 use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release, create_namespace};
 use super::repository::Repository;
-use super::{Request, ask, ask_if_allowed, confirmation, terminal};
+use super::{Request, ask, ask_if_allowed, confirmation, manifests, recovery, terminal};
 use crate::commands::debug::Session;
 use crate::output;
 
@@ -36,11 +37,12 @@ const REPLANNED: Duration = Duration::from_secs(60);
 /// What the operator would do with the draft, as far as this process can tell.
 pub(super) async fn preview(session: &Session, request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
     let setup = Box::pin(Setup::of(session, request, draft, Reconciler::Operator)).await?;
-    Box::pin(preview::of(session.cluster.client().clone(), request, draft, setup)).await
+    Box::pin(preview::of(&session.cluster, request, draft, setup)).await
 }
 
-/// The operator's plan, or else a local one. `None` if that fails where the operator may succeed.
-async fn first_plan(query: &PlanQuery<'_>) -> Result<Option<Preview>, Report> {
+/// The operator's plan, or else a local one. If that fails where the operator may succeed, it shows what is known
+/// and returns `None`.
+async fn first_plan(query: &PlanQuery<'_>, release: &Release) -> Result<Option<Preview>, Report> {
     let PlanQuery { session, request, draft, .. } = *query;
     let source = match query.send().await {
         OperatorPlan::Made(outcome) => return preview::check(*outcome?).map(Some),
@@ -52,7 +54,16 @@ async fn first_plan(query: &PlanQuery<'_>) -> Result<Option<Preview>, Report> {
             Ok(Some(preview))
         }
         Err(report) if request.saved_plan.is_none() && operator_may_succeed(request, &report, draft) => {
-            output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));
+            // A tenant's first request waits for an approval, and the operator plans nothing for them before it.
+            if !release.exists()
+                && release.unreadable.is_some()
+                && let Ok(preview) = Box::pin(manifests::preview_offline(request, draft)).await
+            {
+                terminal::show(request, &preview)?;
+            } else {
+                output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));
+                terminal::show_permissions(release, &request.manifest.permissions)?;
+            }
             Ok(None)
         }
         Err(report) => Err(report),
@@ -89,13 +100,10 @@ pub(super) async fn apply(
     let repository = Box::pin(Repository::find(session, request, release)).await?;
     repository.name_in(&mut draft);
     let query = PlanQuery { session, request, draft: &draft, repository: Some(&repository), show_secrets: false };
-    let preview = Box::pin(first_plan(&query)).await?;
-    match &preview {
-        Some(preview) => {
-            confirmation::check_saved(request, release, preview)?;
-            terminal::show(request, preview)?;
-        }
-        None => terminal::show_permissions(release, &request.manifest.permissions)?,
+    let preview = Box::pin(first_plan(&query, release)).await?;
+    if let Some(preview) = &preview {
+        confirmation::check_saved(request, release, preview)?;
+        terminal::show(request, preview)?;
     }
     let approvals = Box::pin(Approvals::decide(session, request, release, &repository.name, preview.as_ref())).await?;
     let verb = if release.application.is_some() { "update" } else { "create" };
@@ -108,18 +116,22 @@ pub(super) async fn apply(
         "for the operator",
         repository.describe(request).into_iter().chain(approvals.describe()).chain([application]).chain(unknown),
     )?;
+    let recovery = recovery::announce(request, release, preview.as_ref())?;
     if request.args.dry_run {
         return terminal::end_dry_run(preview.as_ref());
     }
     require_running(session, release).await?;
     confirmation::obtain(request, preview.as_ref(), plan_again(&query, preview.as_ref())).await?;
 
-    create_namespace(session, request.args, release).await?;
+    create_namespace(session, request.args, release, preview.as_ref()).await?;
     Box::pin(repository.write(session, request)).await?;
     let written = Box::pin(submit::write(session, request, release, draft, &approvals, preview.as_ref())).await?;
-    let replaced = preview.as_ref().and_then(|it| replaced_in_same_generation(release, &written, it));
+    let base = preview.as_ref().and_then(|it| it.scope.base.as_ref()).map(|it| it.number);
     let confirmed = preview.as_ref().and_then(|it| it.data_loss.as_ref()).map(|it| it.objects.clone());
-    Box::pin(follow(session, release, &written, confirmed, replaced, request.timeout())).await?;
+    if let Err(failure) = Box::pin(follow(session, release, &written, confirmed, base, request.timeout())).await {
+        let attempt = recovery::Attempt { written: &written, base, failure };
+        return Err(Box::pin(recovery::through_operator(session, request, release, recovery, attempt)).await);
+    }
     if request.args.take_ownership {
         // As in Helm, the flag holds for one command. The annotation would let every later upgrade take objects.
         ask(session, session.cluster.replace_annotation(&release.id, TAKE_OVER, "true", None)).await?;
@@ -127,27 +139,46 @@ pub(super) async fn apply(
     terminal::succeeded(session, request, release, preview.as_ref().map(|it| &*it.secrets)).await
 }
 
-/// The revision that a plan replaces although the spec stays the same, as for a rotation or a missing object.
-fn replaced_in_same_generation(release: &Release, written: &Value, preview: &Preview) -> Option<u32> {
-    let is_same = release.application.as_ref()?["metadata"]["generation"] == written["metadata"]["generation"];
-    let applies = preview.review.document.action != "none";
-    preview.scope.base.as_ref().filter(|_| is_same && applies).map(|it| it.number)
+/// The release once the operator has carried out or refused a pending rollback. Only then are its values known.
+pub(super) async fn after_rollback<F: Future<Output = Result<Release, Report>>>(
+    mut release: Release,
+    find: impl Fn() -> F,
+    timeout: Duration,
+) -> Result<Release, Report> {
+    let is_pending = |live: &Value| {
+        live["metadata"]["annotations"][ROLLBACK_TO].as_str().is_some_and(|it| it.parse::<u32>().is_ok())
+            && live["status"]["blockedBy"]["rollback"].is_null()
+    };
+    let deadline = Instant::now() + timeout;
+    if release.application.as_ref().is_some_and(is_pending) {
+        output::tell("waiting for the rollback that was requested before");
+    }
+    while release.application.as_ref().is_some_and(is_pending) {
+        if Instant::now() >= deadline {
+            return Err(Report::new(Code::TimedOut.as_str(), "a rollback is still going on; nothing was changed")
+                .at(release.to_string())
+                .hint(format!("see barbless why {release}; to withdraw it, remove the annotation {ROLLBACK_TO}")));
+        }
+        tokio::time::sleep(POLL).await;
+        release = find().await?;
+    }
+    Ok(release)
 }
 
-/// Whether the operator has removed the confirmation, or a revision after this one is deployed.
-async fn is_replaced(
+/// Whether the upgrade that `written` requests is done. Until then, the status may be that of the revision `base`.
+async fn is_upgraded(
     session: &Session,
     release: &Release,
     written: &Value,
     live: &Value,
-    revision: u32,
+    base: Option<u32>,
 ) -> Result<bool, Report> {
-    let is_confirmed = |application: &Value| application["metadata"]["annotations"][CONFIRMED_PLAN].is_string();
-    if is_confirmed(written) && !is_confirmed(live) {
+    let request = |application: &Value| text_of(&application["metadata"]["annotations"][UPGRADE]).to_owned();
+    if request(written).is_empty() || request(written) != request(live) || release.application.is_none() {
         return Ok(true);
     }
     let last = ask_if_allowed(session, session.cluster.latest_release(&release.id)).await?.flatten();
-    Ok(last.is_some_and(|it| it.revision > revision && it.status == ReleaseStatus::Deployed))
+    Ok(last.is_some_and(|it| base.is_some_and(|base| it.revision > base) && it.status == ReleaseStatus::Deployed))
 }
 
 /// The operator has RBAC permissions and a grant of its own, and waits for the dependencies that bring a kind. A hook can fail
@@ -165,18 +196,19 @@ fn operator_may_succeed(request: &Request<'_>, report: &Report, draft: &Draft) -
 }
 
 /// Shows the status until `written` is applied, or gone if it is being deleted. `confirmed` are the objects whose deletion the
-/// user has seen. If the generation has stayed, the status may be that of the revision `replaced`.
+/// user has seen. `base` is the revision that the plan starts from.
 pub(super) async fn follow(
     session: &Session,
     release: &Release,
     written: &Value,
     mut confirmed: Option<Vec<String>>,
-    replaced: Option<u32>,
+    base: Option<u32>,
     timeout: Duration,
 ) -> Result<(), Report> {
     let target = ObjectRef::of(written).map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
     let is_deleting = !written["metadata"]["deletionTimestamp"].is_null();
     let (begun, mut shown, mut standing) = (Instant::now(), String::new(), (Value::Null, Instant::now()));
+    let mut stopped = std::pin::pin!(interrupted());
     let (live, report) = loop {
         let live = ask(session, session.cluster.get(&target)).await?;
         let Some(live) = live.filter(|it| it["metadata"]["uid"] == written["metadata"]["uid"]) else {
@@ -188,11 +220,8 @@ pub(super) async fn follow(
             return Err(Report::new(Code::RequestChanged.as_str(), "somebody else has changed the Application"));
         }
         let progress = Progress::of(&live);
-        if progress == Progress::Applied && !is_deleting {
-            match replaced {
-                Some(revision) if !is_replaced(session, release, written, &live, revision).await? => {}
-                _ => return Ok(()),
-            }
+        if progress == Progress::Applied && !is_deleting && is_upgraded(session, release, written, &live, base).await? {
+            return Ok(());
         }
         let line = progress_line(status);
         if line != shown && status["observedGeneration"] == live["metadata"]["generation"] {
@@ -203,8 +232,8 @@ pub(super) async fn follow(
         if state != standing.0 {
             standing = (state, Instant::now());
         }
-        let is_of_earlier_plan =
-            progress == Progress::Stalled(Code::PlanOutdated.as_str()) && Progress::of(written) == progress;
+        let ends_with_request = [Code::PlanOutdated, Code::RolledBack].map(|it| Progress::Stalled(it.as_str()));
+        let is_of_earlier_plan = ends_with_request.contains(&progress) && Progress::of(written) == progress;
         let settled = if is_of_earlier_plan { REPLANNED } else { SETTLED };
         let pending = &status["pendingDeletion"];
         if progress != Progress::Working && confirmed.take_if(|it| json!(it) == pending["objects"]).is_some() {
@@ -219,7 +248,10 @@ pub(super) async fn follow(
             let report = Report::new(Code::TimedOut.as_str(), format!("it did not finish within {timeout:?}"));
             break (live, report.hint("the operator goes on"));
         }
-        tokio::time::sleep(POLL).await;
+        if tokio::time::timeout(POLL, &mut stopped).await.is_ok() {
+            let report = Report::new(Code::Interrupted.as_str(), "stopped by the user").at(release.to_string());
+            return Err(report.hint(format!("the operator goes on; see barbless why {release}")));
+        }
     };
     if let Ok(why) = Box::pin(session.why(&release.id, &live, false)).await {
         output::tell(&format!("\n{why}"));
@@ -234,8 +266,7 @@ fn hint(reason: &str) -> &'static str {
         }
         Some(Code::PlanOutdated) => "run the command again, and review its plan",
         Some(Code::RolledBack) => {
-            "the Application has the new spec, but the rollback holds until the templates render something else; \
-             change the version or the values"
+            "the Application has the new spec, but somebody has rolled it back; run the command again"
         }
         _ => "the Application stays, and the operator retries by itself",
     }

@@ -2,15 +2,17 @@
 
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::reason::Code;
+use barbless_domain::request::UPGRADE;
 use barbless_engine::reconciler::{self, DeletionApproval};
 use barbless_engine::report::Report;
-use barbless_engine::review::Review;
+use barbless_engine::review::{PlanSource, Review};
 
 use super::application::Draft;
 use super::operator_plan::{OperatorPlan, PlanQuery, fall_back};
 use super::preview::{self, Preview, Setup};
 use super::release::{self, Reconciler, Release};
 use super::repository::Repository;
+use super::values::ValuesPolicy;
 use super::{Request, RequestPurpose, Target, plan_file};
 use crate::cli::{Connection, Install, Plan};
 use crate::commands::debug::Session;
@@ -18,6 +20,8 @@ use crate::commands::plan::PlanSettings;
 use crate::local_platform::LocalPlatform;
 use crate::source::Resolved;
 use crate::{local_package, output};
+
+const REPEATED_UPGRADE: &str = "`barbless upgrade` makes a revision even so; its --dry-run shows what that runs";
 
 pub(in crate::commands) async fn review(
     plan: &Plan,
@@ -28,8 +32,8 @@ pub(in crate::commands) async fn review(
     release::check_name(&name).map_err(|report| report.hint("use another --name"))?;
     plan.out.as_deref().map(plan_file::clear).transpose()?;
     let args = Install::of_plan(plan, name, connection);
-    let reuses_values = plan.reuse_values || args.values.is_empty();
-    let request = Request::of_chart(&args, chart, args.attachments.read()?, reuses_values, RequestPurpose::Plan)?;
+    let values_policy = if plan.reuse_values { ValuesPolicy::Reuse } else { ValuesPolicy::ReuseUnlessGiven };
+    let request = Request::of_chart(&args, chart, args.attachments.read()?, values_policy, RequestPurpose::Plan)?;
     let check = |_: &Release, reconciler| match reconciler {
         Reconciler::Operator if args.pod_security.is_some() => {
             Err(Report::new(Code::BadArguments.as_str(), "--pod-security does not apply to a release of the operator")
@@ -38,20 +42,7 @@ pub(in crate::commands) async fn review(
         _ => Ok(()),
     };
     let Target { session, release, reconciler, mut draft } = Box::pin(Target::resolve(&request, check)).await?;
-    let answer = match reconciler {
-        Reconciler::Operator => Some(Box::pin(ask_operator(plan, &session, &request, &release, &mut draft)).await?),
-        Reconciler::ThisProcess => None,
-    };
-    let preview = match answer {
-        Some(OperatorPlan::Made(outcome)) => *outcome?,
-        Some(OperatorPlan::Unavailable(why)) => {
-            let source = fall_back(why);
-            let mut preview = Box::pin(local(plan, &session, &request, &draft, reconciler)).await?;
-            preview.review.source = Some(source);
-            preview
-        }
-        None => Box::pin(local(plan, &session, &request, &draft, reconciler)).await?,
-    };
+    let preview = Box::pin(of_changes(plan, &session, &request, &release, reconciler, &mut draft)).await?;
     if let Some(path) = plan.out.as_deref().filter(|_| preview.review.document.problems.is_empty()) {
         plan_file::write(path, &release, &preview)?;
         if preview.scope.inputs.secrets.is_none() {
@@ -61,6 +52,56 @@ pub(in crate::commands) async fn review(
         }
     }
     Ok(preview.review)
+}
+
+/// The plan of the upgrade, unless it would only repeat the deployed revision. `plan` says then that nothing has changed.
+async fn of_changes(
+    plan: &Plan,
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    reconciler: Reconciler,
+    draft: &mut Draft,
+) -> Result<Preview, Report> {
+    let may_be_unchanged = release.exists() && release.held_rollback().is_none();
+    if may_be_unchanged && let Some(id) = &request.upgrade_id {
+        draft.annotate(UPGRADE, String::new());
+        let mut preview = Box::pin(predict(plan, session, request, release, reconciler, draft)).await?;
+        let document = &mut preview.review.document;
+        if document.action == "none" && !document.problems.iter().any(|it| it.reason == Code::RolledBack) {
+            document.notes.extend(document.problems.is_empty().then(|| REPEATED_UPGRADE.to_owned()));
+            return Ok(preview);
+        }
+        // It has already said that the plan is a local one.
+        let source = preview.review.source.filter(|it| *it != PlanSource::Operator);
+        draft.annotate(UPGRADE, id.clone());
+        if source.is_some() {
+            let mut preview = Box::pin(local(plan, session, request, draft, reconciler)).await?;
+            preview.review.source = source;
+            return Ok(preview);
+        }
+    }
+    Box::pin(predict(plan, session, request, release, reconciler, draft)).await
+}
+
+async fn predict(
+    plan: &Plan,
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    reconciler: Reconciler,
+    draft: &mut Draft,
+) -> Result<Preview, Report> {
+    let source = match reconciler {
+        Reconciler::Operator => match Box::pin(ask_operator(plan, session, request, release, draft)).await? {
+            OperatorPlan::Made(outcome) => return Ok(*outcome?),
+            OperatorPlan::Unavailable(why) => Some(fall_back(why)),
+        },
+        Reconciler::ThisProcess => None,
+    };
+    let mut preview = Box::pin(local(plan, session, request, draft, reconciler)).await?;
+    preview.review.source = source;
+    Ok(preview)
 }
 
 /// Finds the repository as `upgrade` does. Unlike `upgrade`, it also takes a chart that is in none.
@@ -117,8 +158,8 @@ async fn local(
         ..PlanSettings::new(setup.cluster.clone())
     };
     // Nobody is asked here, so a loss of data is a note.
-    let client = session.cluster.client().clone();
-    let prediction = Box::pin(preview::predict(client, request, draft, setup, settings, DeletionApproval::Warn)).await;
+    let prediction =
+        Box::pin(preview::predict(&session.cluster, request, draft, setup, settings, DeletionApproval::Warn)).await;
     prediction.map_err(|report| match reconciler {
         Reconciler::ThisProcess => super::standalone::with_flag(report),
         Reconciler::Operator => report,

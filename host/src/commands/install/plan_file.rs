@@ -18,6 +18,8 @@ const FORMAT_VERSION: u64 = 1;
 pub(super) struct SavedPlan {
     scope: PlanScope,
     application: Value,
+    /// If not, applying it is no request for an upgrade.
+    pub(super) makes_revision: bool,
 }
 
 impl SavedPlan {
@@ -82,5 +84,5 @@ pub(super) fn read(path: &Path) -> Result<SavedPlan, Report> {
     }
     let scope = PlanScope::deserialize(&file["scope"])
         .map_err(|error| refuse(format!("the plan is damaged: scope: {error}")))?;
-    Ok(SavedPlan { scope, application: file["application"].clone() })
+    Ok(SavedPlan { scope, application: file["application"].clone(), makes_revision: file["plan"]["action"] != "none" })
 }

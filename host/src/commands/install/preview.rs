@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, harmless};
+use barbless_cluster::Cluster;
 use barbless_domain::approval::{APPROVAL_REQUIRED, PendingDeletion};
 use barbless_domain::attachment::policy::AttachmentRequest;
 use barbless_domain::catalogue::LOCAL;
@@ -51,7 +51,7 @@ pub(super) struct Preview {
 
 impl From<DraftPlan> for Preview {
     fn from(plan: DraftPlan) -> Self {
-        let DraftPlan { review, scope, failure, permissions, attachments, data_loss } = plan;
+        let DraftPlan { review, scope, failure, permissions, attachments, data_loss, .. } = plan;
         Self {
             review,
             scope,
@@ -139,7 +139,7 @@ pub(super) fn confirmed_deletion() -> DeletionApproval {
 
 /// Makes the dry run of a draft.
 pub(super) async fn predict(
-    client: kube::Client,
+    cluster: &Cluster,
     request: &Request<'_>,
     draft: &Draft,
     setup: Setup,
@@ -148,7 +148,7 @@ pub(super) async fn predict(
 ) -> Result<Preview, Report> {
     let Request { args, chart, manifest, .. } = request;
     let seen = draft.seen()?;
-    let cluster = Cluster::new(harmless(client)).with_local_application(&seen);
+    let cluster = cluster.for_dry_runs().with_local_application(&seen);
     let role = InstallRole {
         approvals: approvals(&seen.id, &manifest.name, &manifest.permissions),
         deletion,
@@ -184,13 +184,13 @@ pub(super) async fn predict(
 
 /// Makes the dry run of a draft that is to be applied, and [checks](check) it.
 pub(super) async fn of(
-    client: kube::Client,
+    cluster: &Cluster,
     request: &Request<'_>,
     draft: &Draft,
     setup: Setup,
 ) -> Result<Preview, Report> {
     let settings = PlanSettings::new(setup.cluster.clone());
-    check(Box::pin(predict(client, request, draft, setup, settings, confirmed_deletion())).await?)
+    check(Box::pin(predict(cluster, request, draft, setup, settings, confirmed_deletion())).await?)
 }
 
 /// Fails with what would stop the reconciler before its first write. An object that the API server refuses is only shown: it

@@ -6,11 +6,12 @@ use barbless_cluster::{Record, SeenApplication, crd};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::scope::ReleaseOwner;
+use barbless_domain::release::{ReleaseStatus, helm_marks};
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
 
+use super::preview::Preview;
 use super::{ask, ask_if_allowed};
 use crate::cli::Install;
 use crate::commands::debug::Session;
@@ -131,6 +132,11 @@ impl Release {
         self.history.iter().rfind(|it| it.status == ReleaseStatus::Deployed).or(self.history.last())
     }
 
+    /// The deployed revision, if it is a rollback by the operator that the spec has not followed.
+    pub(super) fn held_rollback(&self) -> Option<&Record> {
+        self.current().filter(|it| it.set_aside.is_some())
+    }
+
     /// A release stays with whoever has it, unless the user hands it to the operator.
     pub(super) fn reconciler(&self, no_operator: bool, take_ownership: bool) -> Result<Reconciler, Report> {
         match self.application {
@@ -207,13 +213,25 @@ pub(super) async fn require_namespace(session: &Session, name: &str) -> Result<(
     }
 }
 
-/// Creates the namespace as Helm does, if the flag asks for it.
-pub(super) async fn create_namespace(session: &Session, args: &Install, release: &Release) -> Result<(), Report> {
+/// Creates the namespace as Helm does, if the flag asks for it. If the chart renders it too, it gets the marks that import it.
+pub(super) async fn create_namespace(
+    session: &Session,
+    args: &Install,
+    release: &Release,
+    preview: Option<&Preview>,
+) -> Result<(), Report> {
     let name = release.id.namespace();
     if !args.create_namespace || has_namespace(session, name).await? == Some(true) {
         return Ok(());
     }
-    let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {"name": name}}});
+    let mut object =
+        json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {"name": name}}});
+    let mut rendered = preview.iter().flat_map(|it| &it.review.document.objects).filter(|it| it.events.is_empty());
+    if rendered.any(|it| it.target.gvk.is_core("Namespace") && it.target.name == name) {
+        for (member, key, value) in helm_marks::of(&release.id) {
+            object["metadata"][member][key] = value.into();
+        }
+    }
     let create = async {
         match session.cluster.create_for_user(&object).await {
             Err(error) if error.code() == Some(409) => Ok(()),

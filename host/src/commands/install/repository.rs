@@ -23,7 +23,7 @@ use crate::commands::debug::Session;
 use crate::source::Origin;
 
 /// The field manager of the command line.
-const MANAGER: &str = "barbless-cli";
+pub(super) const MANAGER: &str = "barbless-cli";
 /// How long a scan may take. An operator of one namespace never scans, and needs no catalog.
 const SCAN: Duration = Duration::from_secs(120);
 
@@ -49,12 +49,15 @@ enum Change {
 
 fn origin<'a>(request: &'a Request<'_>) -> Result<&'a Origin, Report> {
     request.chart.origin.as_ref().ok_or_else(|| {
-        Report::new(Code::BadArguments.as_str(), "the operator can get a chart only from a repository")
-            .at(request.args.chart.display().to_string())
-            .hint(
-                "add --no-operator to apply it from here; or push it to a registry and install oci://…; or name a \
+        Report::new(
+            Code::BadArguments.as_str(),
+            "the operator can get a chart only from a registry, or from a repository without a query in its URL",
+        )
+        .at(crate::source::shown(&request.args.chart))
+        .hint(
+            "add --no-operator to apply it from here; or push it to a registry and install oci://…; or name a \
                  repository that has it with --repository",
-            )
+        )
     })
 }
 

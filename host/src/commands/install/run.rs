@@ -34,7 +34,7 @@ impl<T: AsyncFn(ActionRequest) -> Result<Value, Report>> Endpoint for T {}
 pub(crate) async fn command(args: &RunAction) -> Result<Exit, Report> {
     let input = input(args)?;
     let session = Session::open(&args.connection).await?;
-    let scope = session.one(&args.application, args.namespace.as_deref())?;
+    let scope = session.named(&args.application, args.namespace.as_deref()).await?;
     let Scope::One(id) = &scope else {
         return Err(Report::new(Code::BadArguments.as_str(), "only applications have actions"));
     };

@@ -26,7 +26,7 @@ use tokio::sync::watch;
 use super::application::Draft;
 use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release, create_namespace, parse};
-use super::{Request, ask, confirmation, terminal};
+use super::{Request, ask, confirmation, recovery, terminal};
 use crate::cli::PodSecurityLevel;
 use crate::commands::debug::Session;
 use crate::commands::plan;
@@ -70,7 +70,7 @@ pub(super) fn with_flag(report: Report) -> Report {
 async fn preview(session: &Session, request: &Request<'_>, draft: &Draft, grants: &Grants) -> Result<Preview, Report> {
     let setup = Box::pin(Setup::of(session, request, draft, Reconciler::ThisProcess)).await?;
     let setup = Setup { grants: grants.clone(), ..setup };
-    Box::pin(preview::of(session.cluster.client().clone(), request, draft, setup)).await.map_err(with_flag)
+    Box::pin(preview::of(&session.cluster, request, draft, setup)).await.map_err(with_flag)
 }
 
 /// Installs or upgrades a release.
@@ -99,6 +99,7 @@ pub(super) async fn apply(
     }
     terminal::show(request, &preview)?;
     terminal::section("hooks that will not run on schedules and events", skipped.into_iter().map(str::to_owned))?;
+    let recovery = recovery::announce(request, release, Some(&preview))?;
     if args.dry_run {
         return terminal::end_dry_run(Some(&preview));
     }
@@ -106,7 +107,7 @@ pub(super) async fn apply(
     if let Some(confirmed) = &preview.data_loss {
         draft.object["metadata"]["annotations"][APPROVE_DELETION] = confirmed.id.as_str().into();
     }
-    create_namespace(session, request.args, release).await?;
+    create_namespace(session, request.args, release, Some(&preview)).await?;
     let bundles = Arc::new(Folder::new(&chart.path));
     let role = Role::Standalone(InstallRole {
         approvals: preview::approvals(&release.id, &manifest.name, &preview.permissions),
@@ -115,10 +116,13 @@ pub(super) async fn apply(
         skips_helm_hooks: args.no_hooks,
         auto_grant: None,
     });
+    let base = preview.scope.base.as_ref().map_or(0, |it| it.number);
     let instance = Instance::launch(role, release.id.clone(), bundles, grants).within(preview.scope);
     let input = draft.seen()?.input();
-    Box::pin(reconcile(session, instance, draft.object, input, request.timeout(), Arc::clone(&preview.secrets)))
-        .await?;
+    let applied = reconcile(session, instance, draft.object, input, request.timeout(), Arc::clone(&preview.secrets));
+    if let Err(failure) = Box::pin(applied).await {
+        return Err(Box::pin(recovery::in_this_process(session, request, release, recovery, base, failure)).await);
+    }
     terminal::succeeded(session, request, release, Some(&preview.secrets)).await
 }
 

@@ -33,9 +33,23 @@ pub(super) fn show_permissions(release: &Release, permissions: &[Permission]) ->
 /// The exit code of `--dry-run`.
 pub(super) fn end_dry_run(preview: Option<&Preview>) -> Result<Exit, Report> {
     match preview.and_then(|it| it.review.document.problems.first()) {
-        Some(problem) => Err(Report::new(&problem.reason, &problem.message).exit(Exit::Failed)),
+        Some(problem) => Err(super::preview::report_of(problem)),
         None => Ok(Exit::Ok),
     }
+}
+
+/// Asks whether to do `action`, unless a flag answers. No flag but `--allow-data-loss` confirms a loss of data.
+pub(super) fn confirm_plan(
+    action: &str,
+    is_confirmed: bool,
+    loses_data: bool,
+    allows_loss: bool,
+) -> Result<(), Report> {
+    if is_confirmed && loses_data && !allows_loss {
+        return Err(Report::new(Code::ApprovalRequired.as_str(), "this would delete data; nothing was changed")
+            .hint("check the values and the version, or add --allow-data-loss"));
+    }
+    confirm(&format!("{action}{}?", if loses_data { ", and delete this data" } else { "" }), is_confirmed)
 }
 
 pub(super) fn confirm(question: &str, is_confirmed: bool) -> Result<(), Report> {
@@ -63,6 +77,9 @@ pub(super) async fn succeeded(
         let secrets = SecretSources { records: &history, known, ..SecretSources::default() }.secrets();
         let notes = secrets.mask_text(record.notes.trim());
         output::print(&format!("\nNOTES:\n{}\n", printable(&notes, true)))?;
+        if notes != record.notes.trim() {
+            output::tell(&format!("\n`barbless get notes {release} --show-secrets` prints the redacted parts too"));
+        }
     }
     Ok(Exit::Ok)
 }

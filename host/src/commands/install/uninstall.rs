@@ -28,12 +28,17 @@ pub(crate) async fn command(args: &Uninstall) -> Result<Exit, Report> {
     let session = Session::open(&args.connection).await?;
     let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
     let release = Box::pin(Release::find(&session, namespace, &args.name, args.no_operator)).await?;
+    Box::pin(remove(&session, args, &release)).await.map(|()| Exit::Ok)
+}
+
+/// Uninstalls a release that has been found.
+pub(super) async fn remove(session: &Session, args: &Uninstall, release: &Release) -> Result<(), Report> {
     release.require_known()?;
     let reconciler = release.reconciler(args.no_operator, false)?;
     let done = match (&release.application, release.history.last()) {
-        (Some(application), _) => Box::pin(through_operator(&session, args, &release, application)).await,
+        (Some(application), _) => Box::pin(through_operator(session, args, release, application)).await,
         (None, Some(last)) if reconciler == Reconciler::ThisProcess => {
-            Box::pin(in_this_process(&session, args, &release, last)).await
+            Box::pin(in_this_process(session, args, release, last)).await
         }
         (None, Some(_)) => {
             Err(Report::new(Code::BadArguments.as_str(), "the release was kept when its Application was deleted")
@@ -45,7 +50,7 @@ pub(crate) async fn command(args: &Uninstall) -> Result<Exit, Report> {
         (None, None) if args.ignore_not_found => Ok(()),
         (None, None) => Err(release::not_found().hint("check --namespace; barbless list -A lists the releases")),
     };
-    done.map(|()| Exit::Ok).map_err(|report| report.at(release.to_string()))
+    done.map_err(|report| report.at(release.to_string()))
 }
 
 /// The hooks of the record that run at an uninstall.

@@ -56,6 +56,17 @@ impl Field {
         self.object.kind == "Secret" && self.data_key().is_some()
     }
 
+    /// Whether it is an annotation of a Pod template, also in a custom resource.
+    pub(super) fn is_pod_annotation(&self) -> bool {
+        const PARENTS: [&str; 4] = [
+            "/template/metadata/annotations/",
+            "/podTemplate/metadata/annotations/",
+            "/podMetadata/annotations/",
+            "/podAnnotations/",
+        ];
+        self.path.starts_with("/spec/") && PARENTS.iter().any(|parent| self.path.contains(parent))
+    }
+
     pub(super) fn secret_key(&self) -> Option<(String, String)> {
         Some((self.object.name.clone(), self.data_key().filter(|_| self.is_secret())?.to_owned()))
     }

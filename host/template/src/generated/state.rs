@@ -119,6 +119,20 @@ impl GeneratedValues {
         !rotated.is_empty()
     }
 
+    /// Internal. Forgets the values that only annotations of Pods depend on. Charts use them to restart Pods in an upgrade:
+    /// <https://helm.sh/docs/howto/charts_tips_and_tricks/#automatically-roll-deployments>.
+    #[doc(hidden)]
+    pub fn forget_pod_annotations(&mut self) {
+        self.entries.retain(|entry| !is_for_pod_annotations(entry));
+    }
+
+    /// Internal. Replaces those values with the ones of an earlier state.
+    #[doc(hidden)]
+    pub fn restore_pod_annotations(&mut self, earlier: Self) {
+        self.forget_pod_annotations();
+        self.entries.extend(earlier.entries.into_iter().filter(is_for_pod_annotations));
+    }
+
     pub(super) fn count_rotations<'a>(&mut self, entries: impl IntoIterator<Item = &'a Entry>) {
         let keys = entries.into_iter().flat_map(Entry::field_names).filter_map(Field::secret_key);
         for (secret, key) in BTreeSet::from_iter(keys) {
@@ -214,4 +228,8 @@ impl Output {
         let (start, end) = inspect::validity_unix_ms(cert)?;
         (end > start).then(|| end - MARGIN_MS.min((end - start) / 3))
     }
+}
+
+fn is_for_pod_annotations(entry: &Entry) -> bool {
+    !entry.landings().is_empty() && entry.field_names().all(Field::is_pod_annotation)
 }

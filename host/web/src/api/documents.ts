@@ -85,6 +85,8 @@ export interface ApprovalPlan {
   id: string;
   objects: PlannedObject[];
   operations: PlannedOperation[];
+  /** With `attachments`: the permissions of the package, if they would need an approval next. */
+  packagePermissions?: unknown[];
   /** Why the plan is incomplete. */
   problem: string | null;
   /** The whole plan, of which `objects` and `operations` are a part. Absent if no hook or template could be run. */
@@ -406,6 +408,8 @@ export interface ReviewedPlan {
   id?: string;
   objects?: PlannedObject[];
   operations?: PlannedOperation[];
+  /** With `attachments`: the permissions of the package, which are approved with them. */
+  packagePermissions?: unknown[];
   problem: string | null;
   review?: ScopedReview;
   unavailable?: string;

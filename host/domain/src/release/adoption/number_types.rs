@@ -90,7 +90,7 @@ impl IntegerSearch {
             return Ok(Some(message));
         }
         Err(Code::AdoptionBlocked.failure(message).hint(format!(
-            "repeat with --set, or name in spec.integerSettings, those that Helm got with --set; or accept a change with \
+            "repeat with --reuse-values and --set, or name in spec.integerSettings, those that Helm got with --set; or accept a change with \
              the annotation {TAKE_OVER_ALLOW_CHANGES}: \"true\""
         )))
     }

@@ -53,6 +53,21 @@ pub fn without_taken_back(stored: &Map<String, Value>, settings: &Value) -> Map<
     kept.collect()
 }
 
+/// Internal. The settings that give `effective` over the stored values, and repeat none of them.
+#[doc(hidden)]
+#[must_use]
+pub fn settings_over(stored: &Map<String, Value>, effective: &Map<String, Value>) -> Map<String, Value> {
+    let changed = effective.iter().filter(|(key, value)| stored.get(*key) != Some(value)).map(|(key, value)| {
+        let value = match (stored.get(key), value) {
+            (Some(Value::Object(stored)), Value::Object(effective)) => settings_over(stored, effective).into(),
+            _ => value.clone(),
+        };
+        (key.clone(), value)
+    });
+    let taken_back = stored.keys().filter(|key| !effective.contains_key(*key)).map(|key| (key.clone(), Value::Null));
+    changed.chain(taken_back).collect()
+}
+
 /// Internal. Removes the nulls that only take back a stored value. Helm passes a null on to the templates unless it meets
 /// one of the `defaults`.
 #[doc(hidden)]

@@ -1,10 +1,12 @@
 //! Decides whether adopting a Helm release would disturb it.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use crate::application::ApplicationInput;
 use crate::event::Failure;
 use crate::package::Package;
 use crate::reason::Code;
+use crate::release::data_loss::holds_data;
 use crate::release::forecast::{Foreseen, PlannedChange, Role};
 use crate::release::{Plan, ReleaseObject};
 use crate::request::{FIELD_CONFLICTS, TAKE_OVER_ALLOW_CHANGES};
@@ -21,6 +23,8 @@ pub struct Adoption<'a> {
     pub is_deployed: bool,
     /// The objects of that revision.
     pub objects: &'a [ReleaseObject],
+    /// Its user-supplied values.
+    pub values: &'a Value,
     /// Whether the user accepts disruptive changes.
     pub allows_changes: bool,
 }
@@ -28,12 +32,20 @@ pub struct Adoption<'a> {
 impl Adoption<'_> {
     /// Whether only the owner of the release changes. Upgrade hooks then have no reason to run.
     #[must_use]
-    pub fn skips_hooks(&self, package: &Package) -> bool {
+    pub fn skips_hooks(&self, package: &Package, input: &ApplicationInput) -> bool {
         // Flux appends the digest or the commit of its source as build metadata.
         let version = package.manifest.version.to_string();
         !self.allows_changes
             && self.is_deployed
+            && !(input.requests.upgrade.is_some() && self.changes_values(input))
             && self.chart.1.trim_start_matches('v').split('+').next() == version.split('+').next()
+    }
+
+    fn changes_values(&self, input: &ApplicationInput) -> bool {
+        let adopted = Value::Object(self.values.as_object().cloned().unwrap_or_default());
+        let mut values = if input.requests.resets_values { json!({}) } else { adopted.clone() };
+        crate::json::merge(&mut values, input.settings());
+        values != adopted
     }
 
     /// Judges a plan by its dry run.
@@ -73,6 +85,11 @@ impl Adoption<'_> {
         match (outlook, before, after) {
             // A finished hook is replaced whenever it runs again.
             _ if matches!(role, Role::Hook(_)) && matches!(target.gvk.kind.as_str(), "Job" | "Pod") => Vec::new(),
+            (PlannedChange::Recreated(_), ..)
+                if matches!(role, Role::Hook(_)) && !target.gvk.is_core("Secret") && !holds_data(&target.gvk) =>
+            {
+                Vec::new()
+            }
             (PlannedChange::Deleted, ..) => vec!["would be deleted".to_owned()],
             (PlannedChange::Recreated(why), ..) => vec![format!("would be recreated: {why}")],
             (PlannedChange::Applied, Some(live), Some(after)) => {

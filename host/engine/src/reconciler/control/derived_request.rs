@@ -39,7 +39,8 @@ async fn request(parts: &Parts, intent: &Intent) -> Option<Answer> {
     let manifest = source.manifest().ok()?;
     let request = ApprovalRequest { application: &env.id, repository, package: &manifest.name, permissions: &[] };
     let approved = ApprovalRequest { permissions: &request.widest(&approvals), ..request };
-    let Trial { services, instance, input } = Trial::new(parts, intent, &approved.approval(), Some(Purpose::Request))?;
+    let Trial { services, instance, input } =
+        Trial::new(parts, intent, &[approved.approval()], Some(Purpose::Request))?;
     let needed = Box::pin(dry_run(services, instance, input)).await.granted;
     let permissions = ApprovalRequest { permissions: &needed, ..request }.with_widest(&approvals);
     approvals::check(env, &manifest, &permissions).await.err()

@@ -73,6 +73,7 @@ impl DraftSubject<'_> {
             permissions: self.permissions,
             attachments,
             data_loss: run.pending_deletion.clone(),
+            possible_secret_changes: prediction.possible_secret_changes.clone(),
         }
     }
 }

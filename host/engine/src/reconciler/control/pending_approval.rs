@@ -9,10 +9,12 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
 use barbless_domain::grant::difference::describe;
+use barbless_domain::package::Package;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner, options_digest};
 
 use super::Parts;
+use super::dry_run::dry_run;
 use super::handle::Handle;
 use super::prediction::{PlanSubject, Prediction};
 use crate::documents::{ApprovalPlan, PlannedObject, PlannedOperation, ReviewedAttachment, ScopedReview};
@@ -31,13 +33,15 @@ pub(super) struct Trial {
 
 impl Trial {
     /// `None` if the application has no configured grant.
-    pub(super) fn new(parts: &Parts, intent: &Intent, assumed: &Approval, purpose: Option<Purpose>) -> Option<Self> {
+    pub(super) fn new(parts: &Parts, intent: &Intent, assumed: &[Approval], purpose: Option<Purpose>) -> Option<Self> {
         let Environment { cluster, services, instance: live, .. } = &*parts.env;
         // An approval of attachments and one of the package do not stand in for each other.
         let known = live.approval_source.as_ref().and_then(ApprovalSource::known).unwrap_or_default();
-        let others = known.iter().filter(|it| it.attachments.is_empty() != assumed.attachments.is_empty());
-        let approvals = others.chain([assumed]).cloned().collect();
-        let instance = live.for_trial(ApprovalSource::fixed(&assumed.package_repository_name, approvals), purpose)?;
+        let is_replaced =
+            |it: &Approval| assumed.iter().any(|new| new.attachments.is_empty() == it.attachments.is_empty());
+        let approvals = known.iter().filter(|it| !is_replaced(it)).chain(assumed).cloned().collect();
+        let repository = &assumed.first()?.package_repository_name;
+        let instance = live.for_trial(ApprovalSource::fixed(repository, approvals), purpose)?;
         let cluster = cluster.for_dry_runs();
         let temporary = Services::temporary(cluster, services.sandbox.clone(), "plan", services.platform.clone());
         let services = Arc::new(Services { library: services.library.clone(), ..Services::clone(&temporary) });
@@ -51,7 +55,7 @@ impl Trial {
         let id = instance.id.clone();
         let subject = PlanSubject::new(&id, &input, String::new());
         let options = options_digest(&input);
-        let Prediction { mut review, inputs, run, secrets } =
+        let Prediction { mut review, inputs, run, secrets, .. } =
             match Box::pin(Prediction::make(services, instance, input, subject)).await {
                 Ok(prediction) => prediction,
                 Err(report) => {
@@ -157,14 +161,43 @@ impl Handle {
         if references(unapproved) != pending.attachments {
             return Err(nothing());
         }
-        let mut assumed = request.approval();
-        assumed.attachments.clone_from(&pending.attachments);
+        let mut assumed = vec![request.approval()];
+        let mut package_permissions = None;
+        if !pending.attachments.is_empty() {
+            assumed[0].attachments.clone_from(&pending.attachments);
+            package_permissions =
+                Box::pin(next_request(&parts, &app.intent(), &package.0.package, request, &assumed[0])).await?;
+            assumed.extend(
+                package_permissions.iter().map(|permissions| ApprovalRequest { permissions, ..request }.approval()),
+            );
+        }
         let trial = Trial::new(&parts, &app.intent(), &assumed, None).ok_or_else(nothing)?;
         // Not redacted: a tenant chooses what counts as secret, and could hide code from the review that way.
         let attachments = unapproved.iter().filter(|it| !it.attachment.is_required());
         let attachments = attachments.map(|it| ReviewedAttachment { summary: it.summary(id), text: it.text() });
         let attachments = attachments.collect();
-        let plan = Box::pin(trial.plan(&pending.permissions)).await;
-        Ok(ApprovalPlan { id: pending.id, attachments, ..plan })
+        let plan = Box::pin(trial.plan(package_permissions.as_ref().unwrap_or(&pending.permissions))).await;
+        Ok(ApprovalPlan { id: pending.id, attachments, package_permissions, ..plan })
     }
+}
+
+/// The permissions that the package would request once its attachments are approved. `None` if they need no approval.
+async fn next_request(
+    parts: &Parts,
+    intent: &Intent,
+    package: &Package,
+    request: ApprovalRequest<'_>,
+    attachments: &Approval,
+) -> Result<Option<Vec<Permission>>, Failure> {
+    let Some((_, approvals)) = gate::approvals::approvals(&parts.env.instance).await? else { return Ok(None) };
+    let mut permissions = gate::approvals::requested(&parts.env.instance, package).await?;
+    if package.source.is_bare_chart() {
+        let assumed = [attachments.clone(), ApprovalRequest { permissions: &permissions, ..request }.approval()];
+        if let Some(Trial { services, instance, input }) = Trial::new(parts, intent, &assumed, Some(Purpose::Preview)) {
+            let needed = Box::pin(dry_run(services, instance, input)).await.granted;
+            permissions = ApprovalRequest { permissions: &needed, ..request }.with_widest(&approvals);
+        }
+    }
+    let checked = ApprovalRequest { permissions: &permissions, ..request }.check(intent.input.version(), &approvals);
+    Ok(checked.is_err_and(|it| it.reason == AWAITING_APPROVAL).then_some(permissions))
 }

@@ -8,7 +8,7 @@ use barbless_domain::application::ApplicationInput;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
-use barbless_domain::release::scope::{InputDigests, live_secret_changes};
+use barbless_domain::release::scope::{GuardedWrite, InputDigests, live_secret_changes, possible_secret_changes};
 use tokio::sync::broadcast;
 
 use self::writer::{LOG_LINES_MAX, Writer};
@@ -73,6 +73,8 @@ pub struct Prediction {
     pub run: DryRun,
     /// What the dry run has shown to be secret.
     pub secrets: Arc<Secrets>,
+    /// A change of each key of the release's existing Secrets.
+    pub possible_secret_changes: BTreeSet<GuardedWrite>,
 }
 
 impl Prediction {
@@ -152,7 +154,12 @@ impl Prediction {
         }
         let mut review = Review::new(document, &writes);
         review.bookkeeping = bookkeeping(&run, &foreseen);
-        Ok(Self { review, inputs, run, secrets })
+        let live = foreseen.iter().filter_map(|it| Some((&it.target, it.before.as_ref()?)));
+        let last = run.planned.iter().flat_map(|it| &it.last);
+        let objects = last.clone().flat_map(|it| &it.objects).map(|it| (&it.target, &it.object));
+        let hooks = last.flat_map(|it| &it.hooks).map(|it| (&it.hook.target, &it.hook.object));
+        let possible_secret_changes = possible_secret_changes(live.chain(objects).chain(hooks));
+        Ok(Self { review, inputs, run, secrets, possible_secret_changes })
     }
 }
 

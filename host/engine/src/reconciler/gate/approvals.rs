@@ -18,14 +18,15 @@ const RETRY_MS: u64 = 15_000;
 
 /// The permissions that a version requests. A bare chart declares none, and takes those of an approval.
 pub(crate) async fn requested(instance: &Instance, package: &Package) -> Result<Vec<Permission>, Failure> {
-    let approvals = if package.source.is_bare_chart() { approvals(instance).await? } else { None };
-    let (name, permissions) = (&package.manifest.name, &package.manifest.permissions);
-    Ok(match approvals {
-        Some((repository, all)) => {
-            ApprovalRequest { application: &instance.id, repository, package: name, permissions }.widest(&all)
-        }
-        None => permissions.clone(),
-    })
+    let approved = if package.source.is_bare_chart() { widest(instance, &package.manifest.name).await? } else { None };
+    Ok(approved.unwrap_or_else(|| package.manifest.permissions.clone()))
+}
+
+/// The permissions of the widest approval of a package, if its grant needs one.
+pub(crate) async fn widest(instance: &Instance, package: &str) -> Result<Option<Vec<Permission>>, Failure> {
+    Ok(approvals(instance).await?.map(|(repository, all)| {
+        ApprovalRequest { application: &instance.id, repository, package, permissions: &[] }.widest(&all)
+    }))
 }
 
 /// The application's repository and all approvals, if its grant needs one.

@@ -7,7 +7,7 @@ use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Failure, Loaded};
 use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseStatus, rendering};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use tokio::time::Instant;
 
 use super::link::link;
@@ -138,7 +138,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let mut data = packages.data();
     data.released_settings =
         history.iter().rfind(|it| it.is_authentic()).map(|record| record.settings.clone()).unwrap_or_default();
-    data.helm_values = helm_values;
+    data.helm_values = if intent.input.requests.resets_values { Map::new() } else { helm_values };
     data.recorded = hook_values;
     data.transition = transition;
     data.found_no_records_at = (snapshot.has_no_secrets() && facts.hooks.is_empty()).then_some(read_at);

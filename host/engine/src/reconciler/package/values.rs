@@ -37,6 +37,9 @@ pub(crate) async fn configure(packages: &Packages, intent: &Intent, settings: Va
             records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?,
         );
     }
+    if intent.input.requests.resets_values {
+        helm_values.clear();
+    }
     configure_with(packages, settings, &helm_values).await
 }
 

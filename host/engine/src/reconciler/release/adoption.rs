@@ -1,6 +1,6 @@
 //! Makes sure that adopting a Helm release disturbs nothing.
 
-use barbless_cluster::{Cluster, Record, harmless, helm_marks};
+use barbless_cluster::{Cluster, Record, helm_marks};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
@@ -20,6 +20,7 @@ pub(crate) fn pending<'a>(intent: &Intent, history: &'a [Record]) -> Option<Adop
         chart: &helm.package,
         is_deployed: helm.status == ReleaseStatus::Deployed,
         objects: &helm.objects,
+        values: &helm.settings,
         allows_changes: intent.input.requests.adoption_allows_changes,
     })
 }
@@ -69,7 +70,7 @@ pub(super) async fn check_plan(
 /// Tries the plan with dry runs, and lets the adoption judge the result.
 async fn check(env: &Environment, intent: &Intent, adoption: &Adoption<'_>, plan: &Plan) -> Result<(), Failure> {
     let rules = conflict::read(&intent.input.requests.field_conflicts)?;
-    let dry_run = Cluster::new(harmless(env.cluster.client().clone())).with_record_source(records::source(env, intent));
+    let dry_run = env.cluster.for_dry_runs().with_record_source(records::source(env, intent));
     adoption.check(plan, &dry_run.foresee_release(plan, &rules, true).await.map_err(cluster_failure)?)
 }
 
@@ -81,7 +82,9 @@ async fn check_unrecorded(cluster: &Cluster, intent: &Intent, plan: &Plan) -> Re
             Err(barbless_cluster::Error::KindNotServed { .. }) => None,
             live => live.map_err(cluster_failure)?,
         };
-        let live = live.filter(|it| it["metadata"]["labels"][INSTANCE_LABEL].is_null());
+        let live = live.filter(|it| {
+            it["metadata"]["labels"][INSTANCE_LABEL].is_null() && !cluster.imports(&plan.application, target, it)
+        });
         if live.as_ref().and_then(helm_marks).is_some_and(|marks| marks.are_of(&plan.application)) {
             marked.push(target);
         }

@@ -97,6 +97,15 @@ pub(super) fn rotated_since(history: &[Record], revision: u32) -> Vec<String> {
     Vec::from_iter(all)
 }
 
+/// Gives an identity the random annotations of the Pods of an earlier revision. Values that cannot be read stay as they are.
+pub(super) fn restore_pod_annotations(identity: &mut ReleaseIdentity, target: &Record) {
+    let values = |identity: &ReleaseIdentity| GeneratedValues::deserialize(identity.generated_values.as_ref()?).ok();
+    if let Some((mut current, earlier)) = values(identity).zip(target.identity().as_ref().and_then(values)) {
+        current.restore_pod_annotations(earlier);
+        identity.generated_values = Some(serde_json::json!(current));
+    }
+}
+
 fn recorded_manifests(history: &[Record], state: &ReleaseState) -> Vec<Value> {
     match history {
         [] => state.suspended.clone(),
@@ -246,7 +255,8 @@ async fn lost_values(
             continue;
         }
         let live = release.env.cluster.get(&target).await.map_err(cluster_failure)?;
-        let Some(live) = live.filter(|it| has_values_of(it, id, intent)) else { continue };
+        let is_ours = |it: &Value| has_values_of(it, id, intent) || release.env.cluster.imports(id, &target, it);
+        let Some(live) = live.filter(is_ours) else { continue };
         let keys = rendering::overwritten_keys(manifest, &live).into_iter().filter(is_suspect);
         lost.extend(keys.map(|key| format!("{}/{key}", target.name)));
         secrets.push(live);

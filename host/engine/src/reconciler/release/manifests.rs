@@ -67,6 +67,8 @@ pub(super) struct ReleaseRenderer<'a> {
     pub(super) history: &'a [Record],
     pub(super) identity: &'a ReleaseIdentity,
     pub(super) action: ReleaseAction,
+    /// If it is, the deployed revision is not repeated.
+    pub(super) is_upgrade_requested: bool,
 }
 
 impl ReleaseRenderer<'_> {
@@ -83,7 +85,7 @@ impl ReleaseRenderer<'_> {
         }
         let documents = self.documents();
         let next = self.next_context(&documents.1);
-        let Some((record, deployed)) = self.deployed_context(state) else {
+        let Some((record, deployed)) = self.deployed_context(state).filter(|_| !self.is_upgrade_requested) else {
             return self.render(&documents, &next, state).await?;
         };
         let applied = self.release.packages.data().applied.clone().map(|it| (it.values, it.settings));
@@ -152,8 +154,11 @@ impl ReleaseRenderer<'_> {
     }
 
     pub(super) fn plan_options(&self) -> PlanOptions {
-        let drops_empty_values = !self.identity.keeps_empty_values;
-        PlanOptions { drops_empty_values, ..PlanOptions::of(&self.intent.input.release()) }
+        PlanOptions {
+            drops_empty_values: !self.identity.keeps_empty_values,
+            keeps_heritage: self.identity.keeps_heritage,
+            ..PlanOptions::of(&self.intent.input.release())
+        }
     }
 
     fn documents(&self) -> Documents {

@@ -56,6 +56,8 @@ pub struct Planned {
     pub(crate) next_renewal: Option<Time>,
     /// Whether a suspension left a saved state.
     pub(crate) resumes: bool,
+    /// Whether it is applied because a user has asked for an upgrade.
+    pub(crate) is_upgrade_requested: bool,
     /// Conflict rules that apply after the user's.
     pub(crate) restoring_rules: Vec<conflict::Rule>,
     /// What the plan is compared with.
@@ -178,17 +180,31 @@ pub(crate) async fn planned(
     let package = release.packages.current()?;
     package.attachments.require_current(intent)?;
     let env = &release.env;
-    let StoredRelease { mut history, mut identity, state, lineage, resumes } =
+    let StoredRelease { mut history, mut identity, state, lineage, resumes, is_upgrade_requested } =
         Box::pin(stored::read(release, intent, &package, take_over)).await?;
     let known = Vec::from_iter(history.iter().map(Record::revision));
     let action = revision::next_action(&known);
     let adoption = adoption::pending(intent, &history);
 
-    let renderer =
-        ReleaseRenderer { release, intent, package: &package, history: &history, identity: &identity, action };
+    let renderer = ReleaseRenderer {
+        release,
+        intent,
+        package: &package,
+        history: &history,
+        identity: &identity,
+        action,
+        is_upgrade_requested,
+    };
     identity.integer_settings = Box::pin(adoption::find_integers(&renderer, &state)).await?;
-    let renderer =
-        ReleaseRenderer { release, intent, package: &package, history: &history, identity: &identity, action };
+    let renderer = ReleaseRenderer {
+        release,
+        intent,
+        package: &package,
+        history: &history,
+        identity: &identity,
+        action,
+        is_upgrade_requested,
+    };
     let options = renderer.plan_options();
     let mut made = match &adoption {
         // Its own check reports Secrets that would change.
@@ -223,7 +239,7 @@ pub(crate) async fn planned(
         previous: &previous,
         maintenance,
         skip_hooks: env.instance.skip_helm_hooks
-            || adoption.as_ref().is_some_and(|it| it.skips_hooks(&package.package)),
+            || adoption.as_ref().is_some_and(|it| it.skips_hooks(&package.package, &intent.input)),
     };
     let last = history.last();
     // A rollback holds against the digest that the plan would have outside maintenance.
@@ -268,6 +284,9 @@ pub(crate) async fn planned(
     if is_rename {
         released = released.map(release::rename::compared);
     }
+    if is_upgrade_requested {
+        released = released.map(revision::outdated);
+    }
     if let (ReconcileMode::Once, Some(last)) = (intent.mode, last) {
         let settings = release.packages.documents().settings;
         released = released.map(|it| revision::compared_once(it, &recorded_input(last), &source, &settings));
@@ -292,6 +311,7 @@ pub(crate) async fn planned(
         identity,
         next_renewal,
         resumes,
+        is_upgrade_requested,
         changes: made.changes,
         rendered,
     })

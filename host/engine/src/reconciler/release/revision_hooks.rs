@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
@@ -32,8 +32,10 @@ pub(super) fn keep_plan(release: &Release, proposal: &Proposal, history: &[Recor
 }
 
 /// The version whose hooks a rollback has to load first.
-pub(super) fn package_to_load(release: &Release, intent: &Intent, history: &[Record]) -> Option<String> {
-    let rendered = history.iter().rfind(|it| it.is_authentic() && it.rollback_of.is_none())?;
+pub(crate) fn package_to_load(release: &Release, intent: &Intent, history: &[Record]) -> Option<String> {
+    // Without an operator, a rollback also restores the hooks.
+    let has_current_hooks = |it: &Record| it.rollback_of.is_none() || intent.mode == ReconcileMode::Once;
+    let rendered = history.iter().rfind(|it| it.is_authentic() && has_current_hooks(it))?;
     let has_hooks = rendered.identity()?.revision_hooks.iter().any(|it| intent.input.wants_revision_hook(it));
     (has_hooks && release.packages.current().is_err()).then(|| rendered.package.1.clone())
 }

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
 use barbless_domain::reason::Code;
+use barbless_domain::release::revision::{RestoredRevision, is_undone_with_spec, restored_identity};
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
-use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_domain::release::{
     PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history, rendering, scope,
 };
@@ -102,7 +102,8 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
         (Vec::from_iter(history.iter().map(Record::stored)), Vec::from_iter(rotated.iter().map(String::as_str)));
     match revisions::check_rollback(&stored, revision, &rotated)? {
         RollbackVerdict::Proceed => Ok(true),
-        RollbackVerdict::AlreadyDone => Ok(false),
+        // No earlier process can have carried out the request of a command.
+        RollbackVerdict::AlreadyDone => Ok(intent.mode == ReconcileMode::Once),
         RollbackVerdict::NotAuthentic => Err(records::not_authentic(&release.env, &format!("v{revision}"))),
     }
 }
@@ -146,6 +147,14 @@ async fn prepare_rollback<'a>(
     };
     // A process that finds a request for a rollback when it starts has no package in force yet.
     let (grant, requested, patches) = match release.packages.current() {
+        loaded if intent.mode == ReconcileMode::Once => {
+            let instance = &release.env.instance;
+            policy::admit(&release.gate, &target.package.0, history, None).await?;
+            let recorded = || target.identity().and_then(|it| it.requested_permissions).unwrap_or_default();
+            let requested = approvals::widest(instance, &target.package.0).await?.unwrap_or_else(recorded);
+            let patches = if loaded.is_ok() { release.packages.patches() } else { Record::patches_of(history) };
+            (instance.grant_for(&requested), requested, patches)
+        }
         Ok(package) => {
             let manifest = &package.package.manifest;
             let is_loaded = manifest.version.to_string() == target.package.1;
@@ -188,7 +197,7 @@ async fn prepare_rollback<'a>(
         definitions: Vec::new(),
         previous: &previous,
         maintenance,
-        skip_hooks: false,
+        skip_hooks: release.env.instance.skip_helm_hooks,
     };
     let (package, version) = target.package.clone();
     let attachments = target.identity().map(|it| it.attachments.all).unwrap_or_default().into();
@@ -196,7 +205,8 @@ async fn prepare_rollback<'a>(
         &release.gate,
         PlanOrigin { package, version, requested, grant, is_loaded: false, attachments },
         input,
-        PlanOptions::of(&intent.input.release()),
+        // The recorded objects have the labels that they were applied with.
+        PlanOptions { keeps_heritage: true, ..PlanOptions::of(&intent.input.release()) },
         Vec::new(),
     ))
     .await?;
@@ -262,13 +272,15 @@ async fn apply_rollback(
         &restoring_rules,
         last.status == ReleaseStatus::Deployed && last.digest == plan.digest,
     )?;
-    let mut identity = inherited_identity(history);
-    if let Some(identity) = &mut identity {
-        identity.requested_permissions = Some(proposal.origin.requested.clone());
-        let target_work = target.identity().and_then(|it| it.uninstall_work);
-        identity.uninstall_work = UninstallWork::of_all([identity.uninstall_work, target_work]);
-        identity.chart_values = target.chart_values();
-        identity.attachments = target.identity().map(|it| it.attachments).unwrap_or_default();
+    let restored = RestoredRevision {
+        identity: target.identity(),
+        settings: &target.settings,
+        chart_values: target.chart_values(),
+        requested: proposal.origin.requested.clone(),
+    };
+    let mut identity = inherited_identity(history).map(|it| restored_identity(it, restored, intent));
+    if let Some(identity) = identity.as_mut().filter(|_| is_undone_with_spec(intent)) {
+        generated::restore_pod_annotations(identity, target);
     }
     // The record of a rollback has the hooks' values of its own time.
     let earlier = |it: &&Record| {
@@ -281,7 +293,8 @@ async fn apply_rollback(
         settings: &target.settings,
         notes: &target.notes,
         rollback_of: Some(revision),
-        set_aside: revisions::set_aside(&last.stored(), &target.stored(), intent.input.version()),
+        set_aside: revisions::set_aside(&last.stored(), &target.stored(), intent.input.version())
+            .filter(|_| intent.mode == ReconcileMode::Continuous && !is_undone_with_spec(intent)),
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.
         patches: &patches,

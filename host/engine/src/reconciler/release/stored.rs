@@ -6,7 +6,7 @@ use std::time::Duration;
 use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
-use barbless_domain::release::revision::Lineage;
+use barbless_domain::release::revision::{self, Lineage};
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
 use barbless_domain::values::integers;
 use barbless_template::ReleaseState;
@@ -31,6 +31,8 @@ pub(super) struct StoredRelease {
     pub(super) lineage: Lineage,
     /// Whether a suspension left a saved state.
     pub(super) resumes: bool,
+    /// See [`revision::is_upgrade_requested`].
+    pub(super) is_upgrade_requested: bool,
 }
 
 /// With `take_over`, the records of Helm's release of the same name count too.
@@ -60,16 +62,27 @@ pub(super) async fn read(
         let default = || default_release_name(&package.package, env.id.namespace(), env.id.name());
         ReleaseIdentity::new(intent.input.release().name.unwrap_or_else(default))
     });
+    if intent.input.requests.resets_values {
+        identity.helm_values.clear();
+    }
     follow_helm_values(&release.packages, intent, &identity.helm_values).await?;
     identity.integer_settings =
         integers::of_revision(&intent.input.spec.integer_settings, intent.input.settings(), &identity);
-    let state = generated::load(env, intent, &history, suspended, &mut identity).await?;
+    let mut state = generated::load(env, intent, &history, suspended, &mut identity).await?;
+    let is_upgrade_requested = revision::is_upgrade_requested(intent, || deployed(&history)?.identity());
+    if is_upgrade_requested && lineage == Lineage::Own && !resumes {
+        state.frozen = false;
+        // Only the first attempt draws them, so that retries do not keep restarting Pods.
+        if identity.upgrade_request != intent.input.requests.upgrade {
+            state.values.forget_pod_annotations();
+        }
+    }
     let has_render_hook =
         after_render::steps(package, intent).iter().any(|it| matches!(it, after_render::Step::Hook(..)));
     if has_render_hook && identity.after_render_seed.is_none() {
         identity.after_render_seed = Some(env.instance.seed()?.to_string());
     }
-    Ok(StoredRelease { history, identity, state, lineage, resumes })
+    Ok(StoredRelease { history, identity, state, lineage, resumes, is_upgrade_requested })
 }
 
 /// Only the absence of records is taken over from the load. The plan is then an installation, which begins only if there are

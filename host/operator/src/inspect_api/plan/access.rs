@@ -1,7 +1,7 @@
 //! Who may have a draft planned, and what they see of the plan.
 //!
 //! The dry run has the operator's credentials and leaves no trace in the cluster. So the caller needs the access for writing
-//! the draft, and for reading what the plan compares it with.
+//! the draft, and sees only what they could read afterwards.
 
 use std::collections::BTreeMap;
 
@@ -24,6 +24,18 @@ use crate::shared::Shared;
 
 const HIDDEN: &str = "the difference is hidden, because you may not get such objects";
 
+/// How much of a plan the user may see.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PlanView<'a> {
+    Whole,
+    /// They may not read the Secrets of the application's namespace. [`DraftPlan::hide_secrets`] deals with those.
+    ///
+    /// [`DraftPlan::hide_secrets`]: barbless_engine::review::DraftPlan::hide_secrets
+    WithoutSecrets {
+        namespace: &'a str,
+    },
+}
+
 fn inspect(id: &ApplicationId) -> Access<'_> {
     Access {
         verb: "get",
@@ -40,7 +52,6 @@ fn write(object: Access<'_>, exists: bool) -> Access<'_> {
     if exists { Access { verb: "patch", ..object } } else { Access { verb: "create", name: "", ..object } }
 }
 
-/// A plan shows the release records, and tells whether a Secret has a guessed value.
 fn read_secrets(namespace: &str) -> Access<'_> {
     Access { verb: "list", resource: "secrets", namespace, ..Access::default() }
 }
@@ -53,7 +64,6 @@ pub(in crate::inspect_api) async fn admit(
 ) -> Result<Option<SeenApplication>, Report> {
     let cluster = &shared.cluster;
     require(cluster, user, inspect(id)).await?;
-    require(cluster, user, read_secrets(id.namespace())).await?;
     ownership::check_scope(shared, &Scope::One(id.clone()), None)?;
     let live = Box::pin(cluster.application(id)).await?;
     require(cluster, user, write(Access { subresource: "", ..inspect(id) }, live.is_some())).await?;
@@ -69,12 +79,17 @@ pub(super) async fn check_draft(
 ) -> Result<(), Report> {
     if request.show_secrets {
         require(cluster, user, Access { verb: "reveal", ..inspect(&draft.id) }).await?;
+        require(cluster, user, read_secrets(draft.id.namespace())).await?;
     }
     let decision = sources::authorize(cluster, user, draft.id.namespace(), &json!({"spec": request.spec})).await?;
     if let Some(violation) = decision.violations.into_iter().next() {
         return Err(Report::from(violation.failure).exit(Exit::Denied));
     }
-    if let Some(namespace) = &draft.input().requests.take_over_from {
+    let requests = draft.input().requests;
+    if requests.take_over {
+        require(cluster, user, read_secrets(draft.id.namespace())).await?;
+    }
+    if let Some(namespace) = &requests.take_over_from {
         require(cluster, user, read_secrets(namespace)).await?;
     }
     if request.repository_spec.is_some() {
@@ -91,6 +106,11 @@ pub(super) async fn check_draft(
     Ok(())
 }
 
+/// A plan compares the draft with the release records and with live Secrets.
+pub(super) async fn may_read_secrets(cluster: &Cluster, user: &User, namespace: &str) -> Result<bool, Report> {
+    is_allowed(cluster, user, read_secrets(namespace)).await
+}
+
 pub(super) async fn may_approve(cluster: &Cluster, user: &User) -> Result<bool, Report> {
     let access = Access { verb: "create", group: GROUP, resource: "applicationapprovals", ..Access::default() };
     is_allowed(cluster, user, access).await
@@ -99,14 +119,25 @@ pub(super) async fn may_approve(cluster: &Cluster, user: &User) -> Result<bool, 
 /// Removes the differences that quote live objects which the user may not get.
 ///
 /// # Errors
-/// If the plan has a Secret that the user may not read. Even "unchanged" would confirm a guess at its value.
-pub(super) async fn hide_unreadable(cluster: &Cluster, user: &User, document: &mut Document) -> Result<(), Report> {
+/// If the plan has a Secret of another namespace that the user may not read. Even "unchanged" would confirm a guess at its value.
+pub(super) async fn hide_unreadable(
+    cluster: &Cluster,
+    user: &User,
+    document: &mut Document,
+    view: PlanView<'_>,
+) -> Result<(), Report> {
     let operations = document.hooks.iter_mut().flat_map(|it| &mut it.operations).map(|it| &mut it.object);
     let mut readable: BTreeMap<(Gvk, String), bool> = BTreeMap::new();
     for object in document.objects.iter_mut().chain(operations) {
         let target = &object.target;
         let is_secret = target.gvk.is_core("Secret");
-        if !is_secret && (object.change == Change::Create || object.difference.is_empty()) {
+        let is_shown = match view {
+            PlanView::Whole => !is_secret && (object.change == Change::Create || object.difference.is_empty()),
+            PlanView::WithoutSecrets { namespace } if is_secret => target.namespace == namespace,
+            // A template can copy a Secret into a new object.
+            PlanView::WithoutSecrets { .. } => object.difference.is_empty(),
+        };
+        if is_shown {
             continue;
         }
         let key = (target.gvk.clone(), target.namespace.clone());
@@ -125,7 +156,11 @@ pub(super) async fn hide_unreadable(cluster: &Cluster, user: &User, document: &m
 }
 
 async fn may_get(cluster: &Cluster, user: &User, gvk: &Gvk, namespace: &str) -> Result<bool, Report> {
-    let resource = cluster.resolve(gvk).await?.api.plural;
+    let resource = match cluster.resolve(gvk).await {
+        // The release brings its CRD.
+        Err(barbless_cluster::Error::KindNotServed { .. }) => return Ok(false),
+        resolved => resolved?.api.plural,
+    };
     let access = Access { verb: "get", group: &gvk.group, resource: &resource, namespace, ..Access::default() };
     is_allowed(cluster, user, access).await
 }

@@ -42,30 +42,48 @@ pub(super) fn id(request: &ApprovalRequest<'_>, pending: &PendingApproval) -> St
     attachments(request, pending).map_or_else(|| request.id(), |it| it.id())
 }
 
+/// What the operator would do after the approval.
+pub(super) async fn plan(
+    session: &Session,
+    request: &ApprovalRequest<'_>,
+    pending: &PendingApproval,
+) -> Result<ReviewedPlan, Report> {
+    let query =
+        Query { scope: Scope::One(request.application.clone()), view: View::Approval, options: Options::default() };
+    match session.items::<ReviewedPlan>(&query).await.map(|mut it| it.pop()) {
+        Ok(Some(plan)) if plan.id == Some(id(request, pending)) => Ok(plan),
+        Ok(_) => {
+            Err(Report::new(Code::RequestChanged.as_str(), "the request has just changed")
+                .hint("run the command again"))
+        }
+        // Only the operator can say what the digests stand for.
+        Err(report) if !pending.attachments.is_empty() => Err(report),
+        Err(report) => {
+            Ok(ReviewedPlan { unavailable: Some(report.message), hint: report.hint, ..ReviewedPlan::default() })
+        }
+    }
+}
+
 pub(super) async fn review(
     session: &Session,
     request: &ApprovalRequest<'_>,
     pending: &PendingApproval,
+    id: String,
+    plan: ReviewedPlan,
 ) -> Result<PermissionReview, Report> {
-    let (application, id, attachments) = (request.application, id(request, pending), attachments(request, pending));
+    let application = request.application;
+    let attachments = attachments(request, pending);
     let approvals = session.within(async { session.cluster.approvals().await.map_err(refusal) }).await?;
-    let changes = match &attachments {
-        Some(attachments) => attachments.check(&approvals).is_err().then(PermissionChanges::default),
+    let changes: Option<PermissionChanges> = match &attachments {
+        Some(attachments) => attachments.check(&approvals).is_err().then(|| {
+            let of_package =
+                plan.package_permissions.as_deref().map(|permissions| ApprovalRequest { permissions, ..*request });
+            convert(&of_package.and_then(|it| it.changes(&approvals)))
+        }),
         None => request.changes(&approvals).map(|it| convert(&it)),
     };
     let changes =
         changes.ok_or_else(|| Report::new(Code::NothingToApprove.as_str(), "the request is already approved"))?;
-    let query = Query { scope: Scope::One(application.clone()), view: View::Approval, options: Options::default() };
-    let plan = match session.items::<ReviewedPlan>(&query).await.map(|mut it| it.pop()) {
-        Ok(Some(plan)) if plan.id.as_ref() == Some(&id) => plan,
-        Ok(_) => {
-            return Err(Report::new(Code::RequestChanged.as_str(), "the request has just changed")
-                .hint("run the command again"));
-        }
-        // Only the operator can say what the digests stand for.
-        Err(report) if attachments.is_some() => return Err(report),
-        Err(report) => ReviewedPlan { unavailable: Some(report.message), hint: report.hint, ..ReviewedPlan::default() },
-    };
     Ok(PermissionReview {
         namespace: application.namespace().to_owned(),
         name: application.name().to_owned(),
@@ -93,9 +111,10 @@ pub(super) fn text(review: &PermissionReview, is_dry_run: bool) -> String {
         false => "Permissions, compared with those approved:",
     };
     let added = changes.added.iter().map(|it| format!("+ {it}"));
-    if plan.attachments.is_empty() {
+    if plan.attachments.is_empty() || plan.package_permissions.is_some() {
         section(title, added.chain(changes.removed.iter().map(|it| format!("- {it}"))).collect());
-    } else {
+    }
+    if !plan.attachments.is_empty() {
         // JavaScript ends a line, and with it a comment, at each of these.
         let ends = ['\n', '\r', '\u{2028}', '\u{2029}'];
         let attachments = plan.attachments.iter().flat_map(|it| {

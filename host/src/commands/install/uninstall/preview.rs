@@ -5,11 +5,9 @@ use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::application::ApplicationInput;
-use barbless_domain::event::Failure;
 
 use barbless_domain::grant::difference::describe;
 use barbless_domain::limits::LimitOverrides;
-use barbless_domain::package::PackageSource;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
 use barbless_domain::release::uninstall_work::UninstallWork;
@@ -19,13 +17,12 @@ use barbless_engine::reconciler::{Grants, Instance, Role, Services, plan_uninsta
 use barbless_engine::report::{Report, printable};
 use barbless_engine::review::Review;
 use barbless_inspect::query::{Options, Query, View};
-use futures::future::BoxFuture;
 
 use tokio::sync::watch;
 
 use crate::cli::Uninstall;
 use crate::commands::debug::Session;
-use crate::commands::install::installed::{self, application, permissions};
+use crate::commands::install::installed::{self, NoPackage, application, permissions};
 use crate::commands::install::release::{self, Reconciler, Release};
 use crate::commands::install::{standalone, terminal};
 use crate::commands::plan;
@@ -168,14 +165,5 @@ impl LocalUninstall<'_> {
             Reconciler::ThisProcess => Role::Standalone(role),
         };
         Instance::launch(role, release.id.clone(), bundles, self.grants.clone())
-    }
-}
-
-/// The reconciler then removes what the release record lists.
-struct NoPackage;
-
-impl Bundles for NoPackage {
-    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
-        Box::pin(async { Err(Code::PackageNotFound.failure("--package is not given")) })
     }
 }

@@ -68,6 +68,7 @@ const OTHER_COMMANDS: &[&str] = &[
     "compile-component",
     "completions",
     "crds",
+    "debug",
     "dev",
     "devcluster",
     "dump",

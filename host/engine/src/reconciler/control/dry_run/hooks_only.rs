@@ -42,6 +42,15 @@ impl DryRunLoop {
         Ok(Self::for_hooks(&services, instance, input))
     }
 
+    /// Runs the hooks of the rollback that its input requests.
+    pub(crate) async fn run_rollback_hooks(mut self, target: &Record, last: Option<&Record>) -> DryRun {
+        let failure = self.reconcile().await.err();
+        let if_failed =
+            Box::pin(late_hooks::if_failed(&self.performer.parts, &self.state, last, &target.package.1)).await;
+        let hooks = self.state.read(|app| app.loaded().map(|it| it.hooks.clone()).unwrap_or_default());
+        DryRun { failure, if_failed, hooks, ..self.into_runs() }
+    }
+
     /// The runs so far. A hook that waits may do more than it has shown.
     pub(crate) fn into_runs(self) -> DryRun {
         let DryRunPerformer { parts, mut result, .. } = self.performer;
@@ -65,15 +74,7 @@ pub(crate) async fn of_rollback(
     }
     let mut input = ApplicationInput::clone(&app.intent().input).for_preview();
     input.requests.rollback_to = Some(target.revision);
-    let mut run = DryRunLoop::beside(env, app, input)?;
-    let failure = run.reconcile().await.err();
-    let if_failed = Box::pin(late_hooks::if_failed(&run.performer.parts, &run.state, last, &target.package.1)).await;
-    Ok(DryRun {
-        failure,
-        if_failed,
-        hooks: app.loaded().map(|it| it.hooks.clone()).unwrap_or_default(),
-        ..run.into_runs()
-    })
+    Ok(Box::pin(DryRunLoop::beside(env, app, input)?.run_rollback_hooks(target, last)).await)
 }
 
 impl DryRunPerformer {

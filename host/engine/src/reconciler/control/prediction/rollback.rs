@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::ApplicationInput;
+use barbless_domain::application::{ApplicationInput, Intent, ReconcileMode};
 use barbless_domain::approval::PendingDeletion;
 use barbless_domain::event::Failure;
+use barbless_domain::grant::{Permission, needs};
 use barbless_domain::pipeline::App;
 use barbless_domain::release::Plan;
 use barbless_domain::release::scope::ReleaseOwner;
@@ -15,9 +16,12 @@ use super::recorded::RecordedPlan;
 use crate::difference::{self, Budget};
 use crate::documents::ScopedReview;
 use crate::reconciler::control::Parts;
-use crate::reconciler::control::dry_run::hooks_only;
+use crate::reconciler::control::dry_run::{DryRun, DryRunLoop, hooks_only};
+use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::into_failure;
-use crate::reconciler::release::rollback::preview;
+use crate::reconciler::environment::services::Services;
+use crate::reconciler::release::revision_hooks;
+use crate::reconciler::release::rollback::preview::{self, RollbackPreview};
 use crate::redaction::revisions::RevisionMask;
 use crate::review::{Review, resizes};
 
@@ -44,12 +48,68 @@ pub(in crate::reconciler::control) async fn predict(
     app: &App,
     request: &RollbackRequest<'_>,
 ) -> Result<RollbackPrediction, Failure> {
-    let RollbackRequest { history, target, mask, show_secrets } = *request;
+    let RollbackRequest { history, target, .. } = *request;
     let mut intent = app.intent();
     // A request that is in the Application now is replaced by this one.
     intent.input = Arc::new(ApplicationInput::clone(&intent.input).for_preview());
     let preview = Box::pin(preview::foresee(&parts.release, &intent, history, target.revision)).await;
     let preview = preview.map_err(|answer| into_failure(&answer))?;
+    let hooks = Box::pin(hooks_only::of_rollback(&parts.env, app, target, history.last())).await?;
+    Ok(describe(request, &intent, preview, hooks))
+}
+
+/// A rollback without an operator, and the permissions that its objects need beyond the approved ones.
+pub struct StandaloneRollbackPlan {
+    pub prediction: RollbackPrediction,
+    pub granted: Vec<Permission>,
+    /// Masks what the records and the dry run have shown to be secret.
+    pub mask: RevisionMask,
+}
+
+/// Makes a dry run of the rollback to `target` without an operator. The cluster of `services` must not be writable.
+///
+/// # Errors
+/// If the rollback would be refused.
+pub async fn plan_rollback(
+    services: &Services,
+    instance: Instance,
+    input: ApplicationInput,
+    history: &[Record],
+    target: &Record,
+) -> Result<StandaloneRollbackPlan, Failure> {
+    let redactor = Arc::clone(&instance.redactor);
+    history.iter().for_each(|record| redactor.add_record(record, None));
+    let redacted = |mut failure| {
+        redactor.redact_failure(&mut failure);
+        failure
+    };
+    let intent = Intent::of_command(input.clone());
+    let run = DryRunLoop::for_hooks(services, instance, input);
+    let parts = Arc::clone(&run.performer.parts);
+    let hooks = match revision_hooks::package_to_load(&parts.release, &intent, history) {
+        Some(_) => Box::pin(run.run_rollback_hooks(target, history.last())).await,
+        None => DryRun::default(),
+    };
+    let preview = Box::pin(preview::foresee(&parts.release, &intent, history, target.revision)).await;
+    let preview = preview.map_err(|answer| redacted(into_failure(&answer)))?;
+    // The user can read the records, so only what is known to be secret is masked.
+    let mask = RevisionMask::of_known(history, &redactor.secrets());
+    let request = RollbackRequest { history, target, mask: &mask, show_secrets: false };
+    let granted = parts.env.instance.auto_grant.as_ref().map(|it| needs::consolidate(&it.findings().granted));
+    Ok(StandaloneRollbackPlan {
+        prediction: describe(&request, &intent, preview, hooks),
+        granted: granted.unwrap_or_default(),
+        mask,
+    })
+}
+
+fn describe(
+    request: &RollbackRequest<'_>,
+    intent: &Intent,
+    preview: RollbackPreview,
+    hooks: DryRun,
+) -> RollbackPrediction {
+    let RollbackRequest { history, target, mask, show_secrets } = *request;
     let id = &target.application;
     let subject = PlanSubject {
         package: target.package.0.clone(),
@@ -63,7 +123,6 @@ pub(in crate::reconciler::control) async fn predict(
         last: history.last(),
         secrets: mask.secrets(),
     };
-    let hooks = Box::pin(hooks_only::of_rollback(&parts.env, app, target, history.last())).await?;
     let writes = &preview.writes | &hooks.guarded_writes;
     let mut document = recorded.document(&subject, hooks);
     document.revision.to = document.revision.from.filter(|_| preview.is_needed).map(|it| it.saturating_add(1));
@@ -79,10 +138,14 @@ pub(in crate::reconciler::control) async fn predict(
     }
     let mut review = Review::new(document, &writes);
     review.bookkeeping = resizes::state_secrets(&preview.plan, &preview.foreseen);
-    let scope = recorded.scope(id, ReleaseOwner::Operator, &review);
-    Ok(RollbackPrediction {
+    let applied_by = match intent.mode {
+        ReconcileMode::Continuous => ReleaseOwner::Operator,
+        ReconcileMode::Once => ReleaseOwner::CommandLine,
+    };
+    let scope = recorded.scope(id, applied_by, &review);
+    RollbackPrediction {
         review: ScopedReview::new(review, scope),
         plan: preview.plan,
         pending_deletion: preview.pending_deletion,
-    })
+    }
 }

@@ -101,6 +101,9 @@ impl Writer {
         });
         let reason = match needed {
             Some(reason) => Some(reason.to_string()).filter(|_| applies),
+            None if planned.is_some_and(|it| it.is_upgrade_requested) => {
+                applies.then(|| "the upgrade was requested".to_owned())
+            }
             None if last.is_some_and(|it| it.maintenance == subject.maintenance) => {
                 applies.then(|| "the version and values are recorded".to_owned())
             }

@@ -10,26 +10,26 @@ use serde_json::Value;
 
 /// A chart repository.
 #[derive(Default)]
-pub(super) struct Repository {
-    pub(super) url: String,
-    pub(super) credentials: Option<Credentials>,
-    pub(super) ca_file: Option<PathBuf>,
+pub(crate) struct Repository {
+    pub(crate) url: String,
+    pub(crate) credentials: Option<Credentials>,
+    pub(crate) ca_file: Option<PathBuf>,
 }
 
 /// The repository that was added under this name.
-pub(super) fn repository_named(name: &str) -> Result<Option<Repository>, Report> {
+pub(crate) fn repository_named(name: &str) -> Result<Option<Repository>, Report> {
     find(|entry| entry["name"] == name)
 }
 
 /// The repository at this URL, with the login that Helm has for it, if any.
-pub(super) fn repository_at(url: &str) -> Repository {
+pub(crate) fn repository_at(url: &str) -> Repository {
     let added = find(|entry| text_of(&entry["url"]).trim_end_matches('/') == url.trim_end_matches('/'));
     let added = added.inspect_err(|report| tracing::warn!("Helm's repositories are ignored: {report}"));
     added.ok().flatten().unwrap_or_else(|| Repository { url: url.to_owned(), ..Repository::default() })
 }
 
 /// The file with the logins for registries, in Docker's format.
-pub(super) fn registry_config() -> Option<PathBuf> {
+pub(crate) fn registry_config() -> Option<PathBuf> {
     file("HELM_REGISTRY_CONFIG", "registry/config.json")
 }
 
@@ -56,4 +56,9 @@ fn file(variable: &str, name: &str) -> Option<PathBuf> {
     let all_programs = || path("XDG_CONFIG_HOME").or_else(|| Some(std::env::home_dir()?.join(below_home)));
     let folder = || path("HELM_CONFIG_HOME").or_else(|| Some(all_programs()?.join("helm")));
     path(variable).or_else(|| Some(folder()?.join(name)))
+}
+
+/// Whether a reference is `REPO/NAME` with a repository of `helm repo add`.
+pub(crate) fn has_repository_of(reference: &str) -> bool {
+    reference.split_once('/').is_some_and(|(name, _)| repository_named(name).is_ok_and(|it| it.is_some()))
 }

@@ -1,0 +1,210 @@
+//! `--rollback-on-failure`: undoes an install or an upgrade that has failed, with the code of `rollback` and `uninstall`.
+
+use std::collections::BTreeMap;
+
+use barbless_cluster::Record;
+use barbless_domain::application::UndoExtent;
+use barbless_domain::install::Progress;
+use barbless_domain::install::recovery::{PriorState, Recovery, rollback_target};
+use barbless_domain::reason::Code;
+use barbless_domain::release::{ReleaseStatus, data_loss};
+use barbless_domain::request::{FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_TO, UNDO_UPGRADE, UPGRADE};
+use barbless_engine::format::text_of;
+use barbless_engine::report::{Exit, Report};
+use barbless_engine::review::Change;
+use barbless_inspect::query::Scope;
+use serde_json::Value;
+
+use super::preview::Preview;
+use super::release::Release;
+use super::rollback::StandaloneRollback;
+use super::{Request, ask, operator, standalone, terminal, uninstall};
+use crate::cli::Uninstall;
+use crate::commands::debug::{Session, rollback};
+use crate::output;
+
+/// A request that the operator has not carried out.
+pub(super) struct Attempt<'a> {
+    /// The Application as the command wrote it.
+    pub(super) written: &'a Value,
+    /// The last revision before it, if the command has seen a plan.
+    pub(super) base: Option<u32>,
+    pub(super) failure: Report,
+}
+
+/// Adds to the plan what follows a failure. `None` without the flag.
+pub(super) fn announce(
+    request: &Request<'_>,
+    release: &Release,
+    preview: Option<&Preview>,
+) -> Result<Option<Recovery>, Report> {
+    if !request.args.rollback_on_failure {
+        return Ok(None);
+    }
+    let mut objects = preview.iter().flat_map(|it| &it.review.document.objects);
+    let imports_data = objects.any(|it| {
+        it.change != Change::Create
+            && it.change != Change::Unknown
+            && data_loss::holds_data(&it.target.gvk)
+            && !it.target.gvk.is_definition()
+    });
+    let state = if release.exists() {
+        PriorState::Release
+    } else if imports_data || request.args.take_ownership || release.unreadable.is_some() {
+        PriorState::ExistingObjects
+    } else {
+        PriorState::Empty
+    };
+    let recovery = Recovery::after(state).map_err(|failure| Report::from(failure).exit(Exit::Usage))?;
+    terminal::section("if it fails", [recovery.describe().to_owned()])?;
+    Ok(Some(recovery))
+}
+
+/// Returns the failure, with what was done about it. `base` is the last revision before the command.
+pub(super) async fn in_this_process(
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    recovery: Option<Recovery>,
+    base: u32,
+    failure: Report,
+) -> Report {
+    let Some(recovery) = recovery else { return failure };
+    let undo = async {
+        let current = Box::pin(Release::find(session, release.id.namespace(), &release.name, true)).await?;
+        let last_request = current.history.last().and_then(Record::identity).and_then(|it| it.upgrade_request);
+        if last_request.is_none() || last_request != request.upgrade_id {
+            return Ok("the command has made no revision, or another has followed it, so nothing was undone".to_owned());
+        }
+        if recovery == Recovery::Uninstall {
+            return Box::pin(remove(session, request, &current)).await;
+        }
+        let statuses = Vec::from_iter(current.history.iter().map(|it| (it.revision, it.status)));
+        let Some(revision) = rollback_target(&statuses, base) else { return Ok(NO_TARGET.to_owned()) };
+        let args = request.args;
+        let rollback = StandaloneRollback {
+            release: &current,
+            revision,
+            package: Some(&request.chart.path),
+            grants: standalone::grants(args.grants.as_deref(), args.pod_security)?,
+            settings: args.release_settings(Default::default()),
+            forces_conflicts: args.force_conflicts,
+            skips_hooks: args.no_hooks,
+            cause: Some(failure.code.clone()),
+        };
+        output::tell(&format!("\nrolling back to revision {revision}"));
+        let plan = Box::pin(rollback.plan(session)).await?;
+        Box::pin(rollback.apply(session, plan, request.timeout())).await?;
+        Ok(rolled_back(revision))
+    };
+    let outcome = Box::pin(undo).await;
+    with_outcome(failure, outcome)
+}
+
+/// Returns the failure, with what was done about it.
+pub(super) async fn through_operator(
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    recovery: Option<Recovery>,
+    attempt: Attempt<'_>,
+) -> Report {
+    let Attempt { written, base, failure } = attempt;
+    // An approval is no failure: undoing the request would withdraw it.
+    let is_waiting = [Code::AwaitingApproval, Code::ApprovalRequired].iter().any(|it| failure.code == *it);
+    let Some(recovery) = recovery.filter(|_| !is_waiting) else { return failure };
+    let undo = async {
+        let current = Box::pin(Release::find(session, release.id.namespace(), &release.name, false)).await?;
+        let is_own =
+            |live: &&Value| ["uid", "generation"].iter().all(|it| live["metadata"][it] == written["metadata"][it]);
+        let Some(live) = current.application.as_ref().filter(is_own) else {
+            return Ok("somebody else has changed the Application, so nothing was undone".to_owned());
+        };
+        match recovery {
+            Recovery::Uninstall => Box::pin(remove(session, request, &current)).await,
+            Recovery::RollBack => Box::pin(restore(session, request, release, live, base)).await,
+        }
+    };
+    // The hint says that the operator goes on.
+    with_outcome(Report { hint: None, ..failure }, Box::pin(undo).await)
+}
+
+/// Requests the rollback. If the earlier spec was applied, the Application gets it back; otherwise the rollback holds.
+async fn restore(
+    session: &Session,
+    request: &Request<'_>,
+    earlier: &Release,
+    live: &Value,
+    base: Option<u32>,
+) -> Result<String, Report> {
+    let scope = Scope::One(earlier.id.clone());
+    let history = rollback::history(session, &scope).await?;
+    let status = |word: &str| serde_json::from_value(word.into()).unwrap_or(ReleaseStatus::Unknown);
+    let statuses = Vec::from_iter(history.iter().map(|it| (it.revision, status(&it.status))));
+    let deployed = || statuses.iter().rfind(|(_, status)| *status == ReleaseStatus::Deployed).map(|it| it.0);
+    let target = base.or_else(deployed).and_then(|base| rollback_target(&statuses, base));
+    let applied = earlier.application.as_ref().filter(|it| Progress::of(it) == Progress::Applied);
+    if target.is_none() && applied.is_none() {
+        return Ok(format!("{NO_TARGET}; the Application stays, and the operator retries by itself"));
+    }
+    let mut annotations = BTreeMap::from_iter(target.map(|it| (ROLLBACK_TO.to_owned(), it.to_string())));
+    let extent = if applied.is_some() { UndoExtent::Spec } else { UndoExtent::Objects };
+    annotations.extend(target.map(|_| (UNDO_UPGRADE.to_owned(), extent.as_str().to_owned())));
+    if let Some(applied) = applied {
+        // An empty value is no request.
+        let names = [UPGRADE, RESET_VALUES, FORCE_CONFLICTS].into_iter();
+        for name in names.filter(|it| live["metadata"]["annotations"][it].is_string()) {
+            let is_kept = name == FORCE_CONFLICTS && target.is_some();
+            let source = if is_kept { live } else { applied };
+            annotations.insert(name.to_owned(), text_of(&source["metadata"]["annotations"][name]).to_owned());
+        }
+    }
+    output::tell("\nrolling back");
+    let written =
+        ask(session, session.cluster.replace_spec(live, &applied.unwrap_or(live)["spec"], &annotations)).await?;
+    if let Some(revision) = target {
+        Box::pin(rollback::wait_until_ready(session, &scope, &earlier.id, revision, request.timeout())).await?;
+    }
+    if applied.is_some() {
+        Box::pin(operator::follow(session, earlier, &written, None, None, request.timeout())).await?;
+    }
+    Ok(target
+        .map_or_else(|| "nothing was applied, and the Application has its earlier spec again".to_owned(), rolled_back))
+}
+
+async fn remove(session: &Session, request: &Request<'_>, release: &Release) -> Result<String, Report> {
+    let args = request.args;
+    let uninstall = Uninstall {
+        name: args.name.clone(),
+        namespace: None,
+        yes: true,
+        dry_run: false,
+        ignore_not_found: true,
+        no_hooks: args.no_hooks,
+        wait: true,
+        timeout: request.timeout(),
+        no_operator: release.application.is_none(),
+        package: release.application.is_none().then(|| request.chart.path.clone()),
+        pod_security: args.pod_security,
+        grants: args.grants.clone(),
+        source: Default::default(),
+        connection: args.connection.clone(),
+    };
+    output::tell("\nuninstalling");
+    Box::pin(uninstall::remove(session, &uninstall, release)).await?;
+    Ok("the release was uninstalled".to_owned())
+}
+
+const NO_TARGET: &str = "there is no revision to go back to";
+
+fn rolled_back(revision: u32) -> String {
+    format!("the release was rolled back to revision {revision}")
+}
+
+fn with_outcome(failure: Report, outcome: Result<String, Report>) -> Report {
+    let outcome = outcome.unwrap_or_else(|report| {
+        let hint = report.hint.map(|it| format!("; {it}")).unwrap_or_default();
+        format!("undoing it has failed too: [{}] {}{hint}", report.code, report.message)
+    });
+    Report { message: format!("{}\n{outcome}", failure.message), ..failure }
+}
