@@ -66,7 +66,7 @@ export function ModuleOrder() {
           </Truncated>
         )}
       </Loaded>
-      <CliFooter words={["scheduler", "module/"]} />
+      <CliFooter words={["debug", "scheduler", "module/"]} />
     </Card>
   );
 }

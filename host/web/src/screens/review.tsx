@@ -2,10 +2,10 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { DeletionReview, PermissionReview, Status } from "../api/documents";
+import type { DeletionReview, PermissionReview, ReviewedAttachment, Status } from "../api/documents";
 import { useResource } from "../api/resource";
 import { type Subject, apiPath, pageOf, spelled } from "../api/subject";
-import { DiffLines, Yaml } from "../components/code";
+import { DiffLines, Lines, Yaml } from "../components/code";
 import { Cli } from "../components/command";
 import { Confirm } from "../components/confirm";
 import { Disclosure } from "../components/disclosure";
@@ -89,8 +89,35 @@ function Plan({ plan }: { plan: PermissionReview["plan"] }) {
   );
 }
 
+/** JavaScript ends a line, and with it a comment, at each of these. */
+const LINE_END = /\r\n|[\n\r\u2028\u2029]/;
+
+/** Characters that are invisible or reorder text are written as escapes. */
+function visible(line: string): string {
+  return line.replace(/(?!\t)[\p{Cc}\p{Cf}]/gu, (it) => `\\u{${it.codePointAt(0)?.toString(16) ?? ""}}`);
+}
+
+function Attachments({ attachments }: { attachments: ReviewedAttachment[] }) {
+  return (
+    <Card
+      title="Attachments"
+      count={attachments.length}
+      aside={<span class="muted">They can change every object of the release</span>}
+    >
+      {attachments.map(({ summary, text }, index) => (
+        <div key={index}>
+          <p class="card-body message">{visible(summary)}</p>
+          <Lines lines={text.trimEnd().split(LINE_END).map(visible)} />
+        </div>
+      ))}
+    </Card>
+  );
+}
+
 function Permissions({ subject, status, review }: { subject: Subject; status: Status; review: PermissionReview }) {
   const { changes, spec } = review;
+  const attachments = review.plan.attachments ?? [];
+  const withAttachments = attachments.length ? ` and ${count(attachments.length, "attachment")}` : "";
   const lines = [...changes.added.map((it) => `+ ${it}`), ...changes.removed.map((it) => `- ${it}`)];
   return (
     <div class="columns">
@@ -113,13 +140,14 @@ function Permissions({ subject, status, review }: { subject: Subject; status: St
             <Yaml value={{ spec }} />
           </Disclosure>
         </Card>
+        {attachments.length > 0 && <Attachments attachments={attachments} />}
         <Plan plan={review.plan} />
       </div>
       <Decision
         subject={subject}
         id={review.id}
         scope={review.plan.review?.scope}
-        consequence={`${spec.packageName} ${review.version} will be installed with ${count(changes.added.length, "new permission")}. The approval also covers later versions that request no more.`}
+        consequence={`${spec.packageName} ${review.version} will be installed with ${count(changes.added.length, "new permission")}${withAttachments}. The approval also covers later versions that request no more.`}
       >
         <Facts
           rows

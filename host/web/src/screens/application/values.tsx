@@ -96,7 +96,7 @@ export function Values({ subject }: { subject: Subject }) {
           )
         }
       </Loaded>
-      <CliFooter words={["dump", spelled(subject), "-o", "yaml"]} />
+      <CliFooter words={["debug", "dump", spelled(subject), "-o", "yaml"]} />
     </Card>
   );
 }

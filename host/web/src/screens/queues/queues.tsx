@@ -138,7 +138,7 @@ export function Queues({ resource, scope }: { resource: Resource<List<Queue>>; s
           )
         }
       </Loaded>
-      <CliFooter words={["queue", "dump", ...scope]} />
+      <CliFooter words={["debug", "queue", "dump", ...scope]} />
       {intent &&
         (intent.hook ? (
           <SkipDialog {...intent} onClose={close} />

@@ -90,7 +90,7 @@ export function Schedules({ resource, scope }: { resource: Resource<List<Schedul
             )
           }
         </Loaded>
-        <CliFooter words={["scheduler", ...scope]} />
+        <CliFooter words={["debug", "scheduler", ...scope]} />
       </Card>
       {blocked.length > 0 && <Blocked items={blocked} />}
     </>
