@@ -3,14 +3,17 @@
 mod approvals;
 mod commands;
 mod confirmation;
+mod helm_flags;
 mod listing;
 mod operator;
 mod operator_confirmation;
 mod operator_plan;
 mod parity;
 mod release;
+mod rollback;
 mod sources;
 pub(crate) mod standalone;
+mod upgrade;
 mod whole_plans;
 
 use std::path::{Path, PathBuf};

@@ -49,6 +49,7 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "its operators watch all namespaces",
     ),
     ("fixtures::a_run_becomes_a_case_that_passes", "is about what is kept of runs, not about the API"),
+    ("charts::helm_flags::", "each program needs a cluster of its own"),
     ("modules::plan::", "its kubeconfig has no credentials for the operator"),
     ("reference::", "generates a page of the docs from the metrics"),
     (
@@ -93,6 +94,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ),
     ("hooks::patches::conflicts_are_repeated_and_not_for_ever", "counts the attempts at a conflict that it makes"),
     ("safety::renaming::a_rename_goes_on_after_a_crash_at_each_write", "lets one write of each process through"),
+    ("charts::helm_flags::", "Helm does not retry"),
     ("hostile::", "spends its minute in the sandbox; what it asks of the API others ask, too"),
     ("operator::observability::", "count reconciliations, of which a fault makes more"),
     ("operator::chart::", "is about rights, and asks the API past the faults"),

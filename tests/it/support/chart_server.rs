@@ -1,6 +1,6 @@
 //! An HTTP server on loopback that plays a chart repository or a registry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use axum::extract::Request;
@@ -13,6 +13,8 @@ use tokio_util::task::AbortOnDropHandle;
 /// `user:secret`
 pub(crate) const LOGIN: &str = "Basic dXNlcjpzZWNyZXQ=";
 
+const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
+
 pub(crate) struct ChartServer {
     pub(crate) host: String,
     state: Arc<Mutex<State>>,
@@ -22,6 +24,8 @@ pub(crate) struct ChartServer {
 #[derive(Default)]
 struct State {
     files: BTreeMap<String, Vec<u8>>,
+    /// The paths of the manifests of [`ChartServer::push_chart`].
+    charts: BTreeSet<String>,
     requests: Vec<String>,
 }
 
@@ -36,7 +40,9 @@ impl ChartServer {
             let login = request.headers().get("authorization").map_or("", |it| it.to_str().unwrap());
             let (line, mut state) = (format!("{} {}", request.method(), request.uri()), shared.lock().unwrap());
             state.requests.push(format!("{line} {login}").trim_end().to_owned());
-            let file = || Some(state.files.get(request.uri().path())?.clone().into_response());
+            let path = request.uri().path();
+            let kind = if state.charts.contains(path) { MANIFEST } else { "application/octet-stream" };
+            let file = || Some(([("content-type", kind)], state.files.get(path)?.clone()).into_response());
             let response = intercept(&line, login).or_else(file);
             std::future::ready(response.unwrap_or_else(|| StatusCode::NOT_FOUND.into_response()))
         });
@@ -64,7 +70,9 @@ impl ChartServer {
         let manifest = json!({"schemaVersion": 2, "config": config, "layers": [layer]}).to_string();
         let digest = digest(manifest.as_bytes());
         for name in [tag, &digest] {
-            self.put(&format!("/v2/{repository}/manifests/{name}"), manifest.as_str());
+            let path = format!("/v2/{repository}/manifests/{name}");
+            self.put(&path, manifest.as_str());
+            self.state.lock().unwrap().charts.insert(path);
         }
         digest
     }

@@ -1,0 +1,103 @@
+//! `rollback` and `--rollback-on-failure`, with and without an operator.
+
+use serde_json::{Value, json};
+
+use super::standalone::run;
+use super::upgrade::{MIGRATION, Mode, ReleaseFixture, WORKLOAD, in_both_modes};
+use super::write;
+
+/// With `broken`, a hook fails after the objects are applied.
+const CHECK: (&str, &str) = (
+    "templates/check.yaml",
+    "{{ if .Values.broken }}{apiVersion: v1, kind: ConfigMap, data: {'not a key': x}, \
+     metadata: {name: check, annotations: {helm.sh/hook: 'post-install,post-upgrade'}}}{{ end }}",
+);
+const CLAIM: (&str, &str) = (
+    "templates/claim.yaml",
+    "{{ if .Values.disk }}{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, annotations: \
+     {werf.io/track-termination-mode: NonBlocking}}, \
+     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}{{ end }}",
+);
+
+in_both_modes!(
+    the_restored_values_and_attachments_are_the_current_ones,
+    a_failed_upgrade_is_rolled_back_and_a_failed_install_is_removed,
+);
+
+async fn the_restored_values_and_attachments_are_the_current_ones(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[]).await;
+    let env = &fixture.env;
+    let note = async || env.config_map("web-config").await["data"]["note"].take();
+    for word in ["good", "bad"] {
+        let patches =
+            json!({"patches": [{"target": {"kind": "ConfigMap"}, "patch": format!("data: {{note: {word}}}")}]});
+        write(&env.path("patch.yaml"), patches.to_string().as_bytes());
+        fixture.upgrade(&format!("--set word={word} --attach patch.yaml"), 0).await;
+    }
+    run(env, "rollback web --wait --yes", 0).await;
+    assert_eq!(fixture.values().await, json!({"word": "good"}));
+    assert_eq!(note().await, "good");
+
+    fixture.upgrade("--set more=1 --reuse-values", 0).await;
+    assert_eq!(fixture.values().await, json!({"word": "good", "more": 1}));
+    assert_eq!(note().await, "good");
+
+    // The values that were rolled back can be applied again.
+    run(env, "rollback web 1 --wait --yes", 0).await;
+    fixture.upgrade("--set word=good,more=1", 0).await;
+    assert_eq!(fixture.values().await, json!({"word": "good", "more": 1}));
+    assert_eq!(fixture.deployed_revision().await, 6);
+}
+
+async fn a_failed_upgrade_is_rolled_back_and_a_failed_install_is_removed(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[CHECK, CLAIM, WORKLOAD, MIGRATION]).await;
+    let env = &fixture.env;
+    let failed = fixture.upgrade("--set broken=true --atomic --timeout 40s", 1).await;
+    assert!(failed.contains("the release was uninstalled"), "{failed}");
+    assert_eq!(env.config_map("web-config").await, Value::Null);
+
+    fixture.upgrade("--set word=good --atomic", 0).await;
+    let pods = async || env.object("apps/v1", "Deployment", "web").await["spec"]["template"].take();
+    let before = pods().await;
+    let failed = fixture.upgrade("--set broken=true,disk=true --rollback-on-failure --timeout 40s", 1).await;
+    assert!(failed.contains("rolled back to revision 1"), "{failed}");
+    assert_eq!(fixture.values().await, json!({"word": "good"}));
+    assert_eq!(pods().await, before);
+    assert!(env.object("v1", "PersistentVolumeClaim", "data").await.is_object());
+    run(env, "plan web packages/web", 0).await;
+    fixture.upgrade("--set more=1 --reuse-values", 0).await;
+    assert_eq!(fixture.values().await, json!({"word": "good", "more": 1}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_an_operator_a_rollback_asks_and_deletes_data_only_if_that_is_confirmed() {
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[CLAIM]).await;
+    let env = &fixture.env;
+    let claim = async || env.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["uid"].take();
+    fixture.upgrade("--set word=first", 0).await;
+    fixture.upgrade("--set disk=true", 0).await;
+    let uid = claim().await;
+    assert!(run(env, "rollback web 1 --dry-run", 0).await.contains("PersistentVolumeClaim"));
+    run(env, "rollback web 1", 2).await;
+    assert!(run(env, "rollback web 1 --yes", 1).await.contains("--allow-data-loss"));
+    assert_eq!(fixture.values().await, json!({"disk": true}));
+    assert_eq!(claim().await, uid);
+    run(env, "rollback web 1 --yes --allow-data-loss --wait", 0).await;
+    assert_eq!(fixture.values().await, json!({"word": "first"}));
+    assert_eq!(claim().await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_an_operator_a_rollback_passes_the_gate() {
+    let agent = "{{ if .Values.host }}{apiVersion: apps/v1, kind: Deployment, metadata: {name: agent}, spec: {replicas: 0, \
+                 selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {hostPID: true, \
+                 containers: [{name: c, image: example.com/c}]}}}}{{ end }}";
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/agent.yaml", agent)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set host=true --pod-security privileged", 0).await;
+    fixture.upgrade("--set host=false", 0).await;
+    assert!(run(env, "rollback web --yes", 6).await.contains("--pod-security privileged"));
+    assert_eq!(fixture.deployed_revision().await, 2);
+    run(env, "rollback web --yes --pod-security privileged", 0).await;
+    assert_eq!(fixture.values().await, json!({"host": true}));
+}
