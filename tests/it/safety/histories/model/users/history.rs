@@ -3,6 +3,7 @@
 mod changes;
 mod interference;
 mod removal;
+mod requests;
 mod revision_hooks;
 mod rollbacks;
 mod routes;
@@ -162,6 +163,9 @@ impl<'a> History<'a> {
             Step::RefusePassword => return Box::pin(self.refuse_password(route)).await,
             Step::RunAction => return Box::pin(self.run_action()).await,
             Step::FailRevision => return Box::pin(self.fail_revision()).await,
+            Step::AtomicFailure => return Box::pin(self.fail_atomically()).await,
+            Step::Repeat => return Box::pin(self.repeat_upgrade()).await,
+            Step::ForceConflict => return Box::pin(self.force_conflict()).await,
             Step::EditObject => return Box::pin(self.edit_object()).await,
             Step::StalePlan => return Box::pin(self.apply_stale_plan()).await,
             Step::Resize => return Box::pin(self.resize(route)).await,

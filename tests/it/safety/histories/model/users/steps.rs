@@ -46,6 +46,12 @@ pub(super) enum Step {
     RunAction,
     /// Makes an upgrade whose Helm hook fails, and then one that succeeds.
     FailRevision,
+    /// Makes an upgrade whose Helm hook fails, with `--rollback-on-failure`.
+    AtomicFailure,
+    /// Repeats the last upgrade, which must make a revision and change no object.
+    Repeat,
+    /// Another manager takes a field, and an upgrade takes it back with `--force-conflicts`.
+    ForceConflict,
     /// Attaches a hook that deletes an object before an uninstall.
     DeleteHook,
     /// Confirms the prompt of `approve` after a tenant has replaced the patch that it showed.
@@ -103,15 +109,15 @@ const SEQUENCES: &[&[Step]] = {
         &[Attach(WebhookCertificate), Restart],
         &[Mistake(self::Mistake::ResizeWithBadPatch), Resize, Rollback],
         &[Mistake(self::Mistake::InvalidValue), SkipValidation],
-        &[EditObject],
+        &[ForceConflict, EditObject],
         &[Mistake(self::Mistake::ResizeNeighbour)],
         &[KeepCrd(true), Version, KeepCrd(false), SettingsFrom, ResourceRequests],
         &[Channel],
         &[RequireMirror(true), RequireMirror(false)],
         &[Rename],
         &[LateChange],
-        &[StalePrompt],
-        &[StalePlan],
+        &[StalePrompt, Repeat],
+        &[StalePlan, AtomicFailure],
         &[StaleUninstall],
         &[StaleApproval, UiRollback],
         &[DeleteHook],
@@ -126,8 +132,8 @@ impl Step {
     fn is_possible(self, owner: Owner, seed: u64) -> bool {
         use Step::*;
         match self {
-            DeleteAwaited | EditObject | SettingsFrom | ResourceRequests | Rollback | TenantPatch | StaleApproval
-            | UiRollback | LateChange | RequireMirror(_) | Rename | Restart => owner == Owner::Operator,
+            DeleteAwaited | EditObject | SettingsFrom | ResourceRequests | TenantPatch | StaleApproval | UiRollback
+            | LateChange | RequireMirror(_) | Rename | Restart => owner == Owner::Operator,
             Channel => has_registry(seed),
             TenantApplication | TakeOver => owner == Owner::CommandLine,
             _ => true,

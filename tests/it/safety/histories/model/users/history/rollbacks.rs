@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::super::super::cluster::Snapshot;
 use super::super::super::runner::Violation;
 use super::super::chart::{ANNOUNCED, CRD, Objects};
+use super::super::steps::Owner;
 use super::routes::Route;
 use super::{History, difference, is_state_claim};
 
@@ -18,11 +19,12 @@ pub(super) struct RollbackTarget {
 impl History<'_> {
     pub(super) async fn roll_back(&mut self) -> Result<(), Violation> {
         let target = self.take_rollback_target().await?;
+        let target = self.with_what_stays(target);
         let before = self.env.snapshot().await;
         let revision = target.revision;
         let plan = self.env.succeed(self.env.command("rollback", &format!("{revision} --dry-run -o json"))).await?;
         self.env.check_writes(&[], None)?;
-        let shown = self.env.succeed(self.env.command("rollback", &format!("{revision} --wait"))).await?;
+        let shown = self.env.succeed(self.env.command("rollback", &format!("{revision} --wait --yes"))).await?;
         self.check_rollback(&target, &before, &serde_json::from_str(&plan).unwrap(), Some(&shown)).await?;
         self.end_rollback(target).await
     }
@@ -47,6 +49,7 @@ impl History<'_> {
         }
         self.env.check_writes(&[], None)?;
 
+        let target = self.with_what_stays(target);
         let before = self.env.snapshot().await;
         let plan = ui.get(&path, "review").await["items"][0].take();
         self.env.outputs.add("the web UI", format!("{stale:#}{answer:#}{plan:#}"));
@@ -57,9 +60,13 @@ impl History<'_> {
 
     async fn take_rollback_target(&mut self) -> Result<RollbackTarget, Violation> {
         if self.rollback_target.is_none() {
-            self.change_word(Route::Git).await?;
+            self.change_word(self.route_without_prompt()).await?;
         }
-        let mut target = self.rollback_target.take().unwrap();
+        Ok(self.rollback_target.take().unwrap())
+    }
+
+    /// Adds what a rollback takes from the current state.
+    fn with_what_stays(&self, mut target: RollbackTarget) -> RollbackTarget {
         // Volumes do not shrink, and CRDs are not rolled back.
         target
             .objects
@@ -69,7 +76,7 @@ impl History<'_> {
             announced["word"] = target.objects["config"]["word"].clone();
             target.objects.insert(ANNOUNCED.to_owned(), announced);
         }
-        Ok(target)
+        target
     }
 
     /// `plan` is the document of the dry run, and `shown` the text that the command printed.
@@ -99,8 +106,14 @@ impl History<'_> {
 
     async fn end_rollback(&mut self, target: RollbackTarget) -> Result<(), Violation> {
         let next = self.next();
-        self.env.patch_spec(&next.spec()).await;
-        self.settle(&[target.objects, next.objects()], None).await?;
+        let plan = match self.owner {
+            Owner::CommandLine => Some(self.env.succeed(self.apply_command("upgrade", &next, "--yes")).await?),
+            Owner::Operator => {
+                self.env.patch_spec(&next.spec()).await;
+                None
+            }
+        };
+        self.settle(&[target.objects, next.objects()], plan.as_deref()).await?;
         self.desired = next;
         self.rollback_target = None;
         Ok(())

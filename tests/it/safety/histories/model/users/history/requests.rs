@@ -1,0 +1,61 @@
+//! The upgrades that ask for more than a change: a repetition, forced conflicts, and a rollback on failure.
+
+use serde_json::json;
+
+use super::super::super::cluster::path_of;
+use super::super::super::runner::Violation;
+use super::super::chart::{ANNOUNCED, Desired};
+use super::super::environment::{config_map, expect_failure};
+use super::super::steps::Owner;
+use super::{History, difference};
+
+impl History<'_> {
+    pub(super) async fn repeat_upgrade(&mut self) -> Result<(), Violation> {
+        let before = self.env.snapshot().await.last_revision().unwrap();
+        let plan = self.env.succeed(self.apply_command("upgrade", &self.desired, "--yes")).await?;
+        let after = self.env.snapshot().await.last_revision().unwrap();
+        if after != before + 1 {
+            return Err(Violation::new("an upgrade makes a revision", format!("{after} follows {before}")));
+        }
+        self.rollback_target = None;
+        self.settle(&[self.desired.objects()], Some(&plan)).await
+    }
+
+    pub(super) async fn force_conflict(&mut self) -> Result<(), Violation> {
+        let edit = config_map("config", &json!({"word": "taken"}));
+        self.env.cluster.send("APPLY", &format!("{}?fieldManager=other&force=true", path_of(&edit)), &edit).await;
+        let next = self.next();
+        // An operator may have corrected the drift by now.
+        if self.owner == Owner::CommandLine {
+            expect_failure(&self.env.run(self.apply_command("upgrade", &next, "--yes")).await)?;
+            self.env.check_writes(&[], None)?;
+        }
+        let plan = self.env.succeed(self.apply_command("upgrade", &next, "--yes --force-conflicts")).await?;
+        self.settle(&[self.desired.objects(), next.objects()], Some(&plan)).await?;
+        self.desired = next;
+        self.rollback_target = None;
+        Ok(())
+    }
+
+    pub(super) async fn fail_atomically(&mut self) -> Result<(), Violation> {
+        let failing = Desired { fails: true, ..self.next() };
+        let finished = self.env.run(self.apply_command("upgrade", &failing, "--yes --rollback-on-failure")).await;
+        expect_failure(&finished)?;
+        if !finished.stderr.contains("the release was rolled back") {
+            return Err(Violation::new("progress", format!("nothing was rolled back:\n{}", finished.output())));
+        }
+        let mut of_hooks = failing.objects();
+        of_hooks.retain(|name, _| name == ANNOUNCED);
+        let mut restored = self.desired.objects();
+        if let Some(announced) = restored.get_mut(ANNOUNCED) {
+            of_hooks.insert("failure".to_owned(), json!({"reason": "HelmHookFailed"}));
+            // Without an operator, the hook has the settings of the failed revision.
+            announced.as_object_mut().unwrap().remove("chosen");
+        }
+        self.env.wait_for("the earlier objects", |now| difference(now, &restored).is_none()).await?;
+        self.env.check_writes(&[of_hooks, restored], Some(&finished.stdout))?;
+        self.change_word(self.route_without_prompt()).await?;
+        self.rollback_target = None;
+        Ok(())
+    }
+}
