@@ -1,5 +1,6 @@
 //! `rollback` and `--rollback-on-failure`, with and without an operator.
 
+use barbless_domain::request::{UNDO_UPGRADE, UPGRADE};
 use serde_json::{Value, json};
 
 use super::standalone::run;
@@ -100,4 +101,30 @@ async fn without_an_operator_a_rollback_passes_the_gate() {
     assert_eq!(fixture.deployed_revision().await, 2);
     run(env, "rollback web --yes --pod-security privileged", 0).await;
     assert_eq!(fixture.values().await, json!({"host": true}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rollback_of_a_failed_upgrade_holds_although_the_chart_uses_the_revision_number() {
+    let fixture = ReleaseFixture::start(Mode::Operator, &[CHECK, WORKLOAD, MIGRATION]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set word=first", 0).await;
+    fixture.upgrade("--set word=second", 0).await;
+    run(env, "rollback web --wait", 0).await;
+    fixture.upgrade("--set broken=true --atomic --timeout 40s", 1).await;
+    // The operator removes them at the end of the next reconciliation.
+    let is_over = |it: &Value| [UPGRADE, UNDO_UPGRADE].iter().all(|name| it["metadata"]["annotations"][name].is_null());
+    env.wait_for_application("web", "without its requests", is_over).await;
+    assert_eq!(fixture.values().await, json!({"word": "first"}));
+    fixture.upgrade("--set more=1 --reuse-values", 0).await;
+    assert_eq!(fixture.values().await, json!({"word": "first", "more": 1}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_names_the_rollback_that_waits_for_approval() {
+    let fixture = ReleaseFixture::start(Mode::Operator, &[CLAIM]).await;
+    fixture.upgrade("", 0).await;
+    fixture.upgrade("--set disk=true", 0).await;
+    run(&fixture.env, "rollback web", 0).await;
+    assert!(fixture.upgrade("--set disk=true,a=1", 1).await.contains("waits for the approval of a deletion"));
+    assert_eq!(fixture.values().await, json!({"disk": true}));
 }

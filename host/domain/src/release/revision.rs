@@ -192,11 +192,12 @@ pub struct RestoredRevision<'a> {
     pub requested: Vec<Permission>,
 }
 
-/// Whether the spec has gone back with the requested rollback. The next render then has to repeat the restored revision.
+/// Whether the inputs go back with a rollback: the spec has gone back too, or there is none. Such a rollback does not hold, and
+/// the next render repeats the restored revision.
 #[must_use]
-pub fn is_undone_with_spec(intent: &Intent) -> bool {
+pub fn restores_inputs(intent: &Intent) -> bool {
     let requests = &intent.input.requests;
-    requests.rollback_to.is_some() && requests.undo == Some(UndoExtent::Spec)
+    intent.mode == ReconcileMode::Once || (requests.rollback_to.is_some() && requests.undo == Some(UndoExtent::Spec))
 }
 
 /// The identity of a rollback: the current one, with what belongs to the restored objects.
@@ -222,7 +223,7 @@ pub fn restored_identity(
     };
     identity.attachments = restored.attachments;
     identity.helm_values = restored.helm_values;
-    if is_undone_with_spec(intent) {
+    if restores_inputs(intent) {
         identity.render = restored.render;
     }
     if intent.mode == ReconcileMode::Once {

@@ -117,6 +117,9 @@ pub(super) async fn apply(
         repository.describe(request).into_iter().chain(approvals.describe()).chain([application]).chain(unknown),
     )?;
     let recovery = recovery::announce(request, release, preview.as_ref())?;
+    if recovery.is_some() {
+        Box::pin(recovery::require_history(session, release)).await?;
+    }
     if request.args.dry_run {
         return terminal::end_dry_run(preview.as_ref());
     }
@@ -149,15 +152,24 @@ pub(super) async fn after_rollback<F: Future<Output = Result<Release, Report>>>(
         live["metadata"]["annotations"][ROLLBACK_TO].as_str().is_some_and(|it| it.parse::<u32>().is_ok())
             && live["status"]["blockedBy"]["rollback"].is_null()
     };
-    let deadline = Instant::now() + timeout;
+    let begun = Instant::now();
     if release.application.as_ref().is_some_and(is_pending) {
         output::tell("waiting for the rollback that was requested before");
     }
     while release.application.as_ref().is_some_and(is_pending) {
-        if Instant::now() >= deadline {
-            return Err(Report::new(Code::TimedOut.as_str(), "a rollback is still going on; nothing was changed")
+        let stopped = |code: Code, message: &str| {
+            Report::new(code.as_str(), format!("{message}; nothing was changed"))
                 .at(release.to_string())
-                .hint(format!("see barbless why {release}; to withdraw it, remove the annotation {ROLLBACK_TO}")));
+                .hint(format!("see barbless why {release}; to withdraw it, remove the annotation {ROLLBACK_TO}"))
+        };
+        let awaits_approval = |live: &Value| {
+            live["status"]["pendingDeletion"].is_object() && live["metadata"]["annotations"][APPROVE_DELETION].is_null()
+        };
+        if release.application.as_ref().is_some_and(awaits_approval) && begun.elapsed() >= SETTLED {
+            return Err(stopped(Code::ApprovalRequired, "a rollback waits for the approval of a deletion"));
+        }
+        if begun.elapsed() >= timeout {
+            return Err(stopped(Code::TimedOut, "a rollback is still going on"));
         }
         tokio::time::sleep(POLL).await;
         release = find().await?;

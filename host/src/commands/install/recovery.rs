@@ -60,6 +60,17 @@ pub(super) fn announce(
     Ok(Some(recovery))
 }
 
+/// Fails if the user could not find the revision to go back to.
+pub(super) async fn require_history(session: &Session, release: &Release) -> Result<(), Report> {
+    if release.unreadable.is_none() {
+        return Ok(());
+    }
+    let history = rollback::history(session, &Scope::One(release.id.clone())).await;
+    history.map(drop).map_err(|report| {
+        report.hint("--rollback-on-failure needs the history; make barbless history work, or use --wait instead")
+    })
+}
+
 /// Returns the failure, with what was done about it. `base` is the last revision before the command.
 pub(super) async fn in_this_process(
     session: &Session,
@@ -154,7 +165,8 @@ async fn restore(
         // An empty value is no request.
         let names = [UPGRADE, RESET_VALUES, FORCE_CONFLICTS].into_iter();
         for name in names.filter(|it| live["metadata"]["annotations"][it].is_string()) {
-            let is_kept = name == FORCE_CONFLICTS && target.is_some();
+            // The operator removes these after the rollback.
+            let is_kept = name != RESET_VALUES && target.is_some();
             let source = if is_kept { live } else { applied };
             annotations.insert(name.to_owned(), text_of(&source["metadata"]["annotations"][name]).to_owned());
         }

@@ -90,7 +90,8 @@ impl ReleaseRenderer<'_> {
         };
         let applied = self.release.packages.data().applied.clone().map(|it| (it.values, it.settings));
         let replaced = applied.filter(|applied| *applied != documents);
-        if replaced.is_none() && deployed.inputs == next.inputs {
+        // A rollback can hold against a render that has failed, and whose values were therefore never applied.
+        if (replaced.is_none() || record.set_aside.is_some()) && deployed.inputs == next.inputs {
             return match self.repeat(record, &documents, deployed, state).await? {
                 Some(repeated) => Ok(repeated),
                 None => self.render(&documents, &next, state).await?,

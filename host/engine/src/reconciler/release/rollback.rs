@@ -8,7 +8,7 @@ use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
 use barbless_domain::reason::Code;
-use barbless_domain::release::revision::{RestoredRevision, is_undone_with_spec, restored_identity};
+use barbless_domain::release::revision::{RestoredRevision, restored_identity, restores_inputs};
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{
@@ -279,7 +279,7 @@ async fn apply_rollback(
         requested: proposal.origin.requested.clone(),
     };
     let mut identity = inherited_identity(history).map(|it| restored_identity(it, restored, intent));
-    if let Some(identity) = identity.as_mut().filter(|_| is_undone_with_spec(intent)) {
+    if let Some(identity) = identity.as_mut().filter(|_| restores_inputs(intent)) {
         generated::restore_pod_annotations(identity, target);
     }
     // The record of a rollback has the hooks' values of its own time.
@@ -294,7 +294,7 @@ async fn apply_rollback(
         notes: &target.notes,
         rollback_of: Some(revision),
         set_aside: revisions::set_aside(&last.stored(), &target.stored(), intent.input.version())
-            .filter(|_| intent.mode == ReconcileMode::Continuous && !is_undone_with_spec(intent)),
+            .filter(|_| !restores_inputs(intent)),
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.
         patches: &patches,
