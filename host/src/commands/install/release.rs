@@ -90,8 +90,14 @@ impl Release {
             Err(report) if report.code == Code::Forbidden => (release.has_operator, forbidden) = (true, Some(report)),
             Err(report) => return Err(report),
         }
-        if let Some(application) = &release.application {
+        if let Some(application) = &mut release.application {
             release.id = parse(application)?.id;
+            // A list has no field managers.
+            if let Ok(target) = ObjectRef::of(application)
+                && let Some(mut whole) = ask_if_allowed(session, cluster.get(&target)).await?.flatten()
+            {
+                application["metadata"]["managedFields"] = whole["metadata"]["managedFields"].take();
+            }
         }
         match ask(session, cluster.release_history(&release.id)).await {
             Err(report) if report.code == Code::Forbidden => release.unreadable = Some(report),
