@@ -67,9 +67,9 @@ fn install_steps() -> Vec<Step> {
         works("install a ./web --namespace fresh --create-namespace"),
         works("install b ./kites --skip-crds"),
         works("install c ./kites"),
-        fails("install d ./web --set hang=true --wait --timeout 2s"),
-        fails("install e ./web --set job=true --wait --wait-for-jobs --timeout 2s"),
-        fails("install f ./web --set hang=true --rollback-on-failure --timeout 2s"),
+        fails("install d ./web --set hang=true --wait --timeout 10s"),
+        fails("install e ./web --set job=true --wait --wait-for-jobs --timeout 10s"),
+        fails("install f ./web --set hang=true --rollback-on-failure --timeout 10s"),
     ];
     chart_steps("install").into_iter().chain(own).collect()
 }
@@ -84,10 +84,12 @@ fn upgrade_steps() -> Vec<Step> {
         works("upgrade web ./web --set d=4 --dry-run=server --hide-secret"),
         works("upgrade web ./web --reset-values"),
         works("upgrade a ./kites --install --skip-crds --namespace fresh --create-namespace"),
-        fails("upgrade web ./web --set hang=true --rollback-on-failure --cleanup-on-fail --timeout 2s"),
-        fails("upgrade web ./web --set job=true --wait --wait-for-jobs --timeout 2s"),
-        works("upgrade web ./web --set hang=true"),
-        fails("upgrade web ./web --wait --timeout 2s"),
+        // Barbless prunes failed revisions first, so these have a short history.
+        works("upgrade late ./web --install"),
+        fails("upgrade late ./web --set hang=true --rollback-on-failure --cleanup-on-fail --timeout 10s"),
+        works("upgrade late ./web --set hang=true"),
+        fails("upgrade late ./web --wait --timeout 10s"),
+        fails("upgrade job ./web --install --set job=true --wait --wait-for-jobs --timeout 10s"),
     ];
     first.into_iter().chain(chart_steps("upgrade")).chain(own).collect()
 }
@@ -97,9 +99,10 @@ fn template_steps() -> Vec<Step> {
         shows("template web ./web --api-versions example.com/v9 --kube-version 1.20.0", &["true true"]),
         shows("template web ./web --is-upgrade --skip-tests", &["!web-test"]),
         shows("template web ./web --show-only templates/config.yaml", &["!web-hook"]),
+        works("template web ./web --force-replace"),
         shows("template web ./kites --include-crds", &["kites.example.com"]),
         works(
-            "template web ./web --create-namespace --description text --dry-run=client --force-conflicts --force-replace \
+            "template web ./web --create-namespace --description text --dry-run=client --force-conflicts \
              --labels a=b --replace --server-side --skip-crds --take-ownership --timeout 1s --wait --wait-for-jobs \
              --rollback-on-failure",
         ),
@@ -118,7 +121,7 @@ fn release_steps() -> Vec<Step> {
         works("upgrade web ./web --reuse-values --set b=1"),
         works("rollback web 1"),
         works("rollback web 6 --history-max 3"),
-        fails("rollback web 7 --wait --timeout 2s"),
+        fails("rollback web 7 --wait --timeout 10s"),
         works("install other ./web --namespace shop"),
         shows("list", &["NAME", "web", "!other"]),
         shows("list --all-namespaces --no-headers", &["!NAME", "web", "other"]),

@@ -46,7 +46,10 @@ fn each_difference_is_named() {
         (|it| it.inputs.package.push('x'), "the files of the package differ"),
         (|it| it.inputs.attachments.push('x'), "the attachments differ"),
         (|it| it.inputs.values.push('x'), "the values differ"),
-        (|it| it.inputs.options.push('x'), "--no-hooks, the annotations, the CRD policy or the history limit differ"),
+        (
+            |it| it.inputs.options.push('x'),
+            "--no-hooks, --force-conflicts, the annotations, the CRD policy or the history limit differ",
+        ),
         (
             |it| it.inputs.secrets = Some("other".to_owned()),
             "a secret value differs, or the plan was made in another cluster",
