@@ -87,15 +87,21 @@ impl MalformedApplication {
 }
 
 impl Cluster {
-    /// Applies the definitions of the custom resources and waits until they are established.
+    /// Applies the definitions of the custom resources and waits until they are established and discovery lists them.
     ///
     /// # Errors
     /// If the API server refuses, does not answer, or does not establish them within a minute. With the reason `ForeignCRD`,
     /// before any write, if another product owns one of them.
     pub async fn establish_crds(&self) -> Result<(), Error> {
         let work = async {
-            for definition in self.installable_crds().await? {
-                self.establish(&definition).await?;
+            let definitions = self.installable_crds().await?;
+            for definition in &definitions {
+                self.establish(definition).await?;
+            }
+            self.forget_kinds();
+            for definition in &definitions {
+                let kind = definition["spec"]["names"]["kind"].as_str().unwrap_or_default();
+                self.resolve_new(&crate::crd::gvk(kind)).await?;
             }
             Ok(())
         };

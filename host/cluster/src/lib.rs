@@ -221,6 +221,20 @@ impl Cluster {
         self.inner.discovery.resolve(self, gvk).await
     }
 
+    /// Looks up a kind whose CRD may have been established a moment ago. Discovery can list it some seconds later.
+    pub(crate) async fn resolve_new(&self, gvk: &Gvk) -> Result<Resource, Error> {
+        let until = tokio::time::Instant::now() + limits::SERVED_WAIT;
+        loop {
+            match self.resolve(gvk).await {
+                Err(Error::KindNotServed { .. }) if tokio::time::Instant::now() < until => {
+                    // A miss is cached for this long.
+                    tokio::time::sleep(limits::DISCOVERY_MISS).await;
+                }
+                resolved => return resolved,
+            }
+        }
+    }
+
     /// All kinds of the API version of `gvk`; none if that is not served.
     ///
     /// # Errors

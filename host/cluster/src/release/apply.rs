@@ -15,7 +15,7 @@ use super::precondition::{only_over, uid};
 use super::{Ended, Progress, ReleaseError, Run, with_creator};
 use crate::discovery::Resource;
 use crate::error::{Error, FieldConflict};
-use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES, SERVED_WAIT, SIGHT};
+use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES, SIGHT};
 use crate::record::helm_managers;
 use crate::request::{Target, metadata};
 
@@ -328,16 +328,7 @@ impl Run<'_> {
 
     /// What the cluster serves for an object whose definition may have been established a moment ago.
     pub(super) async fn served(&self, target: &ObjectRef) -> Result<Resource, ReleaseError> {
-        let until = tokio::time::Instant::now() + SERVED_WAIT;
-        loop {
-            match self.cluster.resolve(&target.gvk).await {
-                Err(Error::KindNotServed { .. }) if tokio::time::Instant::now() < until => {
-                    // As long as a miss is believed; asking sooner would get the same answer.
-                    tokio::time::sleep(crate::limits::DISCOVERY_MISS).await;
-                }
-                resolved => return Ok(resolved?),
-            }
-        }
+        Ok(self.cluster.resolve_new(&target.gvk).await?)
     }
 }
 
