@@ -1,5 +1,6 @@
 //! Adds permissions to a manifest, keeping its comments and layout.
 
+use std::io::ErrorKind;
 use std::path::Path;
 
 use barbless_domain::grant::Permission;
@@ -9,7 +10,7 @@ use barbless_domain::package::document::Document;
 use barbless_domain::reason::Code;
 use barbless_engine::bundle;
 use barbless_engine::report::Report;
-use serde_json::json;
+use serde_json::{Value, json};
 
 const NEW_MANIFEST: &str = "# Name, version and values are those of the Helm chart.\n";
 
@@ -34,14 +35,24 @@ pub(crate) fn add(folder: &Path, declared: &[Permission], missing: &[Permission]
     let source = bundle::platform::read_package(folder)?;
     let file = source.manifest_file().unwrap_or(MANIFEST);
     let path = folder.join(file);
-    let text = source.get(file).map_or(Some(NEW_MANIFEST), |bytes| str::from_utf8(bytes).ok());
-    let edited = text.and_then(|text| edited(text, declared, missing));
+    let text = match std::fs::read(&path) {
+        Ok(bytes) => String::from_utf8(bytes).ok(),
+        Err(error) if error.kind() == ErrorKind::NotFound => Some(new_manifest(source.get(file))),
+        Err(error) => return Err(failed(&path, &error.to_string())),
+    };
+    let edited = text.and_then(|text| edited(&text, declared, missing));
     let edited = edited.ok_or_else(|| failed(&path, "only UTF-8 YAML in block style can be edited"))?;
     // A write that fails halfway must not truncate the manifest.
     let temporary = folder.join(format!(".{file}.new"));
     std::fs::write(&temporary, edited)
         .and_then(|()| std::fs::rename(&temporary, &path))
         .map_err(|error| failed(&path, &error.to_string()))
+}
+
+/// `implied` is the JSON that stands in for the manifest of a module.
+fn new_manifest(implied: Option<&[u8]>) -> String {
+    let implied = implied.and_then(|it| serde_json::from_slice::<Value>(it).ok());
+    implied.map_or_else(|| NEW_MANIFEST.to_owned(), |it| format!("name: {}\n", it["name"]))
 }
 
 /// The text with the permissions added, or nothing if the edit would change anything else.
@@ -75,6 +86,21 @@ fn edited(text: &str, declared: &[Permission], missing: &[Permission]) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_part_of_a_platform_without_a_manifest_gets_one_with_its_name() {
+        let platform = tempfile::tempdir().unwrap();
+        let permission = json!({"apiGroups": [""], "kinds": ["Secret"], "verbs": ["watch"]});
+        let missing = [serde_json::from_value(permission.clone()).unwrap()];
+        for (folder, name) in [("modules/010-kiosk", "kiosk"), ("global-hooks", "global")] {
+            let folder = platform.path().join(folder);
+            std::fs::create_dir_all(&folder).unwrap();
+            std::fs::write(folder.join("values.yaml"), "{}").unwrap();
+            add(&folder, &[], &missing).unwrap();
+            let text = std::fs::read_to_string(folder.join("module.yaml")).unwrap();
+            assert_eq!(Document::parse("", &text).unwrap().value, json!({"name": name, "permissions": [permission]}));
+        }
+    }
 
     #[test]
     fn permissions_are_added_and_the_rest_of_the_file_stays() {
