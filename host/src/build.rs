@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 mod cargo;
 mod component;
+mod descendants;
 mod error;
 mod lines;
 mod manifest;

@@ -8,6 +8,9 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rustix::process::Pid;
+
+use super::descendants;
 use super::target::Target;
 use super::{BuildError, Toolchain};
 
@@ -128,7 +131,7 @@ impl Run<'_> {
     }
 }
 
-/// Waits for the end; `None` if the time was over and the child was killed.
+/// Waits for the end; `None` if the time was over and the child was killed with its descendants.
 pub(super) fn wait(child: &mut Child, timeout: Duration) -> std::io::Result<Option<ExitStatus>> {
     let begun = Instant::now();
     loop {
@@ -136,6 +139,7 @@ pub(super) fn wait(child: &mut Child, timeout: Duration) -> std::io::Result<Opti
             return Ok(Some(status));
         }
         if begun.elapsed() > timeout {
+            descendants::kill(Pid::from_child(child));
             child.kill()?;
             child.wait()?;
             return Ok(None);

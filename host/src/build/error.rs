@@ -162,6 +162,9 @@ impl BuildError {
                  environment"
             }
             Self::TimedOut { .. } => "build it once manually, or allow more time",
+            Self::Program { problem: ProgramProblem::TimedOut, .. } => {
+                "the limit is 20 minutes; run the command again, which continues from the compiler's cache"
+            }
             Self::NoPackageName { .. } => "each folder in hooks/ with a Cargo.toml is built: give it `[package] name`",
             Self::Compile { .. } => "start with the first compiler error",
             Self::Program { problem: ProgramProblem::ToolMissing(install), .. } => install,
