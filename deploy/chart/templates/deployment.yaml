@@ -59,9 +59,16 @@ spec:
       # preStop, 20 s for applications to finish their writes, then open requests and the last spans.
       terminationGracePeriodSeconds: 45
       {{- $security := .Values.podSecurityContext | default dict | deepCopy }}
-      {{- if and $isPersistent $security.runAsGroup }}
-      {{- /* A recursive change would make the folder group-writable, and the operator would refuse its cache. */}}
-      {{- $security = merge $security (dict "fsGroup" $security.runAsGroup "fsGroupChangePolicy" "OnRootMismatch") }}
+      {{- if and (.Capabilities.APIVersions.Has "security.openshift.io/v1") (eq (toString $security.runAsUser) "65532") }}
+      {{- /* OpenShift assigns the user and the groups, and refuses those of the image. */}}
+      {{- $security = omit $security "runAsUser" "runAsGroup" }}
+      {{- end }}
+      {{- if $isPersistent }}
+      {{- /* After a recursive change of permissions, the operator compiles every component again. */}}
+      {{- $security = merge $security (dict "fsGroupChangePolicy" "OnRootMismatch") }}
+      {{- with $security.runAsGroup }}
+      {{- $security = merge $security (dict "fsGroup" .) }}
+      {{- end }}
       {{- end }}
       securityContext: {{ toJson $security }}
       {{- range $key, $value := pick .Values "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
@@ -142,7 +149,13 @@ spec:
             preStop:
               sleep: {seconds: 5}
           terminationMessagePolicy: FallbackToLogsOnError
-          resources: {{ toJson .Values.resources }}
+          {{- $resources := .Values.resources | default dict | deepCopy }}
+          {{- if not (dig "limits" "ephemeral-storage" "" $resources) }}
+          {{- /* GKE Autopilot evicts a Pod that uses more than it has requested. */}}
+          {{- $storage := ternary "1Gi" .Values.dataSizeLimit $isPersistent }}
+          {{- $resources = merge $resources (dict "requests" (dict "ephemeral-storage" $storage)) }}
+          {{- end }}
+          resources: {{ toJson $resources }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -90,6 +90,27 @@ fn shards_and_persistence_reach_the_program() {
 }
 
 #[test]
+fn the_pod_requests_its_storage_and_leaves_its_user_to_openshift() {
+    let pod = |flags: &str| -> Value {
+        let line = format!("template r deploy/chart -s templates/deployment.yaml --set image.repository=r {flags}");
+        let output = crate::support::barbless(&Vec::from_iter(line.split_whitespace()));
+        assert!(output.status.success(), "{}", crate::support::text(&output.stderr));
+        serde_saphyr::from_slice::<Value>(&output.stdout).unwrap()["spec"]["template"]["spec"].take()
+    };
+    let storage = |flags| pod(flags)["containers"][0]["resources"]["requests"]["ephemeral-storage"].take();
+    assert_eq!(storage(""), "8Gi");
+    assert_eq!(storage("--set persistence.enabled=true"), "1Gi");
+    assert_eq!(storage("--set resources.requests.ephemeral-storage=2Gi"), "2Gi");
+    assert_eq!(storage("--set resources.limits.ephemeral-storage=2Gi"), Value::Null);
+
+    let openshift = "--api-versions security.openshift.io/v1 --set persistence.enabled=true";
+    let expected = json!({"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}, "fsGroupChangePolicy": "OnRootMismatch"});
+    assert_eq!(pod(openshift)["securityContext"], expected);
+    assert_eq!(pod(&format!("{openshift} --set podSecurityContext.runAsUser=7"))["securityContext"]["runAsUser"], 7);
+    assert_eq!(pod("")["securityContext"]["runAsUser"], 65532);
+}
+
+#[test]
 fn the_ports_and_the_host_network_reach_the_pods_and_the_network_policy() {
     let custom = json!({"hostNetwork": true, "webhook": {"port": 10260}, "metricsPort": 10261});
     for (values, ports) in [(json!({}), [10250, 8080]), (custom, [10260, 10261])] {

@@ -190,6 +190,14 @@ fn key(folder: &Path) -> io::Result<[u8; KEY_BYTES]> {
     for _ in 0..3 {
         match read_key(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            // The kubelet gives the group access to each file of a volume. The entries of the old key are compiled again.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                tracing::warn!(%error, "replacing the key of the cache of compiled components");
+                match std::fs::remove_file(&path) {
+                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                    _ => {}
+                }
+            }
             other => return other,
         }
         let mut key = [0; KEY_BYTES];

@@ -157,16 +157,17 @@ fn sha256(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn a_folder_that_others_can_read_is_closed_and_an_open_key_is_refused() {
+fn a_folder_that_others_can_read_is_closed_and_an_open_key_is_replaced() {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::set_permissions(folder.path(), std::fs::Permissions::from_mode(0o755)).expect("it can be opened");
     let _first = sandbox(Compiler::InProcess, limits(), Some(folder.path()));
     assert_eq!(std::fs::metadata(folder.path()).expect("it is there").permissions().mode() & 0o777, 0o700);
     let key = folder.path().join("key");
     std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o644)).expect("it can be opened");
-    let config = Config { pooling: false, cache: Some(folder.path().to_owned()), ..config(Compiler::InProcess) };
-    let error = Sandbox::new(config).map(|_| ()).expect_err("the key is open");
-    assert_eq!(error.reason(), "SandboxCache");
+    let exposed = std::fs::read(&key).expect("it is there");
+    let _second = sandbox(Compiler::InProcess, limits(), Some(folder.path()));
+    assert_ne!(std::fs::read(&key).expect("it is there"), exposed);
+    assert_eq!(std::fs::metadata(&key).expect("it is there").permissions().mode() & 0o777, 0o600);
 }
 
 #[test]
