@@ -7,6 +7,7 @@
 
 pub(crate) mod check;
 mod place;
+mod two_variables;
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -112,6 +113,7 @@ impl Expression {
             .map_err(|_| "ERROR: <input>:1:1: internal error while parsing the expression".to_owned())?
             .map_err(|errors| syntax(source, &errors))?;
         index_optionally(&mut tree);
+        two_variables::expand(&mut tree);
         Ok(Self { free: free_names(&tree), tree, source: source.to_owned() })
     }
 
@@ -148,7 +150,10 @@ impl Expression {
             for variable in variables.iter().filter(|variable| self.uses(variable.name)) {
                 context.add_variable_from_value(variable.name, bind(variable.value));
             }
-            CelValue::resolve(&self.tree, &context)
+            two_variables::add_functions(&mut context);
+            let mut tree = self.tree.clone();
+            two_variables::lower(&mut tree);
+            CelValue::resolve(&tree, &context)
         }));
         match outcome {
             Ok(Ok(CelValue::Bool(flag))) => Ok(Given::Bool(flag)),
@@ -252,13 +257,17 @@ fn inline(node: &IdedExpr, variables: &HashMap<&str, &IdedExpr>, left: &mut usiz
 
 /// Makes `a.?b` the same as `a[?'b']`, which the evaluator also does right when there is no `b`.
 fn index_optionally(expression: &mut IdedExpr) {
-    let below: Vec<&mut IdedExpr> = match &mut expression.expr {
-        Expr::Call(call) => {
-            if call.func_name == operators::OPT_SELECT {
-                operators::OPT_INDEX.clone_into(&mut call.func_name);
-            }
-            call.target.as_deref_mut().into_iter().chain(&mut call.args).collect()
-        }
+    if let Expr::Call(call) = &mut expression.expr
+        && call.func_name == operators::OPT_SELECT
+    {
+        operators::OPT_INDEX.clone_into(&mut call.func_name);
+    }
+    children_mut(expression).into_iter().for_each(index_optionally);
+}
+
+fn children_mut(expression: &mut IdedExpr) -> Vec<&mut IdedExpr> {
+    match &mut expression.expr {
+        Expr::Call(call) => call.target.as_deref_mut().into_iter().chain(&mut call.args).collect(),
         Expr::List(list) => list.elements.iter_mut().collect(),
         Expr::Select(select) => vec![&mut *select.operand],
         Expr::Map(map) => map.entries.iter_mut().flat_map(|entry| parts_mut(&mut entry.expr)).collect(),
@@ -274,8 +283,7 @@ fn index_optionally(expression: &mut IdedExpr) {
             ]
         }
         Expr::Ident(_) | Expr::Literal(_) | Expr::Unspecified => Vec::new(),
-    };
-    below.into_iter().for_each(index_optionally);
+    }
 }
 
 fn parts_mut(entry: &mut EntryExpr) -> Vec<&mut IdedExpr> {

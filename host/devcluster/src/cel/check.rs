@@ -407,6 +407,7 @@ fn overload<'s>(function: &str, method: bool, all: &[&Type<'s>]) -> Overload<'s>
         "_&&_" | "_||_" => when(first.is(&[Bool]) && second.is(&[Bool]), Bool),
         "!_" => when(first.is(&[Bool]), Bool),
         "@not_strictly_false" => Overload::Gives(Bool),
+        super::two_variables::MERGE => when(second.is(&[map()]), map()),
         "-_" => when(first.is(&[Int, Double]), first),
         "_==_" | "_!=_" => when(first.fits(&second), Bool),
         "_<_" | "_<=_" | "_>_" | "_>=_" => {

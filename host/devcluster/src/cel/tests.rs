@@ -14,6 +14,32 @@ fn given(source: &str, schema: &Value, value: &Value) -> Result<Given, Failure> 
 }
 
 #[test]
+fn macros_with_two_variables_bind_the_index_or_key_and_the_value() {
+    let value = json!({"list": ["p", "q"], "map": {"a": 1, "b": 2}});
+    let schema = json!({"type": "object", "properties": {
+        "list": {"type": "array", "items": {"type": "string"}},
+        "map": {"type": "object", "additionalProperties": {"type": "integer"}},
+    }});
+    let names = [("self", super::check::of_schema(&schema, "selfType", false))].into();
+    for source in [
+        "self.list.all(i, v, self.list[i] == v) && !self.map.all(k, v, v == 1)",
+        "self.map.exists(k, v, k == 'b' && v == 2) && !self.list.exists(i, v, i == 2)",
+        "self.map.existsOne(k, v, v > 1) && !self.map.exists_one(k, v, v > 0)",
+        "self.list.transformList(i, v, v + string(i)) == ['p0', 'q1']",
+        "self.list.transformList(i, v, i > 0, v) == ['q']",
+        "self.map.transformMap(k, v, k != 'a', v * 2) == {'b': 4}",
+        "self.list.transformMapEntry(i, v, {v: i}) == {'p': 0, 'q': 1}",
+        "self.list.all(i, v, self.map.exists(k, n, n == i + 1 && v != k))",
+    ] {
+        assert_eq!(given(source, &schema, &value), Ok(Given::Bool(true)), "{source}");
+        let errors = on_deep_stack(|| super::check::check(&Expression::parse(source).unwrap(), &names).1);
+        assert_eq!(errors, Some(Vec::new()), "{source}");
+    }
+    let repeated = given("self.list.transformMapEntry(i, v, {'a': v}).size() == 1", &schema, &value);
+    assert!(matches!(repeated, Err(Failure::Error(why)) if why.contains("already exists")));
+}
+
+#[test]
 fn values_are_what_their_schema_says() {
     let text = json!({"type": "string"});
     let schema = json!({"type": "object", "properties": {
