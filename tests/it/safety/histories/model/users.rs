@@ -24,7 +24,15 @@ const SUITE: Suite = Suite {
     default_count: 4,
     rare_seeds: &[],
     threads_per_core: 2,
-    required_coverage: &["command killed", "operator killed", "rollback that prunes revisions", "delete hook"],
+    required_coverage: &[
+        "command killed",
+        "operator killed",
+        "rollback that prunes revisions",
+        "delete hook",
+        "object imported",
+        "adopted values replaced",
+        "failed install removed",
+    ],
     required_features: features::USER_HISTORIES,
 };
 

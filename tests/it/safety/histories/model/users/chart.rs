@@ -14,6 +14,8 @@ pub(super) const NEIGHBOUR: &str = "billing";
 pub(super) const SOURCE: &str = "source";
 /// A ConfigMap outside the release, which `wait-for-object` waits for.
 pub(super) const AWAITED: &str = "awaited";
+/// A ConfigMap that kubectl creates and the release takes.
+pub(super) const IMPORTED: &str = "imported";
 /// A ConfigMap of the release that Helm can take.
 pub(super) const SHARED: &str = "shared";
 /// A ConfigMap outside the release. Once `lookup` finds it, the chart drops the ConfigMap `extra`.
@@ -101,6 +103,7 @@ data:
   dsn: {{ .Values.dsn | quote }}
   region: {{ .Values.region | quote }}
   realm: {{ (.Values.account).realm | default "none" | quote }}
+  legacy: {{ .Values.legacy | default "none" | quote }}
   note: rendered
 ---
 apiVersion: v1
@@ -154,8 +157,15 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: migration
-  annotations: {helm.sh/hook: pre-upgrade, devcluster.barbless.dev/run: fail}
+  annotations: {helm.sh/hook: 'post-install,pre-upgrade', devcluster.barbless.dev/run: fail}
 spec: {restartPolicy: Never, containers: [{name: main, image: example.com/migration}]}
+{{- end }}
+{{- if .Values.imports }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: imported}
+data: {user: app}
 {{- end }}
 {{- if .Values.shared }}
 ---
@@ -315,7 +325,7 @@ pub(super) struct Desired {
     pub(super) mode_script: Option<ModeScript>,
     pub(super) has_delete_hook: bool,
     pub(super) has_revision_hooks: bool,
-    /// Whether the chart has a `pre-upgrade` hook that fails.
+    /// Whether the chart has a `post-install` and `pre-upgrade` hook that fails.
     pub(super) fails: bool,
     /// Whether a patch and [`EDIT_SCRIPT`] are attached.
     pub(super) has_patch: bool,
@@ -331,6 +341,10 @@ pub(super) struct Desired {
     /// Whether the values break the schema, and its validation is off.
     pub(super) skips_validation: bool,
     pub(super) omits_shared: bool,
+    /// Whether the chart renders [`IMPORTED`].
+    pub(super) has_import: bool,
+    /// Whether it has the value that only the release before an adoption is given.
+    pub(super) has_legacy_value: bool,
     /// Whether the ConfigMap [`SWITCH`] exists.
     pub(super) has_switch: bool,
     /// Whether the operator's configuration requires a mirror for the image of the StatefulSet.
@@ -366,6 +380,10 @@ impl Desired {
         let mut values = json!({"word": format!("word-{}", self.word), "apiKey": self.api_key(), "shared": !self.omits_shared, "tier": tier});
         values["chosen"] = self.chosen().into();
         values["fails"] = self.fails.into();
+        values["imports"] = self.has_import.into();
+        if self.has_legacy_value {
+            values["legacy"] = "kept".into();
+        }
         if self.mode_script.is_some() {
             values["account"] = json!({"owner": "sales"});
         }
@@ -460,6 +478,7 @@ impl Desired {
             "dsn": if self.has(Extension::ValuesFromObject) { self.source_data()["dsn"].clone() } else { "none".into() },
             "region": if self.has_settings_from { "north" } else { "none" },
             "realm": if self.version == 2 { "main" } else { "none" },
+            "legacy": if self.has_legacy_value { "kept" } else { "none" },
             "note": if self.has_edited_note { "edited" } else { "rendered" },
             "reviewed": self.has_patch.then_some("text"),
             "edited": self.has_patch.then_some("imported"),
@@ -492,6 +511,7 @@ impl Desired {
         objects.extend(self.is_scaled.then(|| ("state-db-1", json!({"size": size}))));
         objects.extend(self.has(Extension::WebhookCertificate).then_some(("certificate", generated)));
         objects.extend((!self.omits_shared).then(|| (SHARED, json!({"user": "app"}))));
+        objects.extend(self.has_import.then(|| (IMPORTED, json!({"user": "app"}))));
         objects.extend((!self.has_switch).then(|| ("extra", json!({}))));
         objects.extend((self.mode_script == Some(ModeScript::SetsMode)).then(|| (STAMP, json!({"mode": "debug"}))));
         let announced = json!({"word": self.values()["word"], "chosen": self.chosen()});

@@ -1,5 +1,6 @@
 //! Plays one history, from the installation to the removal. The child modules have the steps that take more than one change.
 
+mod adoption;
 mod changes;
 mod interference;
 mod removal;
@@ -70,6 +71,9 @@ impl<'a> History<'a> {
 
     async fn take_all(&mut self, seed: u64, begins_in_git: bool) -> Result<(), Violation> {
         Box::pin(self.prepare()).await?;
+        if !seed.is_multiple_of(2) {
+            Box::pin(self.fail_installation()).await?;
+        }
         Box::pin(self.install(begins_in_git)).await?;
         for step in steps::draw(&mut self.rng, seed) {
             self.env.log.lines.push(format!("{step:?}, applied by {:?}", self.owner));
@@ -164,6 +168,7 @@ impl<'a> History<'a> {
             Step::RunAction => return Box::pin(self.run_action()).await,
             Step::FailRevision => return Box::pin(self.fail_revision()).await,
             Step::AtomicFailure => return Box::pin(self.fail_atomically()).await,
+            Step::Import => return Box::pin(self.import()).await,
             Step::Repeat => return Box::pin(self.repeat_upgrade()).await,
             Step::ForceConflict => return Box::pin(self.force_conflict()).await,
             Step::EditObject => return Box::pin(self.edit_object()).await,
@@ -198,14 +203,6 @@ impl<'a> History<'a> {
     fn next(&mut self) -> Desired {
         self.changes += 1;
         Desired { word: self.changes, ..self.desired.clone() }
-    }
-
-    async fn take_over(&mut self) -> Result<(), Violation> {
-        self.env.start_operator().await;
-        self.owner = Owner::Operator;
-        self.rollback_target = None;
-        let plan = self.env.succeed(self.apply_command("upgrade", &self.desired, "--yes --take-ownership")).await?;
-        self.settle(&[self.desired.objects()], Some(&plan)).await
     }
 }
 

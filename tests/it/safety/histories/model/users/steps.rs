@@ -52,6 +52,8 @@ pub(super) enum Step {
     Repeat,
     /// Another manager takes a field, and an upgrade takes it back with `--force-conflicts`.
     ForceConflict,
+    /// Takes an object from kubectl: with `--take-ownership`, or by its marks if there is an operator.
+    Import,
     /// Attaches a hook that deletes an object before an uninstall.
     DeleteHook,
     /// Confirms the prompt of `approve` after a tenant has replaced the patch that it showed.
@@ -71,7 +73,7 @@ pub(super) enum Step {
     /// A tenant creates and deletes an Application with the name of a release that has no operator.
     TenantApplication,
     Restart,
-    /// Hands the release to the operator.
+    /// Hands the release to the operator with its values, and then replaces them.
     TakeOver,
 }
 
@@ -118,7 +120,7 @@ const SEQUENCES: &[&[Step]] = {
         &[LateChange],
         &[StalePrompt, Repeat],
         &[StalePlan, AtomicFailure],
-        &[StaleUninstall],
+        &[StaleUninstall, Import],
         &[StaleApproval, UiRollback],
         &[DeleteHook],
         &[HelmTakesObject],

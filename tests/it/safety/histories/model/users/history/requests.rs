@@ -1,13 +1,13 @@
-//! The upgrades that ask for more than a change: a repetition, forced conflicts, and a rollback on failure.
+//! The commands that ask for more than a change: a repetition, forced conflicts, and a rollback on failure.
 
 use serde_json::json;
 
-use super::super::super::cluster::path_of;
+use super::super::super::cluster::{Snapshot, path_of};
 use super::super::super::runner::Violation;
-use super::super::chart::{ANNOUNCED, Desired};
+use super::super::chart::{ANNOUNCED, CRD, DELETE_HOOK, Desired, Objects};
 use super::super::environment::{config_map, expect_failure};
 use super::super::steps::Owner;
-use super::{History, difference};
+use super::{History, difference, is_state_claim};
 
 impl History<'_> {
     pub(super) async fn repeat_upgrade(&mut self) -> Result<(), Violation> {
@@ -35,6 +35,25 @@ impl History<'_> {
         self.desired = next;
         self.rollback_target = None;
         Ok(())
+    }
+
+    /// A first installation fails after its objects are applied, and is uninstalled.
+    pub(super) async fn fail_installation(&mut self) -> Result<(), Violation> {
+        self.env.log.lines.push(format!("Failed install, applied by {:?}", self.owner));
+        let failing = Desired { fails: true, ..self.desired.clone() };
+        let finished = self.env.run(self.apply_command("install", &failing, "--yes --rollback-on-failure")).await;
+        expect_failure(&finished)?;
+        if !finished.stderr.contains("the release was uninstalled") {
+            return Err(Violation::new("progress", format!("nothing was uninstalled:\n{}", finished.output())));
+        }
+        let installed = failing.objects();
+        let mut kept = installed.clone();
+        kept.retain(|name, _| is_state_claim(name) || name == CRD);
+        let is_gone = |now: &Snapshot| installed.keys().all(|it| now.objects.contains_key(it) == kept.contains_key(it));
+        self.env.wait_for("the removal of the objects", is_gone).await?;
+        self.env.log.coverage.push("failed install removed");
+        let of_hook = Objects::from([(DELETE_HOOK.to_owned(), json!({}))]);
+        self.env.check_writes(&[installed, of_hook, kept], Some(&finished.stdout))
     }
 
     pub(super) async fn fail_atomically(&mut self) -> Result<(), Violation> {
