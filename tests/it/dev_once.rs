@@ -72,3 +72,10 @@ fn a_crd_that_cannot_be_applied_ends_the_run_of_a_platform() {
     assert_eq!(summary["error"]["code"], "ClusterScopeNotGranted", "{summary}");
     assert_eq!(summary["error"]["place"], "shop", "{summary}");
 }
+
+#[test]
+fn a_switch_for_no_module_is_a_warning() {
+    let platform = folder(&[("modules/values.yaml", "kioskEnabled: true"), ("modules/d8-kiosk/values.yaml", "")]);
+    let (_, stderr) = run_once(&platform, 0);
+    assert!(stderr.contains("kioskEnabled in") && stderr.contains("did you mean d8KioskEnabled?"), "{stderr}");
+}

@@ -37,7 +37,12 @@ pub fn read(dir: &Path, bundle: &str, edition: Option<&str>) -> Result<Folder, R
     files.switches = switches.clone();
     let checked = |folder: Folder| folder.check_bundle(bundle, &switches).map(|()| folder).map_err(|it| vec![it]);
     match Folder::load(files, bundle, edition).and_then(checked) {
-        Ok(folder) if problems.is_empty() => Ok(folder),
+        Ok(folder) if problems.is_empty() => {
+            for warning in folder.unmatched_switches(bundle, &switches) {
+                tracing::warn!("{warning}");
+            }
+            Ok(folder)
+        }
         loaded => {
             let on_disk = |problem: Problem| Problem { file: dir.join(&problem.file).display().to_string(), ..problem };
             problems.extend(loaded.err().into_iter().flatten().map(on_disk));

@@ -46,6 +46,27 @@ impl Folder {
             .hint(format!("{guess}correct --bundle, or define the bundle by creating {file}")))
     }
 
+    /// Internal. A warning for each switch that enables a module which the folder does not have. It is no error, because
+    /// editions share these files, and a module can come from a repository.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unmatched_switches(&self, bundle: &str, files: &PackageSource) -> Vec<String> {
+        let keys = Vec::from_iter(self.modules.iter().map(|(module, _)| values_key(&module.name)));
+        let keys = Vec::from_iter(keys.iter().map(String::as_str));
+        let enabled = switches(files, bundle, &mut Vec::new()).into_iter().filter(|(_, is_enabled)| *is_enabled);
+        let unmatched = enabled.map(|(key, _)| key).filter(|key| !keys.contains(&key.as_str()));
+        let warnings = unmatched.map(|key| {
+            // A prefix of the folder, such as `d8-`, is part of the name.
+            let has_prefix = |it: &&str| it.to_lowercase().ends_with(&key.to_lowercase());
+            let remedy = match keys.iter().copied().find(has_prefix).or_else(|| nearest(&key, &keys)) {
+                Some(similar) => format!("did you mean {similar}Enabled?"),
+                None => "unless that module comes from a repository, correct or remove the key".to_owned(),
+            };
+            format!("{key}Enabled in {MODULES}/values*.yaml matches no module in {MODULES}/; {remedy}")
+        });
+        warnings.collect()
+    }
+
     /// The modules that are off only because a file or flag may be missing, each with what is missing. `files` are the
     /// [`switch_files`] of all bundles.
     #[must_use]

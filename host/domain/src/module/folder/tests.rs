@@ -17,6 +17,28 @@ fn files(written: &[(&str, &str)]) -> Files {
 }
 
 #[test]
+fn a_switch_that_enables_no_module_is_reported() {
+    let switches = "kioskEnabled: true\ndnssEnabled: true\ndnsEnabled: true\nmeshEnabled: true\noffEnabled: false";
+    let files = files(&[
+        ("modules/values.yaml", switches),
+        ("modules/values-minimal.yaml", "otherBundleEnabled: true"),
+        ("modules/d8-kiosk/values.yaml", ""),
+        ("modules/010-dns/package.yaml", PACKAGE),
+    ]);
+    let switches = files.switches.clone();
+    let warnings = Folder::load(files, "Default", None).unwrap().unmatched_switches("Default", &switches);
+    let place = "in modules/values*.yaml matches no module in modules/";
+    assert_eq!(
+        warnings,
+        [
+            format!("dnssEnabled {place}; did you mean dnsEnabled?"),
+            format!("kioskEnabled {place}; did you mean d8KioskEnabled?"),
+            format!("meshEnabled {place}; unless that module comes from a repository, correct or remove the key"),
+        ]
+    );
+}
+
+#[test]
 fn a_prefix_is_the_weight_only_without_a_manifest_and_every_source_loads_again() {
     let full = "name: mesh\nweight: 7\ncritical: true\nstage: Preview\ndescription: Routes.\nnamespace: d8-mesh\n\
                 subsystems: [network]\ntags: [a]\ndisable: {confirmation: true, message: Sure?}\n\
