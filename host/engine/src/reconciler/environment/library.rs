@@ -13,7 +13,7 @@ use self::loading::Loading;
 use crate::process::blocking;
 use crate::report::failure_of;
 
-mod loading;
+pub(crate) mod loading;
 
 /// A package's digest and the limits that it was loaded with: other limits may refuse it.
 type Key = (String, LimitOverrides);

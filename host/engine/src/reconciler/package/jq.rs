@@ -20,6 +20,7 @@ use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::Packages;
+use crate::reconciler::environment::library::loading::log_if_slow;
 use crate::report::failure_of;
 
 /// Pause after the evaluator could not be loaded, in milliseconds.
@@ -137,7 +138,8 @@ pub(crate) async fn compiled(sandbox: &Sandbox, turns: &Arc<Semaphore>, program:
         let _turn = turn;
         runtime.block_on(sandbox.jq(&program))
     });
-    reading.await.map_err(|error| unavailable(&error.to_string()))?
+    // The first program of a process compiles the evaluator, unless that is cached.
+    log_if_slow("jq", reading).await.map_err(|error| unavailable(&error.to_string()))?
 }
 
 impl Jq for JqPatches<'_> {

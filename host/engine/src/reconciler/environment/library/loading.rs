@@ -38,17 +38,24 @@ impl Loading {
     pub(super) async fn report<T>(&self, name: &str, bytes: usize, load: impl Future<Output = T>) -> T {
         locked(&self.0).push(name.to_owned());
         let _entry = Entry(self, name);
-        let (mut load, begun, mut wait) = (Box::pin(load), Instant::now(), FIRST_REPORT);
-        loop {
-            if let Ok(output) = timeout(wait, &mut load).await {
-                return output;
-            }
-            if bytes >= REPORTED_BYTES {
-                let (size, seconds) = (bytes >> 20, begun.elapsed().as_secs());
-                tracing::info!(target: "barbless::progress", "compiling {name} ({size} MiB): {seconds} s so far");
-            }
-            wait = REPORT_INTERVAL;
+        if bytes < REPORTED_BYTES {
+            return Box::pin(load).await;
         }
+        log_if_slow(&format!("{name} ({} MiB)", bytes >> 20), load).await
+    }
+}
+
+/// Awaits work that may have to compile a component, and logs its progress if it is slow.
+pub(crate) async fn log_if_slow<T>(component: &str, work: impl Future<Output = T>) -> T {
+    let mut work = Box::pin(work);
+    let begun = Instant::now();
+    let mut wait = FIRST_REPORT;
+    loop {
+        if let Ok(output) = timeout(wait, &mut work).await {
+            return output;
+        }
+        tracing::info!(target: "barbless::progress", "compiling {component}: {} s so far", begun.elapsed().as_secs());
+        wait = REPORT_INTERVAL;
     }
 }
 
