@@ -339,6 +339,10 @@ fn result(application: &ApplicationId, operation: &Operation, before: &Value, af
         if replaces && matches!(field, "resourceVersion" | "managedFields") {
             continue;
         }
+        if field == "resourceVersion" && new.get(field).is_some_and(|it| it.is_string() && old.get(field) != Some(it)) {
+            let why = "the object has been modified: metadata.resourceVersion is not its current version".to_owned();
+            return refuse(Code::BadPatch.as_str(), operation, why, "read the object again, or omit the field");
+        }
         fixed(&format!("metadata.{field}"), old.get(field), new.get(field))?;
     }
     credentials(operation, Some(before), after)?;

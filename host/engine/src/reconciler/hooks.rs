@@ -426,7 +426,9 @@ async fn settle(
     }
     let refused = results.iter().find_map(|(operation, result)| match result {
         OperationResult::Failed { reason, message } => {
-            Some(Refusal::Operation(Failure::new(reason, format!("hook '{hook}': {operation}: {message}"))))
+            let place = format!("{operation}: ");
+            let message = message.strip_prefix(&place).unwrap_or(message);
+            Some(Refusal::Operation(Failure::new(reason, format!("hook '{hook}': {place}{message}"))))
         }
         _ => None,
     });
