@@ -1,14 +1,16 @@
-# The last stage is empty but for the program, the libraries that it is linked with and the certificates: no shell, no
+# The last stage is empty but for the static program, its license notices and the CA certificates: no shell, no
 # package manager. It runs as nobody and writes only to its data folder.
 #
 # deploy/release/build assembles the same image without a container engine, and reads the last stage from this file.
 FROM rust:1.95-bookworm AS build
+RUN apt-get update && apt-get install -y --no-install-recommends jq
 WORKDIR /src
 COPY . .
 # The context has no repository, so pass the commit that `barbless --version` prints.
 ARG BARBLESS_COMMIT
-RUN cargo build --release --locked -p barbless
-RUN deploy/release/layer target/release/barbless /out.tar && mkdir /out && tar -xpf /out.tar -C /out
+RUN deploy/release/compile
+RUN deploy/release/notices >/out.txt && deploy/release/layer target/release/barbless /out.txt /out.tar \
+    && mkdir /out && tar -xpf /out.tar -C /out
 
 FROM scratch
 COPY --from=build /out /

@@ -57,7 +57,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # In the image of the Dockerfile's build stage, whose glibc is older than the runner's.
+      # In the image of the Dockerfile's build stage, so that both link the same libraries.
       - name: Build the binary, its SBOM and the image
         run: |
           docker run --rm --volume "$PWD:/src" --workdir /src \
@@ -74,6 +74,7 @@ jobs:
           docker load --input dist/*.oci.tar
           docker run --rm --pull never "$IMAGE:$VERSION" --version
           deploy/release/install.sh --dir "$RUNNER_TEMP/bin" dist
+          docker run --rm --volume "$RUNNER_TEMP/bin:/mnt" alpine /mnt/barbless --version
       - uses: actions/upload-artifact@v4
         with:
           name: platform-${{ matrix.runner }}

@@ -136,7 +136,7 @@ main() {
     tar -xJmof "$work/archive" -C "$staging" barbless || fail "cannot unpack $archive into $dir"
     chmod 755 "$staging/barbless"
     version=$("$staging/barbless" --version </dev/null) ||
-        fail "the program does not run on this machine. On Linux, it needs glibc 2.34 or later, and libstdc++"
+        fail "the program does not run on this machine. If $dir is mounted with noexec, choose another folder with --dir"
     mv -f "$staging/barbless" "$dir/barbless" || fail "cannot replace $dir/barbless"
 
     say "installed $version as $dir/barbless"

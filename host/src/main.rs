@@ -7,7 +7,14 @@ use barbless::report::Report;
 use barbless_domain::reason::Code;
 use clap::Parser as _;
 
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod static_glibc;
+
 fn main() -> ExitCode {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    if cfg!(target_feature = "crt-static") {
+        static_glibc::use_built_in_lookups();
+    }
     match run() {
         Ok(exit) => exit,
         Err(report) if report.code == Code::OutputClosed && report.message.is_empty() => report.exit.into(),

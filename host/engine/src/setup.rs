@@ -40,7 +40,12 @@ pub fn development_sandbox(cache: Option<PathBuf>) -> Result<Sandbox, Report> {
 }
 
 fn this_program() -> Result<PathBuf, Report> {
-    std::env::current_exe().map_err(|error| {
+    // A root folder without /proc leaves only the path that the program was started with.
+    let started_as = || {
+        let path = PathBuf::from(std::env::args_os().next()?);
+        (path.components().count() > 1).then(|| path.canonicalize().ok())?
+    };
+    std::env::current_exe().or_else(|error| started_as().ok_or(error)).map_err(|error| {
         Report::new(Code::InternalError.as_str(), format!("finding the path of this program: {error}"))
     })
 }
