@@ -66,7 +66,7 @@ impl AttachFlags {
     pub(crate) fn refuse_for_modules(&self) -> Result<(), Report> {
         match self.attach.is_empty() {
             true => Ok(()),
-            false => Err(Report::new(Code::BadArguments.as_str(), "--attach is for an application, not for a module")),
+            false => Err(Report::new(Code::BadArguments.as_str(), "--attach is not for modules")),
         }
     }
 }

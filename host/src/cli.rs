@@ -81,7 +81,7 @@ pub enum Command {
     /// Uninstall a release.
     #[command(aliases = ["delete", "del", "un"])]
     Uninstall(Box<Uninstall>),
-    /// Run an action of an application, or list its actions.
+    /// Run an action of a release, or list its actions.
     Run(Box<RunAction>),
     /// Run a package or a platform with a Kubernetes API in this process; no cluster is needed.
     Dev(Dev),
@@ -98,7 +98,7 @@ pub enum Command {
     /// Build, publish and download bundles: packages as OCI images.
     #[command(subcommand)]
     Package(package::Command),
-    /// Render the templates of a package, a Helm chart, or an application of a cluster.
+    /// Render the templates of a package, a Helm chart, or a release of a cluster.
     #[command(visible_alias = "template")]
     Render(Render),
     /// Run patches and afterRender hooks on the manifests of standard input, for Helm, Kustomize and other tools.
@@ -109,7 +109,7 @@ pub enum Command {
     Permissions(Permissions),
     /// Run the test cases of a package: hook inputs and their expected results.
     Test(Test),
-    /// Inspect the applications of a cluster.
+    /// Inspect the releases of a cluster.
     #[command(flatten)]
     Debug(DebugCommand),
     /// Hand a release over to Helm: its objects stay and keep running, and its Application is deleted.
@@ -117,7 +117,7 @@ pub enum Command {
     /// Serve the web UI on this machine, with the permissions of the kubeconfig, until it is interrupted; the URL is
     /// printed.
     Ui(Ui),
-    /// Show the health of an application, or of the manifests in a file, as Argo CD assesses it.
+    /// Show the health of a release, or of the manifests in a file, as Argo CD assesses it.
     Health(Health),
     /// List recorded hook runs, or describe one.
     Runs(Runs),
@@ -185,13 +185,13 @@ pub struct Dev {
     /// With --once, leave out Go and Python hooks that were never built. Default: build them, or fail.
     #[arg(long, requires = "once")]
     pub skip_unbuilt_hooks: bool,
-    /// Namespace of the application.
+    /// Namespace of the release.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default")]
     pub namespace: String,
-    /// Name of the application, at most 24 characters. Default: the name of the package.
+    /// Name of the release, at most 24 characters. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
-    /// Settings of the application, as with --values. Default without any value flag: those in `dev.yaml`.
+    /// Settings of the release, as with --values. Default without any value flag: those in `dev.yaml`.
     #[arg(long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
     /// Grant only this (YAML file: one grant, as in the operator configuration) instead of everything that the package
@@ -301,12 +301,12 @@ pub struct Build {
          lowest to highest precedence: --values, --set-json, --set, --set-string, --set-file, --set-literal.\nRandom \
          functions (randAlphaNum, uuidv4, genCA, htpasswd, …) are seeded from the namespace and the name, and `now` \
          is 1970, or SOURCE_DATE_EPOCH if that is set: the same chart always renders the same output. --random \
-         behaves as Helm does, and so does `barbless template NAME CHART`."
+         behaves as Helm does, and so does `barbless template NAME PACKAGE`."
 )]
 pub struct Render {
     /// Folder of the package or chart, a chart archive (.tgz);
     /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
-    /// Without flags for a local render, NAMESPACE/NAME is an application, which the operator renders with its current values.
+    /// Without flags for a local render, NAMESPACE/NAME is a release, which the operator renders with its current values.
     #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Platform version, modules and global values (YAML file). Default: `platform` of `dev.yaml`, else one that meets
@@ -334,10 +334,10 @@ pub struct Render {
     #[doc(hidden)]
     #[command(flatten)]
     pub namespace_flag: NamespaceFlag,
-    /// Namespace of the application or release. Default: $HELM_NAMESPACE, or `default`.
+    /// Namespace of the release. Default: $HELM_NAMESPACE, or `default`.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default", hide_default_value = true)]
     pub namespace: String,
-    /// Name of the application or release, which can also precede the chart. Default: the name of the package, or `release-name`.
+    /// Name of the release, which can also precede the chart. Default: the name of the package, or `release-name`.
     #[arg(long)]
     pub name: Option<String>,
     /// Kubernetes version for `.Capabilities.KubeVersion`. Default: v1.37.0 for a package, Helm's default for a chart.
@@ -368,13 +368,13 @@ pub struct Render {
     /// Use real randomness and the current time, as Helm does.
     #[arg(long)]
     pub random: bool,
-    /// Output format for the objects of an application. Default: a YAML stream.
+    /// Output format for the objects of a release. Default: a YAML stream.
     #[arg(short, long, value_enum, help_heading = "Cluster")]
     pub output: Option<Listing>,
-    /// Show the contents of the application's Secrets and other redacted values.
+    /// Show the contents of the release's Secrets and other redacted values.
     #[arg(long, help_heading = "Cluster")]
     pub show_secrets: bool,
-    /// The cluster of an application.
+    /// The cluster of a release.
     #[command(flatten)]
     pub connection: Connection,
     /// Where the chart comes from.
@@ -433,7 +433,7 @@ pub struct Plan {
     /// Name of the release, which can also precede the chart. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
-    /// Settings of the application, as with --values. Default without any value flag: those of the release or
+    /// Settings of the release, as with --values. Default without any value flag: those of the release or
     /// ModuleConfig in the cluster, or those in `dev.yaml` for a development cluster.
     #[arg(long, value_name = "FILE")]
     pub settings: Option<PathBuf>,

@@ -487,3 +487,20 @@ fn only_a_role_configures_a_reconciler() {
     }
     none(&findings, "an Instance that is not made by `Instance::launch`");
 }
+
+#[test]
+fn no_message_refers_to_a_file_of_the_checkout() {
+    let members = members();
+    let mut findings = Vec::new();
+    for member in &members {
+        for file in sources(&members, member).iter().filter(|file| !is_test(member, file)) {
+            for (index, line) in read(file).lines().enumerate() {
+                let is_comment = line.trim_start().starts_with("//");
+                if !is_comment && line.contains("docs/") && line.contains(".md") {
+                    findings.push(format!("{}:{}", file.display(), index + 1));
+                }
+            }
+        }
+    }
+    none(&findings, "a message that names a page of the manual; give the remedy itself");
+}

@@ -1,4 +1,4 @@
-//! What earlier releases stored and offered still works. See `docs/reference/compatibility.md`.
+//! What earlier releases stored and offered still works. See `tests/compat/README.md`.
 
 mod authority;
 mod charts;

@@ -1,7 +1,7 @@
 //! Talks to the Kubernetes API.
 //!
 //! It performs what `barbless-domain` decided: a hook's operation, a release plan, a watch, the removal of an
-//! application. It decides nothing about what happens next. Objects are `serde_json::Value`; no type of kube is in a
+//! application. It does not choose the next step of a lifecycle. Objects are `serde_json::Value`; no type of kube is in a
 //! signature here except the client that a [`Cluster`] is made of and the `ApiResource` of a resolved kind.
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

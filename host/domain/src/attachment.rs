@@ -184,6 +184,29 @@ impl AttachmentSpec {
         spec.extensions = list("extensions");
     }
 
+    /// The scripts and extensions whose names `next` lacks, and a number of patches if it has fewer.
+    #[must_use]
+    pub fn removed_in(&self, next: &Self) -> Vec<String> {
+        let names = |spec: &Self, field: &str| -> Vec<String> {
+            let entries = spec.fields.get(field).and_then(Value::as_array).into_iter().flatten();
+            entries
+                .map(|it| it["name"].as_str().or(it["packageName"].as_str()).unwrap_or_default().to_owned())
+                .collect()
+        };
+        let mut removed = Vec::new();
+        for (field, noun) in [("hooks", "script"), ("extensions", "extension")] {
+            let kept = names(next, field);
+            let missing = names(self, field).into_iter().filter(|name| !kept.contains(name));
+            removed.extend(missing.map(|name| format!("the {noun} '{}'", name.escape_debug())));
+        }
+        match names(self, "patches").len().saturating_sub(names(next, "patches").len()) {
+            0 => {}
+            1 => removed.push("a patch".to_owned()),
+            count => removed.push(format!("{count} patches")),
+        }
+        removed
+    }
+
     /// The ConfigMaps of `scriptFrom`, as far as they can be read.
     #[must_use]
     pub fn script_sources(&self) -> Vec<ScriptSource> {
@@ -247,7 +270,19 @@ impl AttachmentSpec {
 }
 
 fn invalid(place: &str, why: impl std::fmt::Display) -> Failure {
-    Code::BadAttachment.failure(format!("{place}: {why}")).hint("see docs/reference/attachments.md")
+    let hint = match place.split('[').next() {
+        Some("patches") => {
+            "a patch has `patch`, a strategic merge or JSON patch as text, and a `target` such as {kind: Service}"
+        }
+        Some("hooks") => {
+            "a script has a `name`, and `script` with its text or `scriptFrom` with the `name` and `key` of a ConfigMap"
+        }
+        Some("extensions") => {
+            "an extension has a `packageName`, and can have a `packageVersion`, `settings` and a `name`"
+        }
+        _ => "attachments are the lists `patches`, `hooks` and `extensions`",
+    };
+    Code::BadAttachment.failure(format!("{place}: {why}")).hint(hint)
 }
 
 /// Fails if attachments are too large for a release record.
@@ -348,8 +383,8 @@ impl Resolved {
     pub fn summary(&self, application: &ApplicationId) -> String {
         let what = match &self.attachment.content {
             Content::Patch(_) => return self.attachment.name.clone(),
-            Content::Hook(it) if it.imports.is_empty() => "inline hook".to_owned(),
-            Content::Hook(it) => format!("inline hook with {}", Vec::from_iter(it.imports.keys().cloned()).join(", ")),
+            Content::Hook(it) if it.imports.is_empty() => "script".to_owned(),
+            Content::Hook(it) => format!("script with {}", Vec::from_iter(it.imports.keys().cloned()).join(", ")),
             Content::Extension(it) => {
                 let origin = it.package_repository_name.as_ref().map(|name| format!(" of repository {name}"));
                 format!("extension {} {}{}", it.package_name, it.version(), origin.unwrap_or_default())

@@ -583,7 +583,8 @@ impl Reading<'_> {
             let text = value.as_f64().map(|it| it.to_string()).or_else(|| value.as_str().map(str::to_owned));
             let limit = LimitOverrides::parse(key, &text.unwrap_or_default());
             let problem = |why| self.document.problem(Code::BadConfiguration.as_str(), &join(pointer, key), why);
-            limit.map_err(|why| self.problems.push(problem(why).hint("see docs/reference/limits.md"))).ok()
+            let hint = "write limits as in {memory: 128Mi, cpuTime: 30s}";
+            limit.map_err(|why| self.problems.push(problem(why).hint(hint))).ok()
         });
         LimitOverrides::merged(&limits.collect::<Vec<_>>())
     }
@@ -591,11 +592,14 @@ impl Reading<'_> {
     fn refuse(&mut self, pointer: &str, why: &dyn std::fmt::Display) {
         let problem = self.document.problem(Code::BadConfiguration.as_str(), pointer, why.to_string());
         if !self.is_operator_file {
-            return self.problems.push(problem.hint("see docs/operating/grants.md"));
+            return self.problems.push(problem.hint(
+                "a rule of `grants` looks like {packages: [shop], permissions: [{apiGroups: [\"\"], kinds: [ConfigMap], \
+                 verbs: [watch]}]}",
+            ));
         }
         self.problems.push(problem.hint(format!(
             "the file has `kind: {KIND}`, `platform`, `modules`, `grants`, `enforcement`, `allowedPackages`, `extensions`, \
-             `limits` and `unattendedDeletion`: see docs/operating/operator.md"
+             `limits` and `unattendedDeletion`"
         )));
     }
 }

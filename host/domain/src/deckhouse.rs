@@ -1,4 +1,4 @@
-//! Compatibility with packages written for Deckhouse. See `docs/authoring/deckhouse.md`.
+//! Compatibility with packages written for Deckhouse. See `docs/reference/differences-from-deckhouse.md`.
 
 pub mod assumptions;
 pub mod crd;

@@ -7,8 +7,8 @@ use barbless_domain::limits::LimitOverrides;
 // No doc comment: clap would make it the description of the commands that include this.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 pub struct Limits {
-    /// Set a limit of hooks or their compiler, such as `memory=256Mi` or `cpuTime=30s`; docs/reference/limits.md lists
-    /// the keys.
+    /// Set a limit of hooks or their compiler, such as `memory=256Mi` or `cpuTime=30s`. The error of an exceeded limit
+    /// names its key.
     #[arg(long, env = "BARBLESS_LIMITS", value_name = "KEY=VALUE", value_delimiter = ',', value_parser = limit)]
     limit: Vec<LimitOverrides>,
 }

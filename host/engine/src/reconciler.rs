@@ -1,4 +1,4 @@
-//! Reconciles one application or module. It performs the effects of `pipeline::step`, and decides nothing itself.
+//! Reconciles one application or module. It performs the effects of `pipeline::step`, which decides their order.
 //!
 //! Each part owns its state, and uses only parts above it.
 //!

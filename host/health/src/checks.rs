@@ -157,7 +157,11 @@ impl Layer {
                 continue;
             }
             let program = engine(language).compile(&source, libraries).map_err(|why| {
-                ConfigError::new(&origin, why, "correct the check; docs/operating/health.md describes what it may use")
+                ConfigError::new(
+                    &origin,
+                    why,
+                    "correct the check; it returns a `status` and a `message` for `obj` (Lua) or `self` (CEL)",
+                )
             })?;
             let check = Arc::new(Custom { origin, language, program });
             if wildcard::is_pattern(&key) {

@@ -26,9 +26,9 @@ pub fn refusal(error: barbless_cluster::Error) -> Report {
         }
         (_, Some(400)) => report.exit(Exit::Usage),
         (_, Some(401)) => report.hint(LOG_IN_HINT).exit(Exit::Denied),
-        (_, Some(403)) => {
-            report.hint("docs/operating/debugging.md lists the permissions of each command").exit(Exit::Denied)
-        }
+        (_, Some(403)) => report
+            .hint("ask an administrator for that permission; `kubectl auth can-i --list -n NAMESPACE` lists yours")
+            .exit(Exit::Denied),
         (_, Some(_)) => report,
         (_, None) => report.hint("check the cluster with kubectl cluster-info"),
     }

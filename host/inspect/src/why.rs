@@ -149,6 +149,16 @@ fn own_runs(status: &Status) -> impl DoubleEndedIterator<Item = &RecentRun> {
         .filter(move |run| !run.start_time.parse().is_ok_and(|it: Timestamp| it < created))
 }
 
+/// Why to edit an attachment that holds up its release.
+fn purpose_of_edit(status: &Status) -> &'static str {
+    match own_runs(status).next_back() {
+        Some(run) if run.result == Code::HookNotYet.as_str() => {
+            "only if it should not wait: change or remove the attachment"
+        }
+        _ => "correct or remove the attachment",
+    }
+}
+
 fn is_failure(run: &RecentRun) -> bool {
     !matches!(run.result.as_str(), "Succeeded" | "HookCancelled" | "HookNotYet")
 }
@@ -257,7 +267,7 @@ impl Findings {
             Some(owner) if attachment::is_required(owner) => {
                 self.notes.push(format!("only an administrator can change '{owner}', in the operator's configuration"))
             }
-            Some(_) => self.suggest(edit_command(status), "correct or remove the attachment"),
+            Some(_) => self.suggest(edit_command(status), purpose_of_edit(status)),
         }
     }
 
@@ -311,12 +321,13 @@ impl Findings {
                 (_, Some(Code::RequirementsUnmet | Code::RequirementsUnknown)) => {
                     (format!("barbless debug scheduler {application}"), "required and available versions")
                 }
-                (_, Some(Code::AwaitingApproval)) => {
-                    (format!("barbless approve {application}"), "review the permissions and the plan")
-                }
+                (_, Some(Code::AwaitingApproval)) => (
+                    format!("barbless approve {application}"),
+                    "for an administrator: review the permissions and the plan",
+                ),
                 _ if names_own_attachment(message) && self.next.iter().any(|it| it.command == edit) => continue,
                 _ if names_own_attachment(message) && status.summary.deleted.is_none() => {
-                    (edit.clone(), "correct or remove the attachment")
+                    (edit.clone(), purpose_of_edit(status))
                 }
                 (_, Some(Code::DownloadFailed)) => {
                     ("kubectl get packagerepositories,applicationpackageversions".to_owned(), "the available versions")

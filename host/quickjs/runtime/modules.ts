@@ -37,7 +37,7 @@ export const builtIn: Record<string, object> = {
 };
 
 const SUFFIXES = ["", ".ts", ".js", "/index.ts", "/index.js"];
-const PROJECT_REMEDY = "use a project with a package.json; see docs/authoring/typescript.md";
+const PROJECT_REMEDY = "use a project with a package.json, as `barbless new NAME --lang typescript` writes it";
 const REPLACEMENTS: Partial<Record<string, string>> = { buffer: "base64", crypto: "hash", "js-yaml": "yaml", semver: "semver", yaml: "yaml" };
 let program: Program;
 

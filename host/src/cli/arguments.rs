@@ -8,7 +8,7 @@ use std::path::Path;
 
 use barbless_domain::identity::dns_label;
 use barbless_domain::reason::Code;
-use barbless_engine::report::Report;
+use barbless_engine::report::{Exit, Report};
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
 
 use super::Cli;
@@ -46,6 +46,11 @@ struct Arguments {
 pub fn from_helm_form(typed: Vec<OsString>) -> Result<Vec<OsString>, Report> {
     let root = Cli::command();
     let Some((program, rest)) = typed.split_first() else { return Ok(typed) };
+    if rest.iter().all(|it| it.as_encoded_bytes().starts_with(b"--attach=")) && !rest.is_empty() {
+        return Err(Report::new(Code::BadArguments.as_str(), "the command is missing")
+            .hint("as a post-renderer of Helm 3, add --post-renderer-args=post-render before --attach")
+            .exit(Exit::Usage));
+    }
     let mut rest = rest.to_vec();
     let mut path = vec![&root];
     let mut names = Vec::new();

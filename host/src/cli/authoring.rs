@@ -14,10 +14,10 @@ pub struct New {
     /// Start from a copy of this Helm chart (folder or .tgz).
     #[arg(long, value_name = "CHART", conflicts_with = "module")]
     pub from_chart: Option<PathBuf>,
-    /// Create a module instead of an application.
+    /// Create a module instead of an application package.
     #[arg(long)]
     pub module: bool,
-    /// Follow Deckhouse's rules for applications: objects are named `d8a-NAME-…`, and `.Release.Name` is `NAMESPACE.NAME`.
+    /// Follow Deckhouse's rules for application packages: objects are named `d8a-NAME-…`, and `.Release.Name` is `NAMESPACE.NAME`.
     #[arg(long, conflicts_with_all = ["module", "from_chart"])]
     pub deckhouse: bool,
 }

@@ -16,31 +16,31 @@ pub enum DebugCommand {
     /// List releases with their health, whether an operator or the command line installed them.
     #[command(visible_alias = "list", alias = "ls")]
     Get(Get),
-    /// Show the state, conditions and recent runs of an application.
+    /// Show the state, conditions and recent runs of a release.
     Status(One),
-    /// Explain why an application is not ready, down to the hook or container, and what to run next.
+    /// Explain why a release is not ready, down to the hook or container, and what to run next.
     Why(One),
-    /// Show the objects of an application with their dependents, and their health.
+    /// Show the objects of a release with their dependents, and their health.
     Tree(One),
-    /// Show the task queues of the operator: those of modules (addon-operator) and of applications (marketplace).
+    /// Show the task queues of the operator: those of modules (addon-operator) and of Applications (marketplace).
     #[command(subcommand, hide = true)]
     Queue(Queue),
-    /// Show the objects that the hooks of an application see.
+    /// Show the objects that the hooks of a release see.
     #[command(hide = true)]
     Snapshots(Snapshots),
-    /// Show which applications may run, their unmet requirements, and when their hooks are due.
+    /// Show which releases may run, their unmet requirements, and when their hooks are due.
     #[command(hide = true)]
     Scheduler(Many),
-    /// Print the operator's internal state for applications: internal conditions, package, grant, hooks, values.
+    /// Print the operator's internal state for releases: internal conditions, package, grant, hooks, values.
     #[command(hide = true, mut_arg("output", |output| output.default_value("yaml")))]
     Dump(Many),
-    /// Retry failed tasks now, or reconcile an idle application.
+    /// Retry failed tasks now, or reconcile an idle Application.
     Retry(Retry),
     /// Skip some hooks, until --undo.
     Skip(Skip),
-    /// Review and approve what an application or module waits for: its permissions, or a deletion of data.
+    /// Review and approve what a release or module waits for: its permissions, or a deletion of data.
     Approve(Approve),
-    /// List the revisions of an application or module, or show what one of them changed.
+    /// List the revisions of a release or module, or show what one of them changed.
     #[command(alias = "hist")]
     History(History),
     /// Restore the objects, values and attachments of an earlier revision.
@@ -50,14 +50,14 @@ pub enum DebugCommand {
 /// Internal. The commands of `barbless debug`.
 #[derive(Debug, Subcommand)]
 pub enum DebugTool {
-    /// Show the task queues of the operator: those of modules (addon-operator) and of applications (marketplace).
+    /// Show the task queues of the operator: those of modules (addon-operator) and of Applications (marketplace).
     #[command(subcommand)]
     Queue(Queue),
-    /// Show the objects that the hooks of an application see.
+    /// Show the objects that the hooks of a release see.
     Snapshots(Snapshots),
-    /// Show which applications may run, their unmet requirements, and when their hooks are due.
+    /// Show which releases may run, their unmet requirements, and when their hooks are due.
     Scheduler(Many),
-    /// Print the operator's internal state for applications: internal conditions, package, grant, hooks, values.
+    /// Print the operator's internal state for releases: internal conditions, package, grant, hooks, values.
     #[command(mut_arg("output", |output| output.default_value("yaml")))]
     Dump(Many),
     /// Describe a component: imports, hooks, requested interfaces, digest and size.
@@ -132,13 +132,13 @@ pub struct Format {
     pub show_secrets: bool,
 }
 
-/// An application of a cluster.
+/// A release of a cluster.
 #[derive(Debug, Args)]
 pub struct Named {
-    /// The application, or module/NAME.
+    /// The release, or module/NAME.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: String,
-    /// Namespace of the application. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
+    /// Namespace of the release. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// The cluster.
@@ -146,7 +146,7 @@ pub struct Named {
     pub connection: Connection,
 }
 
-/// A command about one application.
+/// A command about one release.
 #[derive(Debug, Args)]
 pub struct One {
     /// Which.
@@ -157,10 +157,10 @@ pub struct One {
     pub format: Format,
 }
 
-/// A command about one application, those of a namespace, or all.
+/// A command about one release, those of a namespace, or all.
 #[derive(Debug, Args)]
 pub struct Many {
-    /// One application, module/NAME, or module/ for all modules. Default: all applications in the namespace.
+    /// One release, module/NAME, or module/ for all modules. Default: all releases in the namespace.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: Option<String>,
     /// Namespace. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
@@ -234,7 +234,7 @@ pub enum Queue {
 /// `barbless snapshots`
 #[derive(Debug, Args)]
 pub struct Snapshots {
-    /// Of which application.
+    /// Of which release.
     #[command(flatten)]
     pub one: One,
     /// Only the snapshots of this hook.
@@ -245,7 +245,7 @@ pub struct Snapshots {
 /// `barbless history`
 #[derive(Debug, Args)]
 pub struct History {
-    /// Of which application.
+    /// Of which release.
     #[command(flatten)]
     pub one: One,
     /// Show how the objects of this revision differ from those of the one before.
@@ -278,7 +278,7 @@ pub struct Retry {
 /// `barbless skip`
 #[derive(Debug, Args)]
 pub struct Skip {
-    /// Of which application.
+    /// Of which release.
     #[command(flatten)]
     pub named: Named,
     /// Names of hooks.
@@ -298,7 +298,7 @@ pub struct Skip {
 /// `barbless approve`
 #[derive(Debug, Args)]
 pub struct Approve {
-    /// Which application or module.
+    /// Which release or module.
     #[command(flatten)]
     pub named: Named,
     /// Approve only the request with this ID, as the status shows it. Default: the request that is pending now.
@@ -318,7 +318,7 @@ pub struct Approve {
 /// `barbless rollback`
 #[derive(Debug, Args)]
 pub struct Rollback {
-    /// Which application or module.
+    /// Which release or module.
     #[command(flatten)]
     pub named: Named,
     /// A revision, as `barbless history` lists it. Default, or 0: the newest successful one before the last.
@@ -357,7 +357,7 @@ pub struct Rollback {
     #[arg(long, help_heading = WITHOUT_OPERATOR)]
     pub no_hooks: bool,
     /// The installed package, if it has beforeApply or onFailure hooks of its own.
-    #[arg(long, value_name = "CHART", help_heading = WITHOUT_OPERATOR)]
+    #[arg(long, value_name = "PACKAGE", help_heading = WITHOUT_OPERATOR)]
     pub package: Option<PathBuf>,
     /// The Pod Security level that Pods must meet. Default: baseline.
     #[arg(long, value_enum, value_name = "LEVEL", help_heading = WITHOUT_OPERATOR)]

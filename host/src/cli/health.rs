@@ -10,17 +10,17 @@ use super::Output;
 /// `barbless health`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "For an application, its status.health is shown. With --component or a health check flag, the objects of its \
+    after_help = "For an Application, its status.health is shown. With --component or a health check flag, the objects of its \
          release are fetched and assessed locally instead."
 )]
 pub struct Health {
-    /// Name of the application, NAMESPACE/NAME, or module/NAME.
-    #[arg(required_unless_present = "file", conflicts_with = "file")]
+    /// The release, or module/NAME.
+    #[arg(value_name = "[NAMESPACE/]NAME", required_unless_present = "file", conflicts_with = "file")]
     pub application: Option<String>,
     /// Assess the manifests in this file (YAML or JSON, several documents or a List; `-` for standard input).
     #[arg(short, long, value_name = "FILE")]
     pub file: Vec<PathBuf>,
-    /// Namespace of the application. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
+    /// Namespace of the release. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long, env = "BARBLESS_NAMESPACE")]
     pub namespace: Option<String>,
     /// Path to the kubeconfig. Default: $KUBECONFIG, or ~/.kube/config.

@@ -47,10 +47,10 @@ const GROUPS: [Group; 6] = [
         ],
     ),
     (
-        "Watch and unblock applications",
+        "Watch and unblock releases",
         &[
             ("ui", "Serve the web UI on this machine"),
-            ("status", "Show the state and conditions of an application"),
+            ("status", "Show the state and conditions of a release"),
             ("why", "Explain why it is not ready, and what to run next"),
             ("tree", "Show its objects and their health"),
             ("approve", "Review and approve its permissions, or a deletion of data"),
@@ -65,16 +65,16 @@ const GROUPS: [Group; 6] = [
             ("runs", "List hook runs, or describe one"),
             ("logs", "Print the logs of hooks"),
             ("replay", "Repeat a recorded run, and compare the results"),
-            ("health", "Assess the health of an application, or of manifests"),
+            ("health", "Assess the health of a release, or of manifests"),
             ("debug", "Show the operator's queues, snapshots and state, or describe a component"),
         ],
     ),
 ];
 
-const EXAMPLES: &str = "  # Try a chart with your hook, without a cluster
+const EXAMPLES: &str = "  # Try a chart with your script, without a cluster
   barbless dev ./chart --attach hook.js
 
-  # Install both, and find out why the application is not ready
+  # Install both, and find out why the release is not ready
   barbless install web ./chart -n web --create-namespace --attach hook.js
   barbless why web/web
 

@@ -24,7 +24,7 @@ pub struct Selection {
     /// Folder in which `barbless dev --data-dir` stores its records. Default: query the operator in the cluster.
     #[arg(long, env = "BARBLESS_DATA_DIR", value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Only applications in this namespace.
+    /// Only releases in this namespace.
     #[arg(short, long, value_name = "NAMESPACE")]
     pub namespace: Option<String>,
     /// Only runs of this hook.
@@ -48,8 +48,8 @@ pub struct Selection {
          `barbless dev` uses."
 )]
 pub struct Runs {
-    /// A run ID, to describe it; or an application, as `NAME` or `NAMESPACE/NAME`, to list its runs.
-    #[arg(value_name = "RUN|APPLICATION")]
+    /// A run ID, to describe it; or a release, as `NAME` or `NAMESPACE/NAME`, to list its runs.
+    #[arg(value_name = "RUN|[NAMESPACE/]NAME")]
     pub what: Option<String>,
     /// Which runs.
     #[command(flatten)]
@@ -75,8 +75,8 @@ pub struct Runs {
                         document."
 )]
 pub struct Logs {
-    /// A run ID, or an application as `NAME` or `NAMESPACE/NAME`. Default: all runs.
-    #[arg(value_name = "RUN|APPLICATION")]
+    /// A run ID, or a release as `NAME` or `NAMESPACE/NAME`. Default: all runs.
+    #[arg(value_name = "RUN|[NAMESPACE/]NAME")]
     pub what: Option<String>,
     /// Which runs.
     #[command(flatten)]
@@ -105,10 +105,10 @@ pub struct Logs {
 pub struct Replay {
     /// The run ID, as shown by `barbless runs`.
     pub run: u64,
-    /// The application of the run, or module/NAME. Default: any application in the namespace.
+    /// The release of the run, or module/NAME. Default: any release in the namespace.
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: Option<String>,
-    /// Namespace of the application. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
+    /// Namespace of the release. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// Folder in which `barbless dev --data-dir` stores its records. Default: query the operator, which needs the RBAC verb
@@ -145,9 +145,12 @@ pub struct Replay {
 
 /// `barbless test`
 #[derive(Debug, Args)]
-#[command(after_help = "The cases are in PACKAGE/tests/*.yaml, and in NAME.test.yaml beside each attached file;\n\
-         docs/authoring/testing.md describes the format.\nExit code 0 if all \
-         pass, 7 if one fails, 2 if a test file is invalid, 5 if there are none.")]
+#[command(
+    after_help = "The cases are in PACKAGE/tests/*.yaml, and in NAME.test.yaml beside each attached file. A file has \
+         a list `cases`, each with a `name`, a `hook`, input such as `settings` or `rendered`, and `expect`. \
+         `barbless replay --save-fixture` writes one.\nExit code 0 if all pass, \
+         7 if one fails, 2 if a test file is invalid, 5 if there are none."
+)]
 pub struct Test {
     /// Folder of the package. With --attach, there need be none.
     #[arg(default_value = ".")]

@@ -21,6 +21,7 @@ pub struct Install {
     #[arg(value_name = "[NAMESPACE/]NAME")]
     pub name: String,
     /// A folder, a chart archive, oci://HOST/PATH/NAME, a name with --repo, or REPO/NAME of `helm repo add`.
+    #[arg(value_name = "PACKAGE")]
     pub chart: PathBuf,
     /// Namespace of the release. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
@@ -86,7 +87,7 @@ pub struct Install {
     /// Apply only while this Application is ready.
     #[arg(long, value_name = "[NAMESPACE/]NAME", help_heading = WITH_OPERATOR)]
     pub depends_on: Vec<String>,
-    /// Use this PackageRepository, or `local`, and do not change it. It must offer the same package as CHART.
+    /// Use this PackageRepository, or `local`, and do not change it. It must offer PACKAGE.
     #[arg(long, value_name = "NAME", help_heading = WITH_OPERATOR)]
     pub repository: Option<String>,
     /// Apply the release from this process, even if the cluster has an operator.
@@ -252,7 +253,7 @@ pub struct Uninstall {
     #[arg(long, help_heading = WITHOUT_OPERATOR)]
     pub no_operator: bool,
     /// The installed chart or package, for delete hooks that the release record does not contain.
-    #[arg(long, value_name = "CHART", help_heading = WITHOUT_OPERATOR)]
+    #[arg(long, value_name = "PACKAGE", help_heading = WITHOUT_OPERATOR)]
     pub package: Option<PathBuf>,
     /// The Pod Security level that the Pods of delete hooks must meet, with --package. Default: baseline.
     #[arg(long, value_enum, value_name = "LEVEL", help_heading = WITHOUT_OPERATOR)]

@@ -20,14 +20,14 @@ pub struct Permissions {
     /// package.yaml.
     #[arg(long)]
     pub write: bool,
-    /// Settings of the application, as with --values. Default without any value flag: those of dev.yaml, before and
+    /// Settings of the release, as with --values. Default without any value flag: those of dev.yaml, before and
     /// after its change.
     #[arg(long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
-    /// Namespace of the application. Default: one that the package does not name.
+    /// Namespace of the release. Default: one that the package does not name.
     #[arg(short, long)]
     pub namespace: Option<String>,
-    /// Name of the application. Default: the name of the package.
+    /// Name of the release. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
     /// The platform (YAML file: `version`, `modules`, `values`). Default: `platform` of dev.yaml.

@@ -9,15 +9,16 @@ use clap::Args;
 use super::install::WITHOUT_OPERATOR;
 use super::{ChartSource, Connection, Output, PodSecurityLevel};
 
-/// Run an action of an application, or list its actions.
+/// Run an action of a release, or list its actions.
 #[derive(Debug, Args)]
 #[non_exhaustive]
 pub struct RunAction {
-    /// The application or release: NAME or NAMESPACE/NAME.
+    /// The release.
+    #[arg(value_name = "[NAMESPACE/]NAME")]
     pub application: String,
     /// The action: NAME or ATTACHMENT:NAME. Without it, the actions are listed.
     pub action: Option<String>,
-    /// Namespace of the application. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
+    /// Namespace of the release. Default: $BARBLESS_NAMESPACE, $HELM_NAMESPACE, or that of the context.
     #[arg(short, long)]
     pub namespace: Option<String>,
     /// A parameter of the action; can be repeated. The value is JSON unless the parameter is a string.
@@ -36,7 +37,7 @@ pub struct RunAction {
     #[arg(short, long, value_enum, default_value = "table")]
     pub output: Output,
     /// The installed chart or package.
-    #[arg(long, value_name = "CHART", help_heading = WITHOUT_OPERATOR)]
+    #[arg(long, value_name = "PACKAGE", help_heading = WITHOUT_OPERATOR)]
     pub package: Option<PathBuf>,
     /// Do not ask for confirmation.
     #[arg(short, long, help_heading = WITHOUT_OPERATOR)]

@@ -169,7 +169,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
     // No operator runs, so the kubeconfig tells commands where this process answers.
     let token = listener.as_ref().map(|it| format!("{}{}", super::debug::DEV_TOKEN_PREFIX, it.url));
     let (devcluster, server) = serve(args, kubeconfig.as_deref(), token.as_deref()).await?;
-    ui.heading(&format!("{id}: package {} {}", manifest.name, manifest.version));
+    ui.heading(&format!("{}/{}: package {} {}", id.namespace(), id.name(), manifest.name, manifest.version));
     ui.heading(&format!("│  kubectl --server=http://{} -n {} get all", server.local_addr(), id.namespace()));
 
     let mut watcher = reload::Watcher::new(args);
@@ -565,7 +565,7 @@ fn table(summary: &Summary) -> String {
         table.add_row(vec![name.to_owned(), value]);
     };
     row("result", if summary.ok { "ok".to_owned() } else { "failed".to_owned() });
-    row("application", format!("{} ({} {})", summary.application, summary.package, summary.version));
+    row("release", format!("{} ({} {})", summary.application.replacen('.', "/", 1), summary.package, summary.version));
     row("hook runs", describe_runs(summary.runs, summary.failed_runs, summary.allowed_failures));
     row("operations of hooks", summary.operations.to_string());
     row("objects of the release", summary.objects.to_string());

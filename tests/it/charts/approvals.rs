@@ -51,6 +51,10 @@ async fn an_upgrade_approves_neither_a_pending_attachment_nor_what_was_revoked()
     let for_git = run(&env, &format!("upgrade web packages/web -o yaml {}", operator_flags(&env)), 0).await;
     assert_eq!(for_git.matches("kind: ApplicationApproval").count(), 1, "{for_git}");
 
+    write(&env.path("none.yaml"), b"patches: []");
+    let replaced = run(&env, &upgrade("--attach none.yaml --dry-run"), 0).await;
+    assert!(replaced.contains("so this removes a patch"), "{replaced}");
+
     revoke(&env).await;
     let revoked = run(&env, &upgrade("--attach own.yaml --set a=2"), 6).await;
     assert_eq!(revoked.matches("the installed ones have no approval").count(), 2, "{revoked}");

@@ -530,7 +530,7 @@ reasons! {
         ValuesInvalid(Failed, "The values do not satisfy the chart's `values.schema.json`."),
     }
     "Attachments" {
-        BadAttachment(Failed, "A patch, inline hook or extension is malformed, too large, or not an extension.")
+        BadAttachment(Failed, "A patch, script or extension is malformed, too large, or not an extension.")
             .except("2 for the file of `--attach`"),
         EditFailed(Failed, "A patch, or an operation of an `afterRender` hook, does not fit the rendered object.")
             .fix("Compare it with the output of `barbless render`."),

@@ -219,3 +219,15 @@ fn an_operation_finds_an_object_by_the_name_that_earlier_operations_gave_it() {
     draft.apply(&rename("site", "shop")).unwrap();
     assert_eq!(draft.into_edits()[&0].as_ref().unwrap()["metadata"]["name"], "shop");
 }
+
+#[test]
+fn a_replacement_names_what_it_removes() {
+    let current = AttachmentSpec::of(&json!({
+        "patches": [{}, {}, {}],
+        "hooks": [{"name": "team"}, {"name": "backup"}],
+        "extensions": [{"packageName": "image-mirror"}],
+    }));
+    let next = AttachmentSpec::of(&json!({"patches": [{}], "hooks": [{"name": "team", "script": "changed"}]}));
+    assert_eq!(current.removed_in(&next), ["the script 'backup'", "the extension 'image-mirror'", "2 patches"]);
+    assert_eq!(next.removed_in(&current), [""; 0]);
+}

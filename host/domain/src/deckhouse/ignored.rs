@@ -113,8 +113,10 @@ pub fn conditions(package: &Package) -> Vec<StatusCondition> {
     if let Some(names) = listed(hooks(package)) {
         let is_buildable = |path: &str| [".go", ".py", "/"].iter().any(|it| path.ends_with(it));
         let remedy = match hooks(package).any(is_buildable) {
-            true => "`barbless build` compiles Go and Python hooks; see docs/authoring/deckhouse.md",
-            false => "to port a script, see docs/authoring/migrating.md",
+            true => "`barbless build` compiles Go and Python hooks",
+            false => {
+                "port them to JavaScript, Go, Python or Rust; `barbless new NAME --lang typescript` writes an example"
+            }
         };
         let message = format!("these hooks do not run because they are not WebAssembly components: {names} ({remedy})");
         conditions.push(condition("HooksIgnored", Code::NotWebAssembly.as_str(), message));

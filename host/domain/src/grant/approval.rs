@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use super::difference::{added, describe, is_reviewable, plural};
+use super::difference::{BYTES_MAX, COMBINATIONS_MAX, added, describe, is_reviewable, plural};
 use super::{Permission, matches_glob};
 use crate::event::Failure;
 use crate::identity::ApplicationId;
@@ -135,9 +135,12 @@ impl ApprovalRequest<'_> {
     /// [`AWAITING_APPROVAL`], or `TooManyPermissions`.
     pub fn check(&self, version: &str, approvals: &[Approval]) -> Result<(), Failure> {
         if !is_reviewable(self.permissions) {
-            return Err(Code::TooManyPermissions
-                .failure("package.yaml requests too many permissions to review")
-                .hint("shorten `permissions`; see docs/reference/limits.md"));
+            return Err(Code::TooManyPermissions.failure("package.yaml requests too many permissions to review").hint(
+                format!(
+                    "shorten `permissions` to {} KiB and {COMBINATIONS_MAX} combinations of API group, kind and verb",
+                    BYTES_MAX / 1024
+                ),
+            ));
         }
         let Some(Changes { is_first, added, .. }) = self.changes(approvals) else { return Ok(()) };
         let (namespace, name) = (self.application.namespace(), self.application.name());

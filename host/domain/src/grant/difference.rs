@@ -6,8 +6,8 @@ use super::{Permission, Verb, kinds, matches_glob};
 use crate::identity::{ApplicationId, Gvk};
 
 /// Bounds of permissions that are compared: as JSON, and as combinations of group, kind and verb.
-const BYTES_MAX: usize = 32 * 1024;
-const COMBINATIONS_MAX: usize = 4096;
+pub(super) const BYTES_MAX: usize = 32 * 1024;
+pub(super) const COMBINATIONS_MAX: usize = 4096;
 
 /// Whether there are few enough permissions to compare and show them.
 #[must_use]

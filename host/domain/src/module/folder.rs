@@ -101,7 +101,7 @@ impl Folder {
                 );
                 problems.push(problem.hint(format!(
                     "set `{key}Enabled: false` and enable the module with a ModuleConfig, or replace the script with \
-                     #[check_enabled] (docs/authoring/modules.md)"
+                     a Rust function with #[check_enabled]"
                 )));
             }
             modules.push((module, Arc::new(package)));

@@ -169,7 +169,11 @@ fn entries<'a>(place: &str, value: &'a Value) -> Result<BTreeMap<&'a String, &'a
     match value {
         Value::Null => Ok(BTreeMap::new()),
         Value::Object(fields) => Ok(fields.iter().collect()),
-        _ => Err(ConfigError::new(place, "must be a map", "docs/operating/health.md has an example")),
+        _ => Err(ConfigError::new(
+            place,
+            "must be a map",
+            "write it as in the ConfigMap argocd-cm, such as `resource.customizations.health.<group>_<Kind>: SCRIPT`",
+        )),
     }
 }
 

@@ -7,7 +7,7 @@ use clap::Args;
 /// The HTTPS server of `barbless operator`.
 #[derive(Debug, Clone, Args)]
 pub struct Https {
-    /// Address of the HTTPS server for the admission webhook and the inspect API, such as 0.0.0.0:9443. Default:
+    /// Address of the HTTPS server for the admission webhook and the inspect API, such as 0.0.0.0:10250. Default:
     /// disabled.
     #[arg(long, env = "BARBLESS_SECURE_LISTEN", value_name = "ADDRESS")]
     pub secure_listen: Option<SocketAddr>,

@@ -48,6 +48,7 @@ fn a_refusal_names_the_way_to_do_it_and_no_secret() {
         ("upgrade web ./c --server-side=false", "server-side apply"),
         ("upgrade web ./c --cleanup-on-fail", "--rollback-on-failure"),
         ("uninstall a b", "once for each"),
+        ("--attach=team.js", "--post-renderer-args=post-render"),
         ("install shop/web ./c -n other", "omit --namespace"),
     ] {
         let report = rewritten(typed).unwrap_err().to_string();

@@ -29,7 +29,7 @@ pub(super) fn build(args: &Dev, folder: &Path, ui: &Ui) -> Result<(), Report> {
     }
     let message = format!("these hooks are not built and would not run: {}", unbuilt.join(", "));
     Err(Report::new(Code::NotWebAssembly.as_str(), message).at(folder.display().to_string()).hint(
-        "a Go hook needs a go.mod that requires module-sdk, and for Python see docs/authoring/python.md; to run the \
-         package without them, pass --skip-unbuilt-hooks",
+        "a Go hook needs a go.mod that requires module-sdk, and a Python hook must import `deckhouse` or `barbless`; to \
+         run the package without them, pass --skip-unbuilt-hooks",
     ))
 }

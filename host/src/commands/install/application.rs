@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use barbless_cluster::crd::ReleaseSettings;
 use barbless_cluster::{Record, SeenApplication};
 use barbless_domain::attachment::{self, AttachmentSpec};
-use barbless_domain::install::application_name;
+use barbless_domain::install::{Progress, application_name};
 use barbless_domain::reason::Code;
 use barbless_domain::request::{CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, TAKE_OVER, UPGRADE};
 use barbless_engine::format::list;
@@ -17,6 +17,7 @@ use super::release::{Reconciler, Release, parse, skeleton};
 use super::repository::MANAGER;
 use super::{Request, RequestPurpose, values};
 use crate::cli::whole_seconds;
+use crate::output;
 
 /// An Application that is not written yet. Fields of an existing one that no flag names are kept.
 pub(super) struct Draft {
@@ -24,6 +25,28 @@ pub(super) struct Draft {
     pub(super) object: Value,
     /// The annotations that the flags add.
     pub(super) annotations: BTreeMap<String, String>,
+}
+
+/// Warns if the release gets other attachments than it has, which the changes of its objects need not show.
+fn warn_about_attachments(request: &Request<'_>, release: &Release, recorded: Option<&AttachmentSpec>) {
+    let live = release.application.as_ref();
+    let of_spec = live.map(|it| AttachmentSpec::of(&it["spec"])).unwrap_or_default();
+    if let Some(given) = &request.attachments {
+        let removed = recorded.unwrap_or(&of_spec).removed_in(given);
+        if !removed.is_empty() {
+            output::tell(&format!(
+                "warning: --attach replaces all attachments, so this removes {}",
+                removed.join(", ")
+            ));
+        }
+    } else if recorded.is_none()
+        && live.is_some_and(|it| Progress::of(it) == Progress::Stalled(Code::RolledBack.as_str()))
+    {
+        output::tell(
+            "warning: you may not read what the rollback has restored, so the release gets the attachments of its Application \
+             again; pass --attach to replace them",
+        );
+    }
 }
 
 impl Draft {
@@ -62,8 +85,9 @@ impl Draft {
         // Without an Application, and after a rollback, only the record has them.
         let recorded = if release.application.is_none() { release.current() } else { release.held_rollback() };
         let recorded = recorded.and_then(Record::identity);
-        let attachments =
-            request.attachments.clone().or(recorded.map(|it| AttachmentSpec::of_resolved(&it.attachments.all)));
+        let recorded = recorded.map(|it| AttachmentSpec::of_resolved(&it.attachments.all));
+        warn_about_attachments(request, release, recorded.as_ref());
+        let attachments = request.attachments.clone().or(recorded);
         if let Some((attachments, spec)) = attachments.zip(spec.as_object_mut()) {
             spec.retain(|key, _| !attachment::FIELDS.contains(&key.as_str()));
             spec.extend(attachments.fields);

@@ -276,6 +276,9 @@ fn hint(reason: &str) -> &'static str {
         Some(Code::ClusterScopeNotGranted | Code::NotGranted | Code::ForeignNamespace) => {
             "approvals count only if the package's grant has `asApproved: true`; the operator retries by itself"
         }
+        Some(Code::AwaitingApproval) => {
+            "ask an administrator to review it with `barbless approve`; the operator then goes on without another command"
+        }
         Some(Code::PlanOutdated) => "run the command again, and review its plan",
         Some(Code::RolledBack) => {
             "the Application has the new spec, but somebody has rolled it back; run the command again"

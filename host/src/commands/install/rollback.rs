@@ -124,7 +124,7 @@ fn stand_in(last: &Record) -> Result<Option<Resolved>, Report> {
     if !identity.has_helm_marks || identity.package_hooks.iter().flatten().any(|it| attachment::owner(it).is_none()) {
         let message = format!("its beforeApply and onFailure hooks need the package {name} {version}");
         return Err(Report::new(Code::PackageNeeded.as_str(), message)
-            .hint("pass it with --package CHART, or skip them with --no-hooks"));
+            .hint("pass it with --package PACKAGE, or skip them with --no-hooks"));
     }
     let files = PackageSource::new()
         .with("Chart.yaml", &json!({"apiVersion": "v2", "name": name, "version": version}).to_string())

@@ -171,7 +171,7 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
             Code::PackageNeeded.as_str(),
             format!("its delete hooks need the package {name} {version}"),
         )
-        .hint("pass it with --package CHART, or skip them with --no-hooks"));
+        .hint("pass it with --package PACKAGE, or skip them with --no-hooks"));
     }
     let runs_hooks = !args.no_hooks && (package.is_some() || delete_hooks(last).next().is_some());
     let local = LocalUninstall {

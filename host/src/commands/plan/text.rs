@@ -97,8 +97,11 @@ impl Page {
     fn head(&mut self, document: &Document) {
         let Document { application, package, version, cluster, action, revision, reason, .. } = document;
         // Only the name of an application has its namespace.
-        let noun = if application.contains('.') { "application" } else { "module" };
-        self.line(BOLD, &format!("{noun} {application}: package {package} {version}"));
+        let subject = match application.split_once('.') {
+            Some((namespace, name)) => format!("release {namespace}/{name}"),
+            None => format!("module {application}"),
+        };
+        self.line(BOLD, &format!("{subject}: package {package} {version}"));
         self.line("", &format!("cluster: {cluster}"));
         let revision = match (revision.from, revision.to) {
             (Some(from), Some(to)) => format!("revision {from} → {to}"),

@@ -64,9 +64,19 @@ impl FactReader<'_> {
             Some(Ok(given)) => return Some(given),
             Some(Err(error)) => error.to_string(),
         };
-        let hint = Some("see docs/authoring/testing.md".to_owned());
+        let hint = Some(hint_for(key).to_owned());
         self.problems.push(Problem { hint, ..self.document.problem(Code::BadValue.as_str(), &pointer, message) });
         None
+    }
+}
+
+/// The runs that have a fact, and its form.
+fn hint_for(key: &str) -> &'static str {
+    match key {
+        "plan" => "`plan` is for beforeApply, such as {action: Upgrade, revision: 2, changes: []}",
+        "failure" => "`failure` is for onFailure, and has `revision`, `version`, `reason` and `message`",
+        "release" => "`release` is for the stages of a release, such as {action: Upgrade, previousVersion: 1.0.0}",
+        _ => "`rendered` is for afterRender and beforeApply, and is a list of objects",
     }
 }
 

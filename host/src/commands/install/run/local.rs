@@ -41,7 +41,7 @@ pub(super) async fn command(
             Code::PackageNeeded.as_str(),
             format!("without an operator, actions need the package {name} {version}"),
         )
-        .hint("pass it with --package CHART")
+        .hint("pass it with --package PACKAGE")
     })?;
     let grants = standalone::grants(args.grants.as_deref(), args.pod_security)?;
     let sandbox = plan::sandbox(&grants, LimitOverrides::default())?;

@@ -86,7 +86,7 @@ fn document() -> Document {
     document
 }
 
-const EXPECTED: &str = r"application demo.web: package site 1.0.0
+const EXPECTED: &str = r"release demo/web: package site 1.0.0
 cluster: an empty development cluster
 upgrade, revision 1 → 2: the rendered manifests changed
 
