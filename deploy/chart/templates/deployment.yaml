@@ -151,8 +151,9 @@ spec:
           terminationMessagePolicy: FallbackToLogsOnError
           {{- $resources := .Values.resources | default dict | deepCopy }}
           {{- if not (dig "limits" "ephemeral-storage" "" $resources) }}
-          {{- /* GKE Autopilot evicts a Pod that uses more than it has requested. */}}
-          {{- $storage := ternary "1Gi" .Values.dataSizeLimit $isPersistent }}
+          {{- /* GKE Autopilot evicts a Pod that uses more than it has requested. Elsewhere, a request of the whole
+          limit would not fit on small nodes. */}}
+          {{- $storage := ternary .Values.dataSizeLimit "1Gi" (and (.Capabilities.APIVersions.Has "auto.gke.io/v1") (not $isPersistent)) }}
           {{- $resources = merge $resources (dict "requests" (dict "ephemeral-storage" $storage)) }}
           {{- end }}
           resources: {{ toJson $resources }}

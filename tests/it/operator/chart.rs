@@ -98,8 +98,9 @@ fn the_pod_requests_its_storage_and_leaves_its_user_to_openshift() {
         serde_saphyr::from_slice::<Value>(&output.stdout).unwrap()["spec"]["template"]["spec"].take()
     };
     let storage = |flags| pod(flags)["containers"][0]["resources"]["requests"]["ephemeral-storage"].take();
-    assert_eq!(storage(""), "8Gi");
-    assert_eq!(storage("--set persistence.enabled=true"), "1Gi");
+    assert_eq!(storage(""), "1Gi");
+    assert_eq!(storage("--api-versions auto.gke.io/v1"), "8Gi");
+    assert_eq!(storage("--api-versions auto.gke.io/v1 --set persistence.enabled=true"), "1Gi");
     assert_eq!(storage("--set resources.requests.ephemeral-storage=2Gi"), "2Gi");
     assert_eq!(storage("--set resources.limits.ephemeral-storage=2Gi"), Value::Null);
 
