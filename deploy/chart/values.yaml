@@ -17,7 +17,7 @@ shards: 1
 watchNamespace: ""
 
 # Give packages and attachments that no rule of `config.grants` selects what an administrator approves for them. Confirming
-# `barbless install` is such an approval (docs/guides/install-a-chart.md).
+# `barbless install` is such an approval (docs/guides/run-the-operator.md).
 grantApproved: false
 
 # The OperatorConfiguration (docs/operating/operator.md). Changes need no restart.

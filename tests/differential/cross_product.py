@@ -100,7 +100,7 @@ def expressions() -> dict[str, str]:
 
 
 def agree(expression: str, helm: dict, ours: dict) -> bool:
-    """Errors need not have the same words. The other exceptions are in docs/authoring/templates.md."""
+    """Errors need not have the same words. The other exceptions are in docs/reference/differences-from-helm.md."""
     is_table = ".other.Values" in expression or ".Values.Table" in expression
     if "error" in helm:
         is_lenient = expression.startswith('merge (dict "a" (') or (is_table and expression.startswith("dig "))

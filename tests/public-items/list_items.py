@@ -1,7 +1,7 @@
 """Prints the public Rust items of the crates whose rustdoc JSON files are the arguments.
 
 Each line states something that a program can rely on. An item is described under its shortest path, and each of its
-other paths is a line `use PATH = SHORTEST`. docs/reference/compatibility.md explains the other lines.
+other paths is a line `use PATH = SHORTEST`. tests/compat/README.md explains the other lines.
 """
 
 from __future__ import annotations
