@@ -1,6 +1,6 @@
 //! What a release of 200 objects costs on the development cluster: requests by verb, and wall time.
 //!
-//! `cargo bench -p barbless --bench apply`; `docs/reference/benchmarks.md` says what each row means. `-- --rounds N` sets how often
+//! `cargo bench -p barbless --bench apply`; `host/benches/README.md` says what each row means. `-- --rounds N` sets how often
 //! everything is repeated; the fastest round is shown. `-- --rows` prints rows of a Markdown table.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a benchmark that meets something unexpected ends")]
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]

@@ -1,6 +1,6 @@
 //! The development cluster beside a real kube-apiserver with etcd: the same requests over sockets, one after the other.
 //!
-//! `cargo bench -p barbless --bench devcluster [-- --objects N] [-- --requests N] [-- --watchers N]`; `docs/reference/benchmarks.md`
+//! `cargo bench -p barbless --bench devcluster [-- --objects N] [-- --requests N] [-- --watchers N]`; `host/benches/README.md`
 //! says what each row means. Needs what `tests/envtest/build` builds.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a benchmark that meets something unexpected ends")]
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]

@@ -1,7 +1,7 @@
 //! From a change in the cluster to the start of a hook: 10,000 objects under one filtered binding, 1,000 changes a second,
 //! beside the same work done by processes that are started for it.
 //!
-//! `cargo bench -p barbless --bench events [-- --objects N] [-- --rate N] [-- --seconds N]`; `docs/reference/benchmarks.md` says what
+//! `cargo bench -p barbless --bench events [-- --objects N] [-- --rate N] [-- --seconds N]`; `host/benches/README.md` says what
 //! each column means. The cluster is the development cluster in this process, so the CPU time of the whole is mostly its
 //! own; what the hooks took is shown apart. Without jq or python3 on this machine their rows are missing.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a benchmark that meets something unexpected ends")]

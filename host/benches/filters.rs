@@ -1,6 +1,6 @@
 //! What it costs to project an object: jq programs and the projection `fields` here, beside the jq program.
 //!
-//! `cargo bench -p barbless --bench filters [-- --objects N] [-- --rounds N]`; `docs/reference/benchmarks.md` says what each column
+//! `cargo bench -p barbless --bench filters [-- --objects N] [-- --rounds N]`; `host/benches/README.md` says what each column
 //! means. Everything is measured in turns, round after round, so that ratios are of one time and one machine; the median of
 //! the rounds is shown. Without a jq on this machine its columns are empty.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a benchmark that meets something unexpected ends")]

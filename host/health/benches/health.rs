@@ -1,6 +1,6 @@
 //! Time per health check, built-in and in Lua, beside gopher-lua if Go is installed.
 //!
-//! `cargo bench --bench health [-- --objects N] [--rounds N] [--dir resource_customizations]`; `docs/reference/benchmarks.md` says what
+//! `cargo bench --bench health [-- --objects N] [--rounds N] [--dir resource_customizations]`; `host/benches/README.md` says what
 //! the rows mean.
 #![expect(clippy::unwrap_used, reason = "a benchmark that meets something unexpected ends")]
 #![allow(clippy::print_stdout, reason = "a benchmark talks to people")]

@@ -307,7 +307,11 @@ impl Policy {
     ) -> Result<Option<Failure>, Failure> {
         let (denied_by, failure) = if self.is_excluded {
             let failure = Code::PackageNotAllowed.failure(format!("this namespace may not install '{package}'"));
-            (DeniedBy::Compatible, failure.hint("add it to `allowedPackages` in the operator's configuration"))
+            (
+                DeniedBy::Compatible,
+                failure
+                    .hint("`allowedPackages` in the operator's configuration must list the package and its repository"),
+            )
         } else if in_operator_namespace {
             let failure = Code::NamespaceOfOperator.failure("this namespace has the operator and its credentials");
             (DeniedBy::Enforce, failure.hint("install the application in another namespace"))

@@ -1,6 +1,6 @@
 //! Measures the sandbox beside processes that do the same, in one run and on one core.
 //!
-//! `docs/reference/benchmarks.md` says what each figure means. Arguments after `--`: `--rounds N`, `--packages N` (0 leaves out
+//! `host/benches/README.md` says what each figure means. Arguments after `--`: `--rounds N`, `--packages N` (0 leaves out
 //! the memory of idle packages).
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a benchmark talks to people")]
 
