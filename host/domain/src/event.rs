@@ -171,6 +171,9 @@ pub enum Answer {
     /// Internal. A rollback has hooks in this version of the package, which is not loaded.
     #[doc(hidden)]
     NeedsPackage(String),
+    /// Internal. A rollback is done, and stays in place of what the spec renders.
+    #[doc(hidden)]
+    RollbackHolds,
     /// The templates were rendered.
     Rendered(Rendered),
     /// The objects were looked up; how many are missing.

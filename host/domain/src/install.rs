@@ -11,6 +11,7 @@ use crate::reason::Code;
 
 pub mod approvals;
 pub mod recovery;
+pub mod rollback_status;
 #[cfg(test)]
 mod tests;
 

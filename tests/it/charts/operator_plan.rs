@@ -306,6 +306,32 @@ async fn a_tenant_gets_only_the_plans_and_the_objects_that_their_roles_allow() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_tenant_cannot_reuse_the_values_that_a_rollback_has_replaced() {
+    let grant = json!({"packages": ["*"], "asRequested": true, "attachments": "Allowed"});
+    let fixture = PlanFixture::start(json!({"grants": [grant]}), &[SECURE]).await;
+    let env = &fixture.env;
+    chart(&env.path("packages"), "web", &[]);
+    let upgrade = "upgrade web packages/web --repository local --install --yes";
+    fixture.planned(&format!("{upgrade} --set word=first"), 0).await;
+    fixture.planned(&format!("{upgrade} --set word=second"), 0).await;
+    let rules = [
+        rule(crd::GROUP, &["applications/inspect"], &["get"]),
+        rule(crd::GROUP, &["applications"], &["get", "list", "create", "patch", "update"]),
+    ];
+    write(&env.path("token"), fixture.user("tenant", "Role", &rules).await.as_bytes());
+    let as_tenant = format!("--as system:serviceaccount:{}:tenant", env.api.namespace());
+
+    fixture.run(&format!("rollback web 1 --wait {as_tenant}"), 0).await;
+    let refused = fixture.run(&format!("{upgrade} --reuse-values --set more=1 {as_tenant}"), 1).await.stderr;
+    assert!(refused.contains("RolledBack") && refused.contains("pass all values"), "{refused}");
+    assert_eq!(env.config_map("web-config").await["data"]["values"], r#"{"word":"first"}"#);
+
+    let warned = fixture.run(&format!("{upgrade} --set word=third {as_tenant}"), 0).await.stderr;
+    assert!(warned.contains("gets the attachments of its Application again"), "{warned}");
+    assert_eq!(env.config_map("web-config").await["data"]["values"], r#"{"word":"third"}"#);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_local_plan_says_that_it_is_not_the_operators() {
     let configuration = mirrored(json!({"packages": ["*"], "asRequested": true}));
     for (flags, line, reason) in [

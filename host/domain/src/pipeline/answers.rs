@@ -183,7 +183,7 @@ impl App {
                 Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }
                 | Task::Rollback(RollbackAt::Apply(_))
                 | Task::Disable(DisableAt::Uninstall),
-                Answer::Done,
+                Answer::Done | Answer::RollbackHolds,
             ) => true,
             _ => false,
         }
@@ -345,6 +345,7 @@ impl App {
                 self.release = false;
             }
             Task::Run { at: RunAt::Render, .. } if ended_well => self.facts.unapproved = None,
+            Task::Rollback(_) if *answer == Answer::RollbackHolds => self.facts.rolled_back(),
             Task::Deploy { .. } if ended_well => self.facts.filesystem = Condition::True,
             Task::Load { version } if ended_well => {
                 self.facts.loaded = Condition::True;

@@ -137,7 +137,7 @@ impl World {
                         maintenance: false,
                         set_aside: last.set_aside.or(Some(last.digest)),
                     });
-                    Answer::Done
+                    Answer::RollbackHolds
                 }
             },
             Effect::Uninstall { .. } => {

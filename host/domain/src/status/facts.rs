@@ -237,6 +237,13 @@ impl Facts {
         }
     }
 
+    /// The objects no longer follow the spec. The next run can take long, so the status does not wait for its result.
+    pub(crate) fn rolled_back(&mut self) {
+        if self.configured.failure().is_none() {
+            self.configured = Condition::no(Code::RolledBack.as_str(), ROLLED_BACK);
+        }
+    }
+
     pub(crate) fn ran(&mut self, version: String, maintenance: bool) {
         let version = self.held.clone().unwrap_or(version);
         self.updated |= self.version.as_ref().is_some_and(|old| *old != version);

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use barbless_cluster::crd::ReleaseSettings;
 use barbless_cluster::{Record, SeenApplication};
 use barbless_domain::attachment::{self, AttachmentSpec};
-use barbless_domain::install::{Progress, application_name};
+use barbless_domain::install::application_name;
+use barbless_domain::install::rollback_status::reports_rollback;
 use barbless_domain::reason::Code;
 use barbless_domain::request::{CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, TAKE_OVER, UPGRADE};
 use barbless_engine::format::list;
@@ -39,9 +40,7 @@ fn warn_about_attachments(request: &Request<'_>, release: &Release, recorded: Op
                 removed.join(", ")
             ));
         }
-    } else if recorded.is_none()
-        && live.is_some_and(|it| Progress::of(it) == Progress::Stalled(Code::RolledBack.as_str()))
-    {
+    } else if release.unreadable.is_some() && live.is_some_and(reports_rollback) {
         output::tell(
             "warning: you may not read what the rollback has restored, so the release gets the attachments of its Application \
              again; pass --attach to replace them",

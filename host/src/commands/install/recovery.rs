@@ -154,7 +154,7 @@ async fn restore(
     let statuses = Vec::from_iter(history.iter().map(|it| (it.revision, status(&it.status))));
     let deployed = || statuses.iter().rfind(|(_, status)| *status == ReleaseStatus::Deployed).map(|it| it.0);
     let target = base.or_else(deployed).and_then(|base| rollback_target(&statuses, base));
-    // The status reports a rollback later than the release record does.
+    // An operator of 0.1.2 or earlier reports a rollback later than the release record does.
     let is_applied = |it: &&Value| Progress::of(it) == Progress::Applied && earlier.held_rollback().is_none();
     let applied = earlier.application.as_ref().filter(is_applied);
     if target.is_none() && applied.is_none() {

@@ -2,6 +2,7 @@
 
 use barbless_cluster::Record;
 use barbless_domain::install::Progress;
+use barbless_domain::install::rollback_status::reports_rollback;
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::settings_over;
 use barbless_domain::values::integers::{self, Integers};
@@ -116,7 +117,10 @@ fn current(release: &Release, reconciler: Reconciler) -> Result<Settings, Report
     if let Some(live) = &release.application {
         return match release.held_rollback() {
             Some(rollback) => restored(release, live, rollback),
-            None => of_spec(live),
+            None if release.unreadable.is_some() && reports_rollback(live) => {
+                Err(not_reusable("you may not read its release records"))
+            }
+            None => Ok(of_spec(live)),
         };
     }
     let Some(record) = release.current() else { return Ok(Settings::default()) };
@@ -133,20 +137,12 @@ fn current(release: &Release, reconciler: Reconciler) -> Result<Settings, Report
     Ok(Settings { values, integers: identity.map(|it| it.integer_settings).unwrap_or_default() })
 }
 
-fn of_spec(live: &Value) -> Result<Settings, Report> {
-    match Progress::of(live) {
-        Progress::Stalled(reason) if reason == Code::RolledBack => {
-            return Err(not_reusable("you may not read its release records"));
-        }
-        Progress::Applied => {}
-        Progress::Working | Progress::Stalled(_) => {
-            output::tell(
-                "warning: the values of the Application are reused, although the operator has not applied them",
-            );
-        }
+fn of_spec(live: &Value) -> Settings {
+    if Progress::of(live) != Progress::Applied {
+        output::tell("warning: the values of the Application are reused, although the operator has not applied them");
     }
     let integers = Integers::deserialize(&live["spec"]["integerSettings"]).unwrap_or_default();
-    Ok(Settings { values: map_of(&live["spec"]["settings"]), integers })
+    Settings { values: map_of(&live["spec"]["settings"]), integers }
 }
 
 /// The values that a rollback has restored. The spec still has those that it has replaced.
@@ -157,7 +153,7 @@ fn restored(release: &Release, live: &Value, rollback: &Record) -> Result<Settin
         barbless_template::merge(&mut with_spec, map_of(&spec["settings"]));
         let has_gone_back = Progress::of(live) == Progress::Applied && with_spec == map_of(&rollback.settings);
         return if has_gone_back {
-            of_spec(live)
+            Ok(of_spec(live))
         } else {
             Err(not_reusable("they include those of spec.settingsFrom"))
         };

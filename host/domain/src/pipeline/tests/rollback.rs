@@ -15,6 +15,11 @@ fn a_rollback_is_pinned_done_and_settled_and_holds_until_something_else_is_rende
     assert_eq!(world.take_log(), ["Rollback"]);
     assert_eq!(world.status.as_ref().unwrap().summary.message, "rolling back to revision 1");
     assert_eq!(condition(&world, "ConfigurationApplied"), Some("False ApplyingManifests".into()));
+    // The status has the rollback before the request is removed, and until the next run has ended.
+    while !world.flying.is_empty() {
+        world.answer();
+        assert_eq!(condition(&world, "ConfigurationApplied"), Some("False RolledBack".into()));
+    }
     world.settle();
     let log = world.take_log();
     assert_eq!(log[..2], ["SettleRollback", "Configure"]);

@@ -115,7 +115,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         }),
         Effect::PinRollback { .. } => Box::pin(rollback::pin_rollback(env).unwrap_or_else(Answer::Failed)),
         Effect::Rollback { revision, .. } => Box::pin(rollback::roll_back(release, intent, revision, token)),
-        Effect::SettleRollback { revision, .. } => Box::pin(rollback::settle_rollback(env, revision).map(done)),
+        Effect::SettleRollback { revision, .. } => Box::pin(rollback::settle::remove_request(env, revision).map(done)),
         Effect::Uninstall { skip_hooks, .. } => {
             let discard = move |()| unrecorded::discard(packages, intent).map_err(Answer::from);
             Box::pin(removal::uninstall(release, intent, skip_hooks, token).and_then(discard).map(done))

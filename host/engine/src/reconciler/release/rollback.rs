@@ -26,6 +26,7 @@ use crate::reconciler::gate::{self, PlanOrigin, Proposal, approvals, policy, pro
 use crate::reconciler::records;
 
 pub(crate) mod preview;
+pub(crate) mod settle;
 
 /// Finds out which revision "the one before the last" is and writes its number into the request. A process that goes on
 /// after this one would otherwise count from the revision that the rollback makes.
@@ -53,11 +54,15 @@ pub(crate) async fn roll_back(release: &Release, intent: &Intent, revision: u32,
             if let Some(version) = revision_hooks::package_to_load(release, intent, &history) {
                 return Answer::NeedsPackage(version);
             }
-            Box::pin(apply_rollback(release, intent, &history, revision, token)).await.err().unwrap_or(Answer::Done)
+            Box::pin(apply_rollback(release, intent, &history, revision, token)).await.unwrap_or_else(|it| it)
         }
-        Ok(false) => Answer::Done,
+        Ok(false) => done(history.last().is_some_and(|it| it.set_aside.is_some())),
         Err(failure) => Answer::Refused(failure),
     }
+}
+
+fn done(holds: bool) -> Answer {
+    if holds { Answer::RollbackHolds } else { Answer::Done }
 }
 
 /// Makes the checks of [`roll_back`] before the `beforeApply` hooks.
@@ -118,13 +123,6 @@ fn restored_objects(intent: &Intent, history: &[Record], target: &Record) -> (Ve
         rotated.retain(|entry| !rendering::carry_over(entry, &mut objects, newer.clone()));
     }
     (objects, rotated)
-}
-
-/// Takes the request off, unless it is another one by now.
-pub(crate) async fn settle_rollback(env: &Environment, revision: u32) -> Result<(), Failure> {
-    let id = &env.id;
-    let settled = env.cluster.replace_annotation(id, ROLLBACK_TO, &revision.to_string(), None).await;
-    settled.map(drop).map_err(cluster_failure)
 }
 
 /// A rollback that has not passed the gate yet.
@@ -262,7 +260,7 @@ async fn apply_rollback(
     history: &[Record],
     revision: u32,
     token: &CancellationToken,
-) -> Result<(), Answer> {
+) -> Result<Answer, Answer> {
     let PreparedRollback { proposal, target, last, patches, restoring_rules } =
         Box::pin(prepare_rollback(release, intent, history, revision)).await?;
     let plan = &proposal.plan;
@@ -303,5 +301,7 @@ async fn apply_rollback(
         identity,
         rules,
     };
-    deploy(release, intent, &admitted, content, token).await
+    let holds = content.set_aside.is_some();
+    deploy(release, intent, &admitted, content, token).await?;
+    Ok(done(holds))
 }

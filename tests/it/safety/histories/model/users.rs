@@ -28,6 +28,7 @@ const SUITE: Suite = Suite {
         "command killed",
         "operator killed",
         "rollback that prunes revisions",
+        "rollback with a late status",
         "delete hook",
         "object imported",
         "adopted values replaced",

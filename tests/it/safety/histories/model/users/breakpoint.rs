@@ -17,6 +17,8 @@ enum BreakpointState {
     /// Writes are never performed or answered.
     Cut,
     HoldAtApplication,
+    /// Writes of a status wait for [`Breakpoint::clear`], and other writes pass.
+    DelayStatus,
     /// Writes wait for [`Breakpoint::clear`].
     Held,
 }
@@ -28,6 +30,10 @@ impl BreakpointState {
             Self::HoldAtApplication if path.starts_with(APPLICATIONS) => Self::Held,
             state => state,
         }
+    }
+
+    fn delays(self, is_status: bool) -> bool {
+        self == Self::Held || (self == Self::DelayStatus && is_status)
     }
 
     fn is_reached(self) -> bool {
@@ -49,7 +55,8 @@ impl Breakpoint {
                 if is_cut {
                     std::future::pending::<()>().await;
                 }
-                state.subscribe().wait_for(|it| *it != BreakpointState::Held).await.map(drop).unwrap();
+                let is_status = request.uri().path().ends_with("/status");
+                state.subscribe().wait_for(|it| !it.delays(is_status)).await.map(drop).unwrap();
             }
             api.oneshot(request).await.unwrap()
         })
@@ -63,6 +70,10 @@ impl Breakpoint {
     /// Delays the next write of an Application.
     pub(super) fn hold_at_application(&self) {
         self.0.send_replace(BreakpointState::HoldAtApplication);
+    }
+
+    pub(super) fn delay_status(&self) {
+        self.0.send_replace(BreakpointState::DelayStatus);
     }
 
     pub(super) fn clear(&self) {

@@ -1,14 +1,22 @@
 //! Rolls the last change back, with the command or in the web UI, and then makes another one.
 
+use std::pin::pin;
+use std::time::Duration;
+
+use barbless_domain::install::rollback_status::reports_rollback;
 use barbless_domain::request::ROLLBACK_TO;
 use serde_json::{Value, json};
 
 use super::super::super::cluster::Snapshot;
 use super::super::super::runner::Violation;
 use super::super::chart::{ANNOUNCED, CRD, Objects};
+use super::super::environment::expect_success;
 use super::super::steps::Owner;
 use super::routes::Route;
 use super::{History, difference, is_state_claim};
+
+/// Longer than a rollback and the next poll of its command take.
+const STATUS_DELAY: Duration = Duration::from_secs(2);
 
 /// A revision, and the objects that a rollback to it must restore.
 pub(super) struct RollbackTarget {
@@ -24,9 +32,37 @@ impl History<'_> {
         let revision = target.revision;
         let plan = self.env.succeed(self.env.command("rollback", &format!("{revision} --dry-run -o json"))).await?;
         self.env.check_writes(&[], None)?;
-        let shown = self.env.succeed(self.env.command("rollback", &format!("{revision} --wait --yes"))).await?;
+        let command = self.env.command("rollback", &format!("{revision} --wait --yes"));
+        let shown = match self.owner {
+            Owner::CommandLine => self.env.succeed(command).await?,
+            Owner::Operator => self.roll_back_with_late_status(&command, &before).await?,
+        };
         self.check_rollback(&target, &before, &serde_json::from_str(&plan).unwrap(), Some(&shown)).await?;
         self.end_rollback(target).await
+    }
+
+    /// Once the command has ended, the status must have the rollback: a tenant's next command has no other source.
+    async fn roll_back_with_late_status(&mut self, command: &[String], before: &Snapshot) -> Result<String, Violation> {
+        self.env.operator_breakpoint().delay_status();
+        let process = self.env.start(command);
+        self.env.wait_for("the revision", |now| now.last_revision() > before.last_revision()).await?;
+        let mut ending = pin!(process.finish());
+        let early = tokio::time::timeout(STATUS_DELAY, &mut ending).await;
+        let (finished, after) = match early {
+            Ok(finished) => (finished, self.env.snapshot().await),
+            Err(_) => {
+                self.env.operator_breakpoint().clear();
+                (ending.await, self.env.snapshot().await)
+            }
+        };
+        self.env.operator_breakpoint().clear();
+        let shown = expect_success(self.env.record("rollback", finished))?;
+        if !reports_rollback(&after.application) {
+            let detail = format!("the rollback has ended, but the status is {}", after.application["status"]);
+            return Err(Violation::new("status", detail));
+        }
+        self.env.log.coverage.push("rollback with a late status");
+        Ok(shown)
     }
 
     /// The first confirmation comes after somebody else's change, and must be refused.

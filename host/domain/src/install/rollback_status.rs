@@ -1,0 +1,24 @@
+//! What the status of an Application says about a rollback. It is the only source for users who may not read release records.
+
+use serde_json::Value;
+
+use crate::reason::Code;
+
+fn configuration_applied(application: &Value) -> Option<&Value> {
+    let conditions = application["status"]["conditions"].as_array()?;
+    conditions.iter().find(|it| it["type"] == Code::ConfigurationApplied.as_str())
+}
+
+/// Whether a rollback holds against the current spec.
+#[must_use]
+pub fn reports_rollback(application: &Value) -> bool {
+    application["status"]["observedGeneration"] == application["metadata"]["generation"]
+        && configuration_applied(application).is_some_and(|it| it["reason"] == Code::RolledBack.as_str())
+}
+
+/// Whether the status says that the spec is applied, or is about to be. That is outdated once a rollback holds.
+#[must_use]
+pub fn follows_spec(application: &Value) -> bool {
+    configuration_applied(application)
+        .is_some_and(|it| it["status"] == "True" || it["reason"] == Code::ApplyingManifests.as_str())
+}
