@@ -46,15 +46,15 @@ impl Folder {
             .hint(format!("{guess}correct --bundle, or define the bundle by creating {file}")))
     }
 
-    /// Internal. A warning for each switch that enables a module which the folder does not have. It is no error, because
+    /// Internal. A warning for each switch of a module which the folder does not have. It is no error, because
     /// editions share these files, and a module can come from a repository.
     #[doc(hidden)]
     #[must_use]
     pub fn unmatched_switches(&self, bundle: &str, files: &PackageSource) -> Vec<String> {
         let keys = Vec::from_iter(self.modules.iter().map(|(module, _)| values_key(&module.name)));
         let keys = Vec::from_iter(keys.iter().map(String::as_str));
-        let enabled = switches(files, bundle, &mut Vec::new()).into_iter().filter(|(_, is_enabled)| *is_enabled);
-        let unmatched = enabled.map(|(key, _)| key).filter(|key| !keys.contains(&key.as_str()));
+        let switched = switches(files, bundle, &mut Vec::new()).into_keys();
+        let unmatched = switched.filter(|key| !keys.contains(&key.as_str()));
         let warnings = unmatched.map(|key| {
             // A prefix of the folder, such as `d8-`, is part of the name.
             let has_prefix = |it: &&str| it.to_lowercase().ends_with(&key.to_lowercase());

@@ -17,8 +17,8 @@ fn files(written: &[(&str, &str)]) -> Files {
 }
 
 #[test]
-fn a_switch_that_enables_no_module_is_reported() {
-    let switches = "kioskEnabled: true\ndnssEnabled: true\ndnsEnabled: true\nmeshEnabled: true\noffEnabled: false";
+fn a_switch_that_matches_no_module_is_reported() {
+    let switches = "kioskEnabled: true\ndnssEnabled: false\ndnsEnabled: true\nmeshEnabled: true";
     let files = files(&[
         ("modules/values.yaml", switches),
         ("modules/values-minimal.yaml", "otherBundleEnabled: true"),
