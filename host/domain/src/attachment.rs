@@ -184,7 +184,7 @@ impl AttachmentSpec {
         spec.extensions = list("extensions");
     }
 
-    /// The scripts and extensions whose names `next` lacks, and a number of patches if it has fewer.
+    /// The scripts and extensions whose names `next` lacks, and the number of patches that have no successor for the same objects.
     #[must_use]
     pub fn removed_in(&self, next: &Self) -> Vec<String> {
         let names = |spec: &Self, field: &str| -> Vec<String> {
@@ -199,7 +199,17 @@ impl AttachmentSpec {
             let missing = names(self, field).into_iter().filter(|name| !kept.contains(name));
             removed.extend(missing.map(|name| format!("the {noun} '{}'", name.escape_debug())));
         }
-        match names(self, "patches").len().saturating_sub(names(next, "patches").len()) {
+        let subjects = |spec: &Self| -> Vec<Value> {
+            let entries = spec.fields.get("patches").and_then(Value::as_array).into_iter().flatten();
+            entries.map(|it| Patch::deserialize(it).map(|patch| patch.subject()).unwrap_or_default()).collect()
+        };
+        let mut dropped = subjects(self);
+        for subject in subjects(next) {
+            if let Some(index) = dropped.iter().position(|it| *it == subject) {
+                dropped.remove(index);
+            }
+        }
+        match dropped.len() {
             0 => {}
             1 => removed.push("a patch".to_owned()),
             count => removed.push(format!("{count} patches")),

@@ -39,6 +39,16 @@ pub(super) enum Parsed {
 }
 
 impl Patch {
+    /// What it applies to: its target, or else the kinds and names in its documents. An edited patch keeps this.
+    pub(super) fn subject(&self) -> Value {
+        match self.parse() {
+            Ok(Parsed::Named(documents)) => {
+                documents.iter().map(|it| json!([it["kind"], it["metadata"]["name"]])).collect()
+            }
+            _ => json!(self.target),
+        }
+    }
+
     pub(super) fn parse(&self) -> Result<Parsed, String> {
         // The parser's message can quote the text, which may be secret.
         let mut documents = documents_of(&self.patch).map_err(|problems| {

@@ -231,3 +231,17 @@ fn a_replacement_names_what_it_removes() {
     assert_eq!(current.removed_in(&next), ["the script 'backup'", "the extension 'image-mirror'", "2 patches"]);
     assert_eq!(next.removed_in(&current), [""; 0]);
 }
+
+#[test]
+fn a_patch_is_removed_if_none_follows_it_for_the_same_objects() {
+    let targeted = |kind: &str, value: u32| json!({"target": {"kind": kind}, "patch": format!("spec: {{a: {value}}}")});
+    let named = |name: &str, value: u32| {
+        let document = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": {"a": value}});
+        json!({"patch": document.to_string()})
+    };
+    let spec = |patches: [Value; 2]| AttachmentSpec::of(&json!({"patches": patches}));
+    let current = spec([targeted("Deployment", 1), named("web", 1)]);
+    assert_eq!(current.removed_in(&spec([named("web", 2), targeted("Deployment", 2)])), [""; 0]);
+    assert_eq!(current.removed_in(&spec([targeted("Job", 1), named("web", 1)])), ["a patch"]);
+    assert_eq!(current.removed_in(&spec([targeted("Job", 1), named("db", 1)])), ["2 patches"]);
+}
