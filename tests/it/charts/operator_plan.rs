@@ -313,12 +313,15 @@ async fn a_tenant_cannot_reuse_the_values_that_a_rollback_has_replaced() {
     chart(&env.path("packages"), "web", &[]);
     let upgrade = "upgrade web packages/web --repository local --install --yes";
     fixture.planned(&format!("{upgrade} --set word=first"), 0).await;
-    fixture.planned(&format!("{upgrade} --set word=second"), 0).await;
+    write(&env.path("edit.js"), b"import { hook } from 'barbless'; hook('edit', { afterRender: 1 }, () => {});");
+    fixture.planned(&format!("{upgrade} --set word=second --attach edit.js"), 0).await;
     let rules = [
         rule(crd::GROUP, &["applications/inspect"], &["get"]),
         rule(crd::GROUP, &["applications"], &["get", "list", "create", "patch", "update"]),
+        rule("", &["configmaps"], &["get"]),
+        rule("coordination.k8s.io", &["leases"], &["get", "list"]),
     ];
-    write(&env.path("token"), fixture.user("tenant", "Role", &rules).await.as_bytes());
+    fixture.user("tenant", "Role", &rules).await;
     let as_tenant = format!("--as system:serviceaccount:{}:tenant", env.api.namespace());
 
     fixture.run(&format!("rollback web 1 --wait {as_tenant}"), 0).await;
@@ -326,7 +329,8 @@ async fn a_tenant_cannot_reuse_the_values_that_a_rollback_has_replaced() {
     assert!(refused.contains("RolledBack") && refused.contains("pass all values"), "{refused}");
     assert_eq!(env.config_map("web-config").await["data"]["values"], r#"{"word":"first"}"#);
 
-    let warned = fixture.run(&format!("{upgrade} --set word=third {as_tenant}"), 0).await.stderr;
+    let warned = fixture.planned(&format!("{upgrade} --set word=third {as_tenant}"), 0).await;
+    assert!(warned.contains("; 1 hook\n"), "{warned}");
     assert!(warned.contains("gets the attachments of its Application again"), "{warned}");
     assert_eq!(env.config_map("web-config").await["data"]["values"], r#"{"word":"third"}"#);
 }

@@ -8,7 +8,7 @@ use barbless_domain::release::scope::{GuardedWrite, PlanScope};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 
-use super::{Change, ProblemPart, Review, SerializedReview};
+use super::{Change, ProblemPart, Review, SerializedReview, Summary};
 use crate::difference::Difference;
 
 /// The body of a request for a plan. An operator refuses fields that it does not know, because it would ignore their effect.
@@ -86,7 +86,8 @@ impl DraftPlan {
         document.settings = Difference::default();
         document.hooks.iter_mut().for_each(|it| it.values = Difference::default());
         document.reason = None;
-        document.summary = document.count();
+        // The number of hooks includes those of `afterRender`, which the document does not list.
+        document.summary = Summary { hooks: document.summary.hooks, ..document.count() };
         self.review.changed_secret_keys.clear();
         self.review.writes.extend(self.possible_secret_changes.iter().cloned());
         self.scope.writes.extend(self.possible_secret_changes.iter().cloned());
