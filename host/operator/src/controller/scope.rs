@@ -96,11 +96,10 @@ async fn operators(cluster: &Cluster, config: &Config) -> Result<Operators, Erro
         },
     };
     let has_managed_applications = applications.iter().any(has_finalizer);
-    Ok(Operators {
-        claims: cluster.list_selected(&gvk, None, &named(SCOPE_LEASE)).await?,
-        leaders: cluster.list_selected(&gvk, None, &named(LEASE)).await?,
-        has_managed_applications,
-    })
+    let earlier_leaders = cluster.list_selected(&gvk, None, &named(LEASE)).await?;
+    let claims = cluster.list_selected(&gvk, None, &named(SCOPE_LEASE)).await?;
+    let leaders = cluster.list_selected(&gvk, None, &named(LEASE)).await?;
+    Ok(Operators { earlier_leaders, claims, leaders, has_managed_applications })
 }
 
 fn has_finalizer(application: &Value) -> bool {
