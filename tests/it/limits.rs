@@ -160,6 +160,6 @@ async fn a_repository_has_four_downloads_at_a_time() {
         assert_eq!(*arrived.borrow(), 4);
         answer.cancel();
     };
-    tokio::time::timeout(crate::support::PATIENCE, futures::future::join(downloads, observer)).await.unwrap();
+    crate::support::with_timeout("the downloads", futures::future::join(downloads, observer)).await;
     assert_eq!(*arrived.borrow(), 5);
 }

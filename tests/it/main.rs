@@ -15,6 +15,7 @@ mod dev_once;
 mod egress;
 mod fixtures;
 mod gitops;
+mod harness;
 mod health;
 mod hooks;
 mod hostile;

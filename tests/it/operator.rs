@@ -27,6 +27,6 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::support::{
-    NEEDS_DB, OperatorEnv, PATIENCE, TestCluster, TestOperator, component, condition, eventually, plain, sandbox,
-    witnessed,
+    NEEDS_DB, OperatorEnv, PATIENCE, TestCluster, TestOperator, component, condition, eventually, operator_log, plain,
+    sandbox, with_timeout, witnessed,
 };

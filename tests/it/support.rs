@@ -14,6 +14,7 @@ pub(crate) mod chart_server;
 mod cli;
 pub(crate) mod cluster;
 mod command;
+mod diagnostics;
 mod engine;
 pub(crate) mod envtest;
 pub(crate) mod helm;
@@ -27,11 +28,12 @@ mod release;
 pub(crate) use cli::{SECURE, TestCli, outcome};
 pub(crate) use cluster::TestCluster;
 pub(crate) use command::{async_barbless_command, barbless, barbless_command, isolated_command, text};
+pub(crate) use diagnostics::operator_log;
 pub(crate) use engine::{TestApplication, TestEngine, sandbox, stop};
 pub(crate) use operator::{OperatorEnv, TestOperator, condition};
 pub(crate) use packages::{
     NEEDS_DB, component, module, nothing, package, plain, root, with_guest, with_settings, witnessed,
 };
 pub(crate) use platform::{TestPlatform, converged};
-pub(crate) use polling::{PATIENCE, Polling, eventually};
+pub(crate) use polling::{PATIENCE, Polling, eventually, with_timeout};
 pub(crate) use release::{Failed, TestRelease, helm_secret, pack, seq, unpack};

@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tower::ServiceExt as _;
 
 use super::*;
-use crate::support::async_barbless_command;
+use crate::support::{async_barbless_command, operator_log};
 
 /// The lines of a list, from all releases.
 fn lines(name: &str) -> BTreeSet<String> {
@@ -82,7 +82,7 @@ async fn routes_and_metrics_are_served() {
         .args(["--kubeconfig", &kubeconfig, "--packages", &cluster.state.path("packages"), "--config"])
         .arg(V0_1_0.fixture("operator.yaml"))
         .env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"))
-        .stderr(std::fs::File::create(&log).unwrap())
+        .stderr(operator_log(&log))
         .kill_on_drop(true)
         .spawn()
         .unwrap();

@@ -9,7 +9,7 @@ use futures::StreamExt as _;
 
 use super::*;
 use crate::operator::chart;
-use crate::support::{PATIENCE, TestCluster};
+use crate::support::{TestCluster, with_timeout};
 
 const HTTPS: &[&str] = &["--secure-listen=127.0.0.1:0"];
 const CRD: &str = "baskets.webhooks.example.com";
@@ -229,7 +229,7 @@ async fn conversions_are_chained_keep_the_message_of_the_hook_and_outlive_their_
         .watch(WatchSpec::all(Gvk::parse("webhooks.example.com/v1", "Basket").unwrap(), None))
         .boxed();
     let mut shown = async |size: u32| loop {
-        match tokio::time::timeout(PATIENCE, watch.next()).await.unwrap().unwrap() {
+        match with_timeout("a watch event", watch.next()).await.unwrap() {
             WatchEvent::Synced(all) if all.iter().any(|it| it["spec"]["v1"] == size) => break,
             WatchEvent::Applied(one) if one["spec"]["v1"] == size => break,
             _ => {}

@@ -31,7 +31,7 @@ async fn what_an_operator_cannot_work_with_is_told_with_what_to_do() {
         ("--namespace=no-such-namespace", 1, "--namespace must exist"),
     ] {
         let ended =
-            tokio::time::timeout(PATIENCE, env.program().args(env.arguments(&[flag])).output()).await.unwrap().unwrap();
+            with_timeout("the operator to exit", env.program().args(env.arguments(&[flag])).output()).await.unwrap();
         let said = String::from_utf8_lossy(&ended.stderr);
         assert!(ended.status.code() == Some(code) && said.contains(told), "{flag}: {}: {said}", ended.status);
     }

@@ -164,8 +164,8 @@ async fn a_second_operator_is_refused_until_the_first_is_removed() {
     env.ready("web").await;
     let (own, (flag, trial)) = (env.api.namespace(), elsewhere(&env, "trial").await);
     let _serving = env.serve(env.api.router()).await;
-    let ended = tokio::time::timeout(PATIENCE, env.program().args(env.arguments(&[&flag])).output()).await;
-    let (ended, expected) = (ended.unwrap().unwrap(), format!("the operator in namespace '{own}' (leader first)"));
+    let ended = with_timeout("the refusal", env.program().args(env.arguments(&[&flag])).output()).await;
+    let (ended, expected) = (ended.unwrap(), format!("the operator in namespace '{own}' (leader first)"));
     let said = String::from_utf8_lossy(&ended.stderr);
     assert!(ended.status.code() == Some(1) && said.contains("OperatorConflict") && said.contains(&expected), "{said}");
 
@@ -224,7 +224,7 @@ async fn a_moved_operator_is_not_refused_because_an_unrelated_one_starts_during_
     }));
     let (moved_flag, _) = elsewhere(&env, "moved").await;
     let moved = env.operator_on(delaying, &[&moved_flag]).await;
-    tokio::time::timeout(PATIENCE, listed.cancelled()).await.unwrap();
+    with_timeout("the list of claims", listed.cancelled()).await;
     let (other_flag, other) = elsewhere(&env, "other").await;
     let unrelated = env.operator(&[&other_flag, &format!("--watch-namespace={other}")]).await;
     unrelated.leads().await;

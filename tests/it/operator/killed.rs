@@ -1,7 +1,6 @@
 //! The program is killed with SIGKILL at each step of a life: when a write has been carried out and not answered.
 
 use std::collections::BTreeSet;
-use std::process::Stdio;
 use std::sync::Mutex;
 
 use axum::extract::{Request, State};
@@ -62,7 +61,7 @@ async fn killed_until<F: Future>(env: &OperatorEnv, done: impl Fn() -> F) -> BTr
     loop {
         let trap = Trap { passed: Arc::clone(&passed), sprung: CancellationToken::new(), turn: Arc::default() };
         let _serving = env.serve(env.api.router().layer(from_fn_with_state(trap.clone(), trapped))).await;
-        let mut process = env.program().args(env.arguments(&[])).stderr(Stdio::null()).spawn().unwrap();
+        let mut process = env.program().args(env.arguments(&[])).stderr(operator_log(env.path("log"))).spawn().unwrap();
         let is_done = tokio::select! {
             () = trap.sprung.cancelled() => false,
             _ = done() => true,
@@ -122,11 +121,11 @@ async fn sigterm_ends_the_program_well_and_frees_the_lease() {
     let env = OperatorEnv::new().await;
     env.publish(&plain("shop", "1.0.0", ""));
     let _serving = env.serve(env.api.router()).await;
-    let mut process = env.program().args(env.arguments(&[])).stderr(Stdio::null()).spawn().unwrap();
+    let mut process = env.program().args(env.arguments(&[])).stderr(operator_log(env.path("log"))).spawn().unwrap();
     env.install("web", "shop", json!({})).await;
     env.ready("web").await;
     kill_process(Pid::from_raw(process.id().unwrap().cast_signed()).unwrap(), Signal::TERM).unwrap();
-    assert!(tokio::time::timeout(PATIENCE, process.wait()).await.unwrap().unwrap().success());
+    assert!(with_timeout("the operator to exit", process.wait()).await.unwrap().success());
     assert_eq!(env.object("coordination.k8s.io/v1", "Lease", "barbless").await["spec"]["holderIdentity"], Value::Null);
     env.ready("web").await;
 }

@@ -25,7 +25,7 @@ impl Program {
         let (mut program, log) = (env.program(), env.path(name));
         program.args(env.arguments(&["--listen=127.0.0.1:0", "--secure-listen=127.0.0.1:0"]));
         program.env("POD_NAME", name).env("NO_PROXY", "127.0.0.1").envs(variables.iter().copied());
-        Self { child: program.stderr(std::fs::File::create(&log).unwrap()).spawn().unwrap(), log }
+        Self { child: program.stderr(operator_log(&log)).spawn().unwrap(), log }
     }
 
     /// Waits for a log line whose text contains this. Every line must be JSON.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::operator::debug::web::WebUi;
 use crate::operator::observability::collector;
-use crate::support::{OperatorEnv, TestCli, component, eventually, plain};
+use crate::support::{OperatorEnv, TestCli, component, eventually, operator_log, plain};
 
 /// The setting `word` selects how the canaries are spilled.
 const TEMPLATE: &str = r#"
@@ -108,7 +108,7 @@ async fn no_output_has_a_canary(log_format: &str) {
         ("OTEL_BSP_SCHEDULE_DELAY", "50"),
         ("NO_PROXY", "127.0.0.1"),
     ]);
-    let _operator = program.stderr(std::fs::File::create(env.path("log")).unwrap()).spawn().unwrap();
+    let _operator = program.stderr(operator_log(env.path("log"))).spawn().unwrap();
     env.ready("web").await;
     let made = env.object("v1", "Secret", "made").await;
     let generated = String::from_utf8(STANDARD.decode(made["data"]["generated"].as_str().unwrap()).unwrap()).unwrap();

@@ -11,9 +11,10 @@
 
 pub(crate) mod deletions;
 
+use std::cell::RefCell;
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 
 use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
@@ -40,11 +41,9 @@ const BODY_BYTES_MAX: usize = 4 << 20;
 /// The API that a test runs against. Cheap to clone; what is made for the test goes with the last clone.
 #[derive(Clone)]
 pub(crate) struct TestCluster {
-    front: Front,
     scenario: Arc<Scenario>,
 }
 
-#[derive(Clone)]
 enum Front {
     Dev(DevCluster),
     Real(Relay),
@@ -55,19 +54,20 @@ impl TestCluster {
     pub(crate) async fn start(config: Config) -> Self {
         let name = std::thread::current().name().unwrap_or("?").to_owned();
         end_with_the_runner();
+        super::diagnostics::capture_log();
         if std::env::var(TARGET).is_ok_and(|it| it == "real") {
             let plane = envtest::control_plane().await;
             let namespace = plane.make_namespace().await;
             let front = Front::Real(relay(&plane.config()));
-            return Self { front, scenario: Scenario::begin(name, namespace, Some(plane)) };
+            return Self { scenario: Scenario::begin(name, front, namespace, Some(plane)) };
         }
         let front = Front::Dev(DevCluster::start(config).await.unwrap());
-        Self { front, scenario: Scenario::begin(name, "default".to_owned(), None) }
+        Self { scenario: Scenario::begin(name, front, "default".to_owned(), None) }
     }
 
     /// Whether this is a real control plane.
     pub(crate) fn is_real(&self) -> bool {
-        matches!(self.front, Front::Real(_))
+        matches!(self.scenario.front, Front::Real(_))
     }
 
     /// The namespace of the test.
@@ -86,7 +86,7 @@ impl TestCluster {
 
     /// The API as a tower service.
     pub(crate) fn router(&self) -> axum::Router {
-        match &self.front {
+        match &self.scenario.front {
             Front::Dev(devcluster) => match log() {
                 Some(log) => deletions::record(devcluster.router(), self.scenario.name.clone(), log, self.has_faults()),
                 None => devcluster.router(),
@@ -120,7 +120,7 @@ impl TestCluster {
 
     /// What was asked, oldest first. What was answered and not heard is left out: it was asked again.
     pub(crate) fn journal(&self) -> Vec<Request> {
-        let mut journal = match &self.front {
+        let mut journal = match &self.scenario.front {
             Front::Dev(devcluster) => devcluster.journal(),
             Front::Real(relay) => relay.journal(),
         };
@@ -135,7 +135,7 @@ impl TestCluster {
 
     /// Forgets what was asked.
     pub(crate) fn clear_journal(&self) {
-        match &self.front {
+        match &self.scenario.front {
             Front::Dev(devcluster) => devcluster.clear_journal(),
             Front::Real(relay) => relay.clear_journal(),
         }
@@ -143,7 +143,7 @@ impl TestCluster {
 
     /// Makes something go wrong.
     pub(crate) fn inject(&self, fault: Fault) {
-        match &self.front {
+        match &self.scenario.front {
             Front::Dev(devcluster) => devcluster.inject(fault),
             Front::Real(relay) => relay.inject(fault),
         }
@@ -151,11 +151,24 @@ impl TestCluster {
 
     /// Nothing goes wrong any more.
     pub(crate) fn heal(&self) {
-        match &self.front {
+        match &self.scenario.front {
             Front::Dev(devcluster) => devcluster.heal(),
             Front::Real(relay) => relay.heal(),
         }
     }
+}
+
+thread_local! {
+    /// The scenarios of the test that runs on this thread.
+    static SCENARIOS: RefCell<Vec<Weak<Scenario>>> = const { RefCell::new(Vec::new()) };
+}
+
+/// A client for each cluster of the current test, with the test's namespace if other tests share that cluster.
+pub(super) fn clients_of_this_test() -> Vec<(kube::Client, Option<String>)> {
+    SCENARIOS.with_borrow(|all| {
+        let clusters = all.iter().filter_map(Weak::upgrade).map(|scenario| TestCluster { scenario });
+        clusters.map(|it| (it.client(), it.is_real().then(|| it.namespace().to_owned()))).collect()
+    })
 }
 
 /// The way to a server, for the runtime that this is called in.
@@ -184,6 +197,7 @@ fn relay(config: &kube::Config) -> Relay {
 /// A test that has a target. A test may have several, one after the other.
 struct Scenario {
     name: String,
+    front: Front,
     namespace: String,
     plane: Option<&'static ControlPlane>,
     alone: Mutex<Option<Alone>>,
@@ -200,14 +214,16 @@ fn append(log: &Path, line: &str) {
 }
 
 impl Scenario {
-    fn begin(name: String, namespace: String, plane: Option<&'static ControlPlane>) -> Arc<Self> {
+    fn begin(name: String, front: Front, namespace: String, plane: Option<&'static ControlPlane>) -> Arc<Self> {
         if let Some(log) = log() {
             append(&log, &format!("{BEGAN}{name}"));
         }
         let is_chosen = std::env::var_os(TARGET).is_some();
         let injector =
             seed().filter(|_| is_chosen).map(|seed| FaultInjector::new(seed ^ number_of(&name), FaultRates::default()));
-        Arc::new(Self { name, namespace, plane, alone: Mutex::default(), injector })
+        let scenario = Arc::new(Self { name, front, namespace, plane, alone: Mutex::default(), injector });
+        SCENARIOS.with_borrow_mut(|all| all.push(Arc::downgrade(&scenario)));
+        scenario
     }
 }
 

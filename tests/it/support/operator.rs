@@ -10,11 +10,13 @@ use barbless_cluster::Cluster;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::package::PackageSource;
 use clap::Parser as _;
+use futures::TryFutureExt as _;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{PATIENCE, TestCluster, async_barbless_command, eventually, sandbox};
+use super::diagnostics::capture_log;
+use super::{TestCluster, async_barbless_command, eventually, sandbox, with_timeout};
 
 /// A condition of an object as `Status/Reason`; empty if it has none such.
 pub(crate) fn condition(object: &Value, kind: &str) -> String {
@@ -42,7 +44,10 @@ impl TestOperator {
     pub(crate) fn spawn(operator: Operator) -> Self {
         let shared = Arc::clone(operator.shared());
         let shutdown = CancellationToken::new();
-        let task = AbortOnDropHandle::new(tokio::spawn(operator.run(shutdown.clone().cancelled_owned())));
+        capture_log();
+        let running = operator.run(shutdown.clone().cancelled_owned());
+        let running = running.inspect_err(|error| tracing::error!(?error, "the operator has ended"));
+        let task = AbortOnDropHandle::new(tokio::spawn(running));
         Self { shared, shutdown, task }
     }
 
@@ -53,7 +58,7 @@ impl TestOperator {
     }
 
     pub(crate) async fn ended(self) -> Result<(), Report> {
-        tokio::time::timeout(PATIENCE, self.task).await.unwrap().unwrap()
+        with_timeout("the operator to end", self.task).await.unwrap()
     }
 
     pub(crate) async fn leads(&self) {

@@ -5,7 +5,7 @@ use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use super::*;
-use crate::support::PATIENCE;
+use crate::support::with_timeout;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rollback_restores_a_revision_of_the_history() {
@@ -131,7 +131,7 @@ async fn logs_are_followed_and_a_run_of_the_operator_is_replayed() {
     let mut follower = cli.program().args(["logs", "web", "-f", "--tail=1"]).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(follower.stdout.take().unwrap()).lines();
     let mut next_failure = async || loop {
-        let line = tokio::time::timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap().unwrap();
+        let line = with_timeout("a line of the log", lines.next_line()).await.unwrap().unwrap();
         if line.contains("beforeHelm fails") {
             return line.split_whitespace().next().unwrap().parse::<u64>().unwrap();
         }

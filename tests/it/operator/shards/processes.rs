@@ -1,7 +1,6 @@
 //! Three processes are killed, paused and given other shard counts, while every write is checked against the Leases.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::process::Stdio;
 
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
@@ -108,7 +107,7 @@ impl Replicas<'_> {
         let flags = [&format!("--shards={}", self.count), &format!("--identity={name}"), "--lease-duration=12s"];
         let mut program = self.env.program();
         program.env("KUBECONFIG", self.env.path(name)).args(self.env.arguments(&flags));
-        program.stderr(Stdio::null()).spawn().unwrap()
+        program.stderr(operator_log(self.env.path(&format!("{name}.log")))).spawn().unwrap()
     }
 
     async fn start(&self, name: &str) {
@@ -206,7 +205,7 @@ async fn no_application_ever_has_two_writers() {
     let mut paused = replicas.signal("b", Signal::STOP).await;
     assert!(!replicas.work("paused", 2).await.contains("b"));
     send(&paused, Signal::CONT);
-    assert!(!tokio::time::timeout(PATIENCE, paused.wait()).await.unwrap().unwrap().success());
+    assert!(!with_timeout("the paused replica to exit", paused.wait()).await.unwrap().success());
     replicas.start("b").await;
 
     // Rolling updates, with work in flight while the counts differ.

@@ -6,7 +6,7 @@ use tokio::process::Child;
 
 use super::*;
 use crate::safety::policy::warns;
-use crate::support::SECURE;
+use crate::support::{SECURE, operator_log};
 
 async fn exceeds(limit: &str, rate: Value, body: &str) -> (TestCli, Child) {
     let cli = TestCli::new().await;
@@ -16,7 +16,10 @@ async fn exceeds(limit: &str, rate: Value, body: &str) -> (TestCli, Child) {
     cli.env.publish(&plain("shop", "1.0.0", ""));
     // Only a process has a log.
     let mut program = cli.env.program();
-    program.args(cli.env.arguments(&[SECURE, "--log-level=info"])).stdout(Stdio::null()).stderr(Stdio::null());
+    program
+        .args(cli.env.arguments(&[SECURE, "--log-level=info"]))
+        .stdout(Stdio::null())
+        .stderr(operator_log(cli.env.path("log")));
     let operator = program.spawn().unwrap();
     create(&cli.env, json!({"hooks": marking(body)})).await;
     let message = format!("hook 'a:busy' exceeded limits.{limit}");

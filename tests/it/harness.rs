@@ -1,0 +1,51 @@
+//! What the test fixtures themselves report. Each test runs itself in a child process and reads its output.
+
+use std::io::Write as _;
+use std::process::Command;
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::support::{OperatorEnv, Polling, cluster, eventually, operator_log, plain, text};
+
+const IS_CHILD: &str = "BARBLESS_HARNESS_CHILD";
+
+/// The command that runs the current test again, or `None` in that second process.
+fn rerun() -> Option<Command> {
+    if std::env::var_os(IS_CHILD).is_some() {
+        return None;
+    }
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    command.args(["--exact", std::thread::current().name().unwrap()]).env(IS_CHILD, "1");
+    command.env_remove(cluster::LOG).env_remove(cluster::TARGET).env("RUST_BACKTRACE", "0");
+    Some(command)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timeout_prints_the_status_and_the_logs_of_operators() {
+    if let Some(mut child) = rerun() {
+        let printed = text(&child.output().unwrap().stdout);
+        for part in [
+            "timed out waiting for a word: none yet",
+            r#"Application "web" in "default", generation 1"#,
+            r#""type": "Ready""#,
+            "barbless_operator::controller",
+            "OperatorConflict",
+            "line of a child process",
+        ] {
+            assert!(printed.contains(part), "no {part:?} in {printed}");
+        }
+        return;
+    }
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", ""));
+    let first = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    first.stop().await;
+    let second = env.operator(&["--namespace=kube-system"]).await;
+    eventually("the refusal", async || second.task.is_finished().then_some(()).ok_or_else(String::new)).await;
+    writeln!(operator_log(env.path("log")), "line of a child process").unwrap();
+    let impatient = Polling::every_millis(1).timeout(Duration::ZERO);
+    impatient.eventually("a word", async || Err::<(), _>("none yet".to_owned())).await;
+}
