@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{barbless, barbless_command, root, text};
+use crate::support::{barbless, barbless_command, root, terminate, text};
 
 #[test]
 fn the_minimal_package_lives_its_life_in_one_process() {
@@ -158,8 +158,7 @@ fn a_devcluster_says_where_it_is_serves_and_ends_when_it_is_told_to() {
     assert_eq!(taken.status.code(), Some(1));
     assert!(text(&taken.stderr).contains("error[ListenFailed]"), "{}", text(&taken.stderr));
 
-    let told = std::process::Command::new("kill").args(["-TERM", &child.id().to_string()]).status().unwrap();
-    assert!(told.success());
+    terminate(child.id());
     assert_eq!(child.wait().unwrap().code(), Some(0));
 }
 

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use crate::support::envtest::{Programs, Source, source};
-use crate::support::eventually;
+use crate::support::{eventually, skip};
 
 async fn create(client: &kube::Client, path: &str, object: &Value) -> Result<String, kube::Error> {
     let request = axum::http::Request::post(path).header("content-type", "application/json");
@@ -34,12 +34,8 @@ async fn webhook_error(client: &kube::Client, name: &str, client_config: Value) 
 async fn a_webhook_is_dialed_by_url_but_not_through_a_service() {
     let folder = match source() {
         Ok(Source::Programs(folder)) => folder,
-        Ok(Source::Existing) => return,
-        Err(why) => {
-            assert!(std::env::var_os("CI").is_none(), "CI needs a real control plane: {why}");
-            std::io::Write::write_all(&mut std::io::stderr(), b"no real control plane: a test is left out\n").unwrap();
-            return;
-        }
+        Ok(Source::Existing) => return skip("a control plane of its own: unset USE_EXISTING_CLUSTER"),
+        Err(why) => return skip(&format!("a real control plane: {why}")),
     };
     let programs = Programs::new(&folder).unwrap();
     let _processes = programs.start(&["garbage-collector-controller"]).await.unwrap();

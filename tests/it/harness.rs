@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{OperatorEnv, Polling, cluster, eventually, operator_log, plain, text};
+use crate::support::{OperatorEnv, Polling, cluster, eventually, operator_log, plain, skip_without, text};
 
 const IS_CHILD: &str = "BARBLESS_HARNESS_CHILD";
 
@@ -48,4 +48,19 @@ async fn a_timeout_prints_the_status_and_the_logs_of_operators() {
     writeln!(operator_log(env.path("log")), "line of a child process").unwrap();
     let impatient = Polling::every_millis(1).timeout(Duration::ZERO);
     impatient.eventually("a word", async || Err::<(), _>("none yet".to_owned())).await;
+}
+
+#[test]
+fn a_missing_program_skips_a_test_and_fails_it_in_ci() {
+    let Some(mut child) = rerun() else {
+        assert!(!skip_without("sh"));
+        assert!(skip_without("no-such-program"));
+        return;
+    };
+    let skipped = child.env_remove("CI").output().unwrap();
+    let line = "SKIPPED: harness::a_missing_program_skips_a_test_and_fails_it_in_ci needs no-such-program\n";
+    assert!(skipped.status.success() && text(&skipped.stdout).contains(line), "{skipped:?}");
+
+    let failed = child.env("CI", "true").output().unwrap();
+    assert!(!failed.status.success() && text(&failed.stdout).contains("CI needs no-such-program"), "{failed:?}");
 }

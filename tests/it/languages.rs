@@ -2,11 +2,10 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::support::{barbless, root, text};
+use crate::support::{barbless, root, skip_without, text};
 
 mod authoring;
 mod credentials;
@@ -63,7 +62,7 @@ fn workspace(name: &str) -> PathBuf {
     folder
 }
 
-/// Whether the tools of a language are installed. In CI they must be.
+/// Whether the tools of a language are installed. If not, the test is reported as skipped.
 fn has_tools(language: &str) -> bool {
     let program = match language {
         "python" => "python3",
@@ -71,9 +70,7 @@ fn has_tools(language: &str) -> bool {
         "rust" => "cargo",
         other => other,
     };
-    let found = Command::new(program).arg("-h").output().is_ok();
-    assert!(found || std::env::var_os("CI").is_none(), "{program} is not installed");
-    found
+    !skip_without(program)
 }
 
 /// Runs a command on a folder, and returns its exit code and all that it printed.

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::Arc;
 
 use barbless::bundle;
@@ -17,7 +17,7 @@ use barbless_domain::queue::Time;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
-use crate::support::{TestEngine, barbless, barbless_command, nothing, package, root};
+use crate::support::{TestEngine, barbless, barbless_command, nothing, package, root, terminate};
 
 const NOW: Time = Time(1_790_000_000_000);
 const SCHEMA: &str = "type: object\nproperties:\n  replicas:\n    type: integer\n    minimum: 1\n    default: 1\n";
@@ -324,7 +324,7 @@ fn a_kept_cluster_is_planned_against_and_not_touched() {
     let open = plan(&[]);
     assert_eq!(open.status.code(), Some(1));
     assert!(text(&open.stderr).contains("error[DataDirInUse]"), "{}", text(&open.stderr));
-    Command::new("kill").args(["-TERM", &child.id().to_string()]).status().unwrap();
+    terminate(child.id());
     assert!(child.wait().unwrap().success());
 
     let before = files(folder.path());

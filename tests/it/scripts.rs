@@ -12,7 +12,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{isolated_command, text};
+use crate::support::{isolated_command, skip_without, text};
 
 const LABEL: &str =
     r#"ctx.edit("Deployment", (object) => { object.metadata.labels = { ...object.metadata.labels, team: "shop" }; });"#;
@@ -119,10 +119,4 @@ fn objects(stream: &str) -> Vec<Value> {
     let mut all = Vec::from_iter(barbless_template::stream::read("", stream).unwrap().into_iter().map(|it| it.object));
     all.sort_by_key(|it| (it["kind"].to_string(), it["metadata"]["name"].to_string()));
     all
-}
-
-fn is_installed(program: &str) -> bool {
-    let is_found = Command::new(program).arg("version").output().is_ok();
-    assert!(is_found || std::env::var_os("CI").is_none(), "{program} is missing");
-    is_found
 }

@@ -24,10 +24,11 @@ mod platform;
 mod polling;
 mod recorder;
 mod release;
+mod skip;
 
 pub(crate) use cli::{SECURE, TestCli, outcome};
 pub(crate) use cluster::TestCluster;
-pub(crate) use command::{async_barbless_command, barbless, barbless_command, isolated_command, text};
+pub(crate) use command::{async_barbless_command, barbless, barbless_command, isolated_command, terminate, text};
 pub(crate) use diagnostics::operator_log;
 pub(crate) use engine::{TestApplication, TestEngine, sandbox, stop};
 pub(crate) use operator::{OperatorEnv, TestOperator, condition};
@@ -37,3 +38,4 @@ pub(crate) use packages::{
 pub(crate) use platform::{TestPlatform, converged};
 pub(crate) use polling::{PATIENCE, Polling, eventually, with_timeout};
 pub(crate) use release::{Failed, TestRelease, helm_secret, pack, seq, unpack};
+pub(crate) use skip::{SKIPPED, skip, skip_without};

@@ -14,7 +14,7 @@ use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use crate::support::cluster::{BEGAN, ENDED, FAULTS, LOG, TARGET, TWICE, deletions, seed};
-use crate::support::envtest;
+use crate::support::{SKIPPED, envtest, skip};
 
 /// The modules whose scenarios run in every pass, unless a table below excludes them.
 const SCENARIOS: &[&str] = &[
@@ -120,41 +120,42 @@ const CLUSTER_WIDE: &[&str] = &["modules::", "operator::packages::"];
 
 /// The seed of the faults, unless the environment has one.
 const SEED: u64 = 1;
-/// Limits all passes to the tests whose names start with one of these comma-separated prefixes.
+/// Limits all passes to the tests whose names contain one of these comma-separated texts.
 const ONLY: &str = "BARBLESS_ONLY";
+/// Modules whose tests compile hooks. The compiler has a low priority and a wall-clock limit, so beside the other tests a large
+/// component would time out. A cargo build would starve the compilers of the other tests.
+const COMPILING: &[&str] = &["languages::", "std_crates::"];
+const RUNNERS: &[&str] = &["targets::all_passes", "targets::first_pass"];
+
+/// `tests/run --fast` starts this by name.
+#[test]
+#[ignore = "runs the other tests on development clusters"]
+fn first_pass() {
+    let tests = selected_tests();
+    // The bindings for Go are a generated file, and checking them compiles nothing.
+    let is_fast = |name: &&str| !is_in(COMPILING, name) || selects("languages::go_bindings::", name);
+    let tests = Vec::from_iter(tests.iter().map(String::as_str).filter(is_fast));
+    let devcluster = run_on_devcluster("devcluster", &tests, 4);
+    println!("targets: {}", summary(&devcluster));
+}
 
 /// `tests/run` starts this by name.
 #[test]
 #[ignore = "runs all other tests, in three passes"]
 fn all_passes() {
-    let only = std::env::var(ONLY).ok();
-    let is_ci = std::env::var_os("CI").is_some();
-    assert!(!(is_ci && only.is_some()), "CI runs all tests: unset {ONLY}");
-    let listed = Command::new(std::env::current_exe().unwrap()).args(["--list", "--format=terse"]).output().unwrap();
-    let listed = String::from_utf8(listed.stdout).unwrap();
-    let mut tests: Vec<_> = listed.lines().filter_map(|line| line.strip_suffix(": test")).collect();
-    tests.retain(|name| *name != "targets::all_passes");
-    tests.retain(|name| only.as_ref().is_none_or(|only| only.split(',').any(|prefix| name.starts_with(prefix))));
+    let tests = selected_tests();
+    let (compiling, tests): (Vec<_>, Vec<_>) = tests.iter().map(String::as_str).partition(|it| is_in(COMPILING, it));
+    let languages = run_on_devcluster("languages", &compiling, 1);
+    let devcluster = run_on_devcluster("devcluster", &tests, 4);
+    let first = Vec::from_iter(devcluster.into_iter().chain(languages));
 
-    // Compiled once into the shared cache, instead of by every test that finds it missing.
-    tokio::runtime::Runtime::new().unwrap().block_on(async { crate::support::sandbox().jq(".").await.unwrap() });
-
-    // The compiler has a low priority and a wall-clock limit, so beside the other tests a large component would time out. A cargo
-    // build would starve the compilers of the other tests.
-    let (compiling, tests): (Vec<_>, Vec<_>) =
-        tests.into_iter().partition(|name| ["languages::", "std_crates::"].iter().any(|it| name.starts_with(it)));
-    let languages = (!compiling.is_empty()).then(|| Pass::run("languages", &compiling, 1, &[(TARGET, "devcluster")]));
-    let mut problems = languages.as_ref().map(Pass::problems).unwrap_or_default();
-    assert!(problems.is_empty(), "{}", problems.join("\n"));
-
-    let mut devcluster = Pass::run("devcluster", &tests, 4, &[(TARGET, "devcluster")]);
-    devcluster.log.extend(languages.as_ref().map(|pass| pass.log.as_str()));
-    problems.extend(devcluster.problems());
-    let scenarios: BTreeSet<&str> = devcluster.logged(BEGAN).collect();
-    problems.extend(unselected(&scenarios, SCENARIOS));
-    if only.is_none() {
+    let scenarios = BTreeSet::from_iter(first.iter().flat_map(|pass| pass.logged(BEGAN)));
+    let mut problems = unselected(&scenarios, SCENARIOS);
+    if std::env::var_os(ONLY).is_none() {
+        // A skipped test may be a scenario that has not started its cluster.
+        let possible = first.iter().flat_map(Pass::skipped).chain(scenarios.iter().copied()).collect();
         let excluded = DEVCLUSTER_ONLY.iter().chain(NOT_UNDER_FAULTS).map(|(selector, _)| selector);
-        problems.extend(unused(&scenarios, SCENARIOS.iter().chain(CLUSTER_WIDE).chain(excluded).copied()));
+        problems.extend(unused(&possible, SCENARIOS.iter().chain(CLUSTER_WIDE).chain(excluded).copied()));
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     let except = |table: &[(&str, &str)]| -> Vec<&str> {
@@ -162,11 +163,16 @@ fn all_passes() {
     };
 
     let source = envtest::source();
-    assert!(!is_ci || source.is_ok(), "CI needs a real control plane: {source:?}");
-    let on_real = if source.is_ok() { except(DEVCLUSTER_ONLY) } else { Vec::new() };
+    let mut on_real = except(DEVCLUSTER_ONLY);
+    if let Err(why) = &source
+        && !on_real.is_empty()
+    {
+        skip(&format!("a real control plane, to repeat {} scenarios on it: {why}", on_real.len()));
+        on_real.clear();
+    }
     let has_second_plane = matches!(source, Ok(envtest::Source::Programs(_)));
     let (cluster_wide, others): (Vec<_>, Vec<_>) =
-        on_real.iter().partition(|name| has_second_plane && CLUSTER_WIDE.iter().any(|it| selects(it, name)));
+        on_real.iter().partition(|name| has_second_plane && is_in(CLUSTER_WIDE, name));
     // The control plane collects its garbage less often, which trades memory for time.
     let run_real = |name, tests: &[&str], threads| {
         (!tests.is_empty()).then(|| Pass::run(name, tests, threads, &[(TARGET, "real"), ("GOGC", "300")]))
@@ -175,23 +181,51 @@ fn all_passes() {
     let (real, faults) = std::thread::scope(|scope| {
         let cluster_wide = scope.spawn(|| run_real("real, cluster-wide", &cluster_wide, 1));
         let others = run_real("real", &others, 3);
-        let faults =
-            Pass::run("under faults", &except(NOT_UNDER_FAULTS), 4, &[(TARGET, "devcluster"), (FAULTS, &seed)]);
+        let tests = except(NOT_UNDER_FAULTS);
+        let faults = (!tests.is_empty())
+            .then(|| Pass::run("under faults", &tests, 4, &[(TARGET, "devcluster"), (FAULTS, &seed)]));
         (Vec::from_iter(others.into_iter().chain(cluster_wide.join().unwrap())), faults)
     });
-    problems.extend(real.iter().flat_map(|pass| [pass.problems(), pass.without_target()].concat()));
-    let real = match source {
-        Ok(_) => Vec::from_iter(real.iter().map(Pass::summary)).join(", "),
-        Err(why) => format!("real SKIPPED ({why})"),
-    };
-    problems.extend(faults.problems());
-    problems.extend(faults.without_target());
-    problems.extend(faults.repeated_writes());
-    problems.extend(deleted_only_under_faults(&faults, &devcluster));
+    problems.extend(real.iter().chain(&faults).flat_map(|pass| [pass.problems(), pass.without_target()].concat()));
+    if let Some(faults) = &faults {
+        let first_log = String::from_iter(first.iter().map(|pass| pass.log.as_str()));
+        problems.extend(faults.repeated_writes());
+        problems.extend(deleted_only_under_faults(faults, &first_log));
+    } else if std::env::var_os(ONLY).is_none() {
+        problems.push("no scenario ran under faults".to_owned());
+    }
 
-    let languages = languages.map_or_else(String::new, |pass| format!(", {}", pass.summary()));
-    println!("targets: {}{languages}, {real}, {} (seed {seed})", devcluster.summary(), faults.summary());
+    println!("targets: {} (seed {seed})", summary(first.iter().chain(&real).chain(&faults)));
     assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+fn selected_tests() -> Vec<String> {
+    let only = std::env::var(ONLY).unwrap_or_default();
+    let listed = Command::new(std::env::current_exe().unwrap()).args(["--list", "--format=terse"]).output().unwrap();
+    let listed = String::from_utf8(listed.stdout).unwrap();
+    let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
+    let is_selected = |name: &&str| !is_in(RUNNERS, name) && only.split(',').any(|part| name.contains(part));
+    names.filter(is_selected).map(str::to_owned).collect()
+}
+
+/// Panics if a test fails, so that no later pass repeats the failure. Returns `None` if there are no tests.
+fn run_on_devcluster(name: &'static str, tests: &[&str], threads_per_core: usize) -> Option<Pass> {
+    if tests.is_empty() {
+        return None;
+    }
+    // Compiled once into the shared cache, instead of by every test that finds it missing.
+    tokio::runtime::Runtime::new().unwrap().block_on(async { crate::support::sandbox().jq(".").await.unwrap() });
+    let pass = Pass::run(name, tests, threads_per_core, &[(TARGET, "devcluster")]);
+    assert!(pass.problems().is_empty(), "{}", pass.problems().join("\n"));
+    Some(pass)
+}
+
+fn summary<'a>(passes: impl IntoIterator<Item = &'a Pass>) -> String {
+    Vec::from_iter(passes.into_iter().map(Pass::summary)).join(", ")
+}
+
+fn is_in(selectors: &[&str], name: &str) -> bool {
+    selectors.iter().any(|selector| selects(selector, name))
 }
 
 /// A selector is the name of a test, or that of a module with `::`.
@@ -200,7 +234,7 @@ fn selects(selector: &str, name: &str) -> bool {
 }
 
 fn unselected(scenarios: &BTreeSet<&str>, selectors: &[&str]) -> Vec<String> {
-    let missing = scenarios.iter().filter(|name| !selectors.iter().any(|selector| selects(selector, name)));
+    let missing = scenarios.iter().filter(|name| !is_in(selectors, name));
     missing.map(|name| format!("{name} starts a target: add its module to SCENARIOS")).collect()
 }
 
@@ -211,14 +245,14 @@ fn unused<'a>(scenarios: &BTreeSet<&str>, selectors: impl IntoIterator<Item = &'
 
 /// A test can end before a deletion that was about to follow. So the suspects run once more, without faults and with a slow
 /// observer, to see what they really keep. The run under faults is not repeated.
-fn deleted_only_under_faults(faults: &Pass, devcluster: &Pass) -> Vec<String> {
-    let mut suspects = deletions::unexpected(&faults.log, &devcluster.log);
+fn deleted_only_under_faults(faults: &Pass, first_log: &str) -> Vec<String> {
+    let mut suspects = deletions::unexpected(&faults.log, first_log);
     if !suspects.is_empty() {
         let tests: BTreeSet<&str> = suspects.iter().filter_map(|line| line.split(' ').next()).collect();
         let variables = [(TARGET, "devcluster"), (deletions::SLOW_OBSERVER, "1")];
         // Only its log counts: a test that fails here has deleted less, and so stays a suspect.
         let slow = Pass::run("deletion baseline", &Vec::from_iter(tests), 4, &variables);
-        suspects = deletions::unexpected(&faults.log, &(slow.log + &devcluster.log));
+        suspects = deletions::unexpected(&faults.log, &(slow.log + first_log));
     }
     suspects.iter().map(|line| format!("deleted only under faults: {line}")).collect()
 }
@@ -266,6 +300,11 @@ impl Pass {
 
     fn summary(&self) -> String {
         format!("{} {} of {} passed in {} s", self.name, self.passed(), self.tests.len(), self.seconds)
+    }
+
+    /// The tests that lacked a program. The harness counts them as passed.
+    fn skipped(&self) -> impl Iterator<Item = &str> {
+        self.output.lines().filter_map(|line| line.split_once(SKIPPED)?.1.split(' ').next())
     }
 
     fn logged<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a str> {

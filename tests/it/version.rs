@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use crate::support::{barbless, text};
+use crate::support::{barbless, skip_without, text};
 
 fn git(folder: &Path, line: &str) -> String {
     let output = Command::new("git")
@@ -56,6 +56,9 @@ fn the_version_is_followed_by_the_commit() {
 
 #[test]
 fn only_a_new_commit_changes_the_inputs_of_the_build_script() {
+    if skip_without("git") {
+        return;
+    }
     for (setup, checkout) in
         [("status", "."), ("pack-refs --all", "."), ("checkout --detach", "."), ("worktree add linked", "linked")]
     {
@@ -78,6 +81,9 @@ fn only_a_new_commit_changes_the_inputs_of_the_build_script() {
 
 #[test]
 fn sources_inside_another_repository_do_not_get_its_commit() {
+    if skip_without("git") {
+        return;
+    }
     let repository = repository();
     let folder = repository.path().join("vendor/barbless");
     std::fs::create_dir_all(&folder).unwrap();

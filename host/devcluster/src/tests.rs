@@ -21,6 +21,8 @@ mod kill;
 mod kubectl;
 mod rights;
 mod rules;
+#[path = "../../../tests/it/support/skip.rs"]
+mod skip;
 
 pub(crate) async fn cluster() -> (DevCluster, Client) {
     let cluster = DevCluster::start(Config::default()).await.expect("starts");

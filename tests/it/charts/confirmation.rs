@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use super::parity::{operator_flags, with_operator};
 use super::standalone::{new_env, run};
 use super::{chart, write};
-use crate::support::{OperatorEnv, eventually, text};
+use crate::support::{OperatorEnv, eventually, skip_without, text};
 
 const LOGIN: (&str, &str) = (
     "templates/login.yaml",
@@ -70,6 +70,9 @@ async fn note(env: &OperatorEnv, release: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_open_prompt_does_not_undo_or_remove_a_later_upgrade() {
+    if skip_without("python3") {
+        return;
+    }
     let (env, _running) = with_operator(&[LOGIN, NOTE, CLAIM]).await;
     for (release, own) in [("alone", "--no-operator".to_owned()), ("managed", operator_flags(&env))] {
         let upgrade = |flags: &str| format!("upgrade {release} packages/web --install --reuse-values {flags} {own}");

@@ -232,7 +232,7 @@ async fn what_no_step_compares_is_refused_with_a_hint() {
         let command = command_of(arguments);
         let own_lines = lines.iter().filter(|it| command_of(it) == command);
         let compared = BTreeSet::from_iter(own_lines.flat_map(|it| it.split(' ')).map(name));
-        let flags = flags_in(&helm_output(&format!("{command} --help")).unwrap());
+        let flags = flags_in(&helm_output(&format!("{command} --help")));
         assert!(flags.len() > 20, "{command}: {flags:?}");
         for flag in flags.iter().filter(|it| !compared.contains(&name(it)) && *it != "--help") {
             let confirmation = if matches!(command, "install" | "upgrade") { " --yes" } else { "" };
@@ -245,7 +245,7 @@ async fn what_no_step_compares_is_refused_with_a_hint() {
         }
     }
     let set = BTreeSet::from_iter(lines.iter().flat_map(|it| it.split(' ')).map(name));
-    unclear.extend(helm_output("env").unwrap().lines().map(name).filter(|it| !set.contains(it)));
+    unclear.extend(helm_output("env").lines().map(name).filter(|it| !set.contains(it)));
     assert_eq!(unclear, [""; 0]);
 }
 

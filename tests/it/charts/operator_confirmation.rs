@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::confirmation::Prompt;
 use super::parity::{operator_flags, with_operator};
 use super::standalone::run;
+use crate::support::skip_without;
 
 /// An object that the chart drops once the ConfigMap `switch` exists.
 const EXTRA: (&str, &str) = (
@@ -144,6 +145,9 @@ async fn an_uninstall_leaves_an_object_that_became_part_of_the_release_after_its
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_annotation_that_is_set_during_a_prompt_is_neither_erased_nor_confirmed() {
+    if skip_without("python3") {
+        return;
+    }
     let (env, _running) = with_operator(&[]).await;
     let upgrade = |flags: &str| format!("upgrade web packages/web --install {flags} {}", operator_flags(&env));
     run(&env, &upgrade("--yes"), 0).await;

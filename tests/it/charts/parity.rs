@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::standalone::{new_env, run};
 use super::{chart, write};
-use crate::support::{OperatorEnv, text};
+use crate::support::{OperatorEnv, skip_without, text};
 
 /// Shows each value with the type that templates see.
 const TYPED: &str = r#"apiVersion: v1
@@ -74,6 +74,9 @@ async fn rendered(env: &OperatorEnv, flags: &str) -> Value {
 
 /// Installs the chart with `values.yaml` and these `--set` values. False if Helm is missing.
 async fn helm_install(env: &OperatorEnv, release: &str, set: &str) -> bool {
+    if skip_without("helm") {
+        return false;
+    }
     let mut helm = tokio::process::Command::new("helm");
     helm.args([
         "install",
@@ -85,10 +88,7 @@ async fn helm_install(env: &OperatorEnv, release: &str, set: &str) -> bool {
         "--set",
         set,
     ]);
-    let Ok(output) = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await else {
-        assert!(std::env::var_os("CI").is_none(), "CI needs helm");
-        return false;
-    };
+    let output = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await.unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
     true
 }

@@ -5,7 +5,7 @@ use barbless_domain::identity::ObjectRef;
 use serde_json::{Value, json};
 
 use super::{PRIVILEGED, chart, write};
-use crate::support::{OperatorEnv, TestCluster, component, text, witnessed};
+use crate::support::{OperatorEnv, TestCluster, component, skip_without, text, witnessed};
 
 const PASSWORD: &str =
     "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: '{{ randAlphaNum 24 }}'}}";
@@ -210,6 +210,9 @@ async fn an_operator_adopts_the_release_only_when_asked_and_keeps_its_values() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_that_helm_has_drawn_since_is_not_reverted() {
+    if skip_without("helm") {
+        return;
+    }
     let (env, flags) = new_env().await;
     let _server = env.serve(env.api.router()).await;
     chart(&env.path(""), "web", &[("templates/db.yaml", PASSWORD)]);
@@ -218,9 +221,7 @@ async fn a_password_that_helm_has_drawn_since_is_not_reverted() {
     let first = password().await;
     let mut helm = tokio::process::Command::new("helm");
     helm.args(["upgrade", "web", "./web", "--force-conflicts", "--disable-openapi-validation", "--set", "a=1"]);
-    let Ok(output) = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await else {
-        return assert!(std::env::var_os("CI").is_none(), "CI needs helm");
-    };
+    let output = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await.unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
     let drawn = password().await;
     assert_ne!(drawn, first);
@@ -231,6 +232,9 @@ async fn a_password_that_helm_has_drawn_since_is_not_reverted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_null_takes_back_an_adopted_value_for_good() {
+    if skip_without("helm") {
+        return;
+    }
     let (env, flags) = new_env().await;
     let _server = env.serve(env.api.router()).await;
     let files = [
@@ -242,9 +246,7 @@ async fn a_null_takes_back_an_adopted_value_for_good() {
     let mut helm = tokio::process::Command::new("helm");
     helm.args(["install", "web", "./web", "--disable-openapi-validation"]);
     helm.args(["--set", "own.a=2,own.b=2,own.c=2,sub.map.a=2,sub.map.b=2,sub.map.c=2"]);
-    let Ok(output) = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await else {
-        return assert!(std::env::var_os("CI").is_none(), "CI needs helm");
-    };
+    let output = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await.unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
     run(&env, &format!("upgrade web web --take-ownership --yes {flags}"), 0).await;
     for set in ["own.a=null,own.b=null,sub.map.a=null,sub.map.b=null", "other=1"] {

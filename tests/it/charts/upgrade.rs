@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::parity::operator_flags;
 use super::standalone::{new_env, run};
 use super::{chart, write};
-use crate::support::{OperatorEnv, eventually, isolated_command, text};
+use crate::support::{OperatorEnv, eventually, isolated_command, skip_without, text};
 
 pub(super) const WORKLOAD: (&str, &str) = (
     "templates/deployment.yaml",
@@ -136,14 +136,15 @@ async fn an_unchanged_upgrade_runs_hooks_restarts_pods_and_waits(mode: Mode) {
 }
 
 async fn value_flags_replace_the_values_of_an_adopted_release(mode: Mode) {
+    if skip_without("helm") {
+        return;
+    }
     let hook = MIGRATION.1.replace("pre-upgrade", "'pre-install,pre-upgrade'");
     let fixture = ReleaseFixture::start(mode, &[PASSWORD, (MIGRATION.0, &hook)]).await;
     let env = &fixture.env;
     let mut helm = tokio::process::Command::from(isolated_command("helm"));
     helm.args("install web ./packages/web --disable-openapi-validation --set old=1,password=chosen-in-helm".split(' '));
-    let Ok(output) = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await else {
-        return assert!(std::env::var_os("CI").is_none(), "CI needs helm");
-    };
+    let output = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await.unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
 
     fixture.upgrade("--take-ownership --set new=2 --reuse-values", 0).await;

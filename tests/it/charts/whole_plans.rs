@@ -10,7 +10,7 @@ use super::parity::with_operator;
 use super::standalone::{new_env, run};
 use super::{chart, write};
 use crate::operator::debug::web::WebUi;
-use crate::support::{OperatorEnv, TestCli, plain, witnessed};
+use crate::support::{OperatorEnv, TestCli, plain, skip_without, witnessed};
 
 const ORPHANS: (&str, &str) = ("values.yaml", "orphanResources: [{kind: ConfigMap, version: v1}]");
 /// The real control plane has no provisioner, so the claim stays pending.
@@ -245,6 +245,9 @@ async fn a_rollback_shows_what_it_loses_and_holds_only_for_that_plan() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_approval_shows_what_it_loses_and_holds_only_for_that_plan() {
+    if skip_without("python3") {
+        return;
+    }
     let cli = TestCli::new().await;
     let env = &cli.env;
     let configuration = json!({"kind": "OperatorConfiguration", "grants": [{"packages": ["*"], "asApproved": true}]});

@@ -10,6 +10,7 @@ use prost::Message as _;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::*;
+use crate::support::terminate;
 
 /// `correct horse battery`, as a Secret has it.
 const SECRET: &str = "Y29ycmVjdCBob3JzZSBiYXR0ZXJ5";
@@ -166,8 +167,7 @@ async fn the_life_of_an_application_is_in_metrics_logs_and_traces() {
     .await;
 
     // The last spans are sent when the process ends.
-    let pid = program.child.id().unwrap().to_string();
-    assert!(std::process::Command::new("kill").arg(pid).status().unwrap().success());
+    terminate(program.child.id().unwrap());
     assert!(program.child.wait().await.unwrap().success());
     let received = received.lock().unwrap();
     assert!(!format!("{received:?} {}", std::fs::read_to_string(&program.log).unwrap()).contains(SECRET));

@@ -12,7 +12,8 @@ use barbless_domain::request::{ROLLBACK_TO, ROTATE_SECRETS};
 use serde_json::{Value, json};
 
 use crate::support::{
-    OperatorEnv, TestEngine, TestOperator, condition, eventually, nothing, pack, package, plain, root, unpack,
+    OperatorEnv, TestEngine, TestOperator, condition, eventually, nothing, pack, package, plain, root, skip_without,
+    unpack,
 };
 
 pub(super) const MANIFEST: &str = "permissions: [{apiGroups: [''], kinds: [ConfigMap, Secret], verbs: [watch, apply]}]\n\
@@ -298,7 +299,7 @@ async fn follow_guide(env: &OperatorEnv, heading: &str) {
     shell.args(["-euo", "pipefail", "-c", script]).current_dir(env.path(""));
     shell.envs([("KUBECONFIG", env.path("kubeconfig")), ("HOME", env.path(""))]);
     let output = shell.envs([("NAMESPACE", env.api.namespace()), ("NAME", "app")]).output().await.unwrap();
-    assert!(output.status.success(), "needs kubectl and jq\n{script}{}", String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.success(), "{script}{}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// Takes a backup, deletes the application, and restores it. Returns the data of its Secrets before.
@@ -319,6 +320,9 @@ async fn lose_and_restore(env: &OperatorEnv, with_records: bool) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_by_the_guide_keeps_all_values() {
+    if skip_without("kubectl") || skip_without("jq") {
+        return;
+    }
     let (env, operator) = install(&with_hooks()).await;
     let before = lose_and_restore(&env, true).await;
     env.ready("app").await;
@@ -338,6 +342,9 @@ async fn a_restore_by_the_guide_keeps_all_values() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_without_records_asks_before_it_goes_on() {
+    if skip_without("kubectl") || skip_without("jq") {
+        return;
+    }
     let (env, operator) = install(&without_hooks()).await;
     let before = lose_and_restore(&env, false).await;
     let message = env.stalled("app", "ManifestsApplyFailed").await;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::policy::{configure, warns};
 use crate::charts::standalone::run;
-use crate::support::{NEEDS_DB, OperatorEnv, TestOperator, condition, plain, text, witnessed};
+use crate::support::{NEEDS_DB, OperatorEnv, TestOperator, condition, plain, skip_without, text, witnessed};
 
 const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
                      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
@@ -104,14 +104,15 @@ async fn a_suspension_leaves_a_release_whose_adoption_is_blocked() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_delete_hook_runs_against_a_release_of_helm() {
+    if skip_without("helm") {
+        return;
+    }
     let env = OperatorEnv::new().await;
     let _server = env.serve(env.api.router()).await;
     write_chart(&env);
     let mut helm = tokio::process::Command::new("helm");
     helm.args(["install", "web", "./shop", "--disable-openapi-validation"]);
-    let Ok(output) = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await else {
-        return assert!(std::env::var_os("CI").is_none(), "CI needs helm");
-    };
+    let output = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await.unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
     let before = release(&env).await;
     env.publish(&without_purge(witnessed("shop", "1.0.0", "")));

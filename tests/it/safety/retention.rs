@@ -7,7 +7,7 @@ use axum::response::IntoResponse as _;
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
-use crate::support::{OperatorEnv, condition, envtest, eventually, plain};
+use crate::support::{OperatorEnv, condition, envtest, eventually, plain, skip};
 
 #[expect(dead_code, reason = "the benchmarks use the rest")]
 #[path = "../support/envtest/bare.rs"]
@@ -250,9 +250,10 @@ async fn deleting_the_crd_on_a_real_control_plane_keeps_the_release() {
     use barbless_domain::identity::{ApplicationId, Gvk};
     use clap::Parser as _;
 
-    let plane = match bare::start().await {
-        Ok(plane) => plane,
-        Err(why) => return assert!(std::env::var_os("CI").is_none(), "no control plane: {why}"),
+    let plane = match envtest::source() {
+        Ok(envtest::Source::Programs(_)) => bare::start().await.unwrap(),
+        Ok(envtest::Source::Existing) => return skip("a control plane of its own: unset USE_EXISTING_CLUSTER"),
+        Err(why) => return skip(&format!("a real control plane: {why}")),
     };
     let packages = tempfile::tempdir().unwrap();
     for (path, content) in stateful("").iter() {

@@ -34,7 +34,7 @@ fn patched(workspace: &Workspace, target: &Value, patch: &str, flags: &str) -> P
 
 #[test]
 fn patches_give_the_objects_that_kustomize_gives() {
-    if !is_installed("kustomize") {
+    if skip_without("kustomize") {
         return;
     }
     let workspace = Workspace::new(&[OBJECTS, MORE].concat());

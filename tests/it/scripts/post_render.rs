@@ -15,7 +15,7 @@ fn labels_or_fails(workspace: &Workspace, line: &str) {
 
 #[test]
 fn it_is_a_plugin_of_helm_4() {
-    if is_installed("helm") {
+    if !skip_without("helm") {
         let workspace = Workspace::new(OBJECTS);
         std::os::unix::fs::symlink(root().join("deploy/helm-plugin"), workspace.path("plugin")).unwrap();
         workspace.run("helm plugin install ./plugin", 0);
@@ -28,7 +28,7 @@ fn it_is_a_plugin_of_helm_4() {
 
 #[test]
 fn it_is_a_post_renderer_of_helm_3() {
-    if is_installed("helm3") {
+    if !skip_without("helm3") {
         let flags = "--post-renderer barbless --post-renderer-args=post-render --post-renderer-args=--attach=team.js";
         labels_or_fails(&Workspace::new(OBJECTS), &format!("helm3 template web chart {flags}"));
     }
@@ -36,7 +36,7 @@ fn it_is_a_post_renderer_of_helm_3() {
 
 #[test]
 fn it_is_a_krm_function() {
-    if is_installed("kustomize") {
+    if !skip_without("kustomize") {
         let workspace = Workspace::new(OBJECTS);
         let guide = fs::read_to_string(root().join("docs/guides/post-render.md")).unwrap();
         workspace.write("barbless.yaml", guide.split_once("# barbless.yaml\n").unwrap().1.split("```").next().unwrap());

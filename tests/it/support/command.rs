@@ -2,6 +2,8 @@
 
 use std::process::{Command, Output};
 
+use rustix::process::{Pid, Signal, kill_process};
+
 use super::root;
 
 /// Prefixes of the variables that select a cluster, a user, a namespace or an operator.
@@ -37,6 +39,11 @@ pub(crate) fn barbless(arguments: &[&str]) -> Output {
         .env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"))
         .output()
         .unwrap()
+}
+
+/// Sends SIGTERM to a process.
+pub(crate) fn terminate(id: u32) {
+    kill_process(Pid::from_raw(id.cast_signed()).unwrap(), Signal::TERM).unwrap();
 }
 
 pub(crate) fn text(bytes: &[u8]) -> String {

@@ -144,7 +144,7 @@ fn one_life(folder: &Path, seed: u64, round: u64, known: &mut BTreeMap<String, K
             let life = Duration::from_millis(Dice(seed ^ round.rotate_left(32)).roll(250));
             doom = Some(std::thread::spawn(move || {
                 std::thread::sleep(life);
-                Command::new("kill").args(["-KILL", &pid]).status().unwrap();
+                Command::new("sh").args(["-c", &format!("kill -KILL {pid}")]).status().unwrap();
             }));
         }
     }

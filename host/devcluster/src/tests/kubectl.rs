@@ -10,17 +10,6 @@ use crate::Server;
 mod objects;
 mod workloads;
 
-/// Whether kubectl is on PATH. If not, this panics in CI and elsewhere says that a test is skipped.
-pub(super) fn is_installed() -> bool {
-    let is_found = std::process::Command::new("kubectl").args(["version", "--client"]).output().is_ok();
-    if !is_found {
-        assert!(std::env::var_os("CI").is_none(), "CI needs kubectl");
-        // Not `eprintln!`, whose output is captured.
-        std::io::stderr().write_all(b"no kubectl: a test is skipped\n").unwrap();
-    }
-    is_found
-}
-
 struct Kubectl {
     server: Server,
     home: std::path::PathBuf,
@@ -30,7 +19,7 @@ struct Kubectl {
 impl Kubectl {
     /// `None`, after saying so, when there is no kubectl.
     async fn start(test: &str) -> Option<Self> {
-        if !is_installed() {
+        if skip::skip_without("kubectl") {
             return None;
         }
         let cluster = DevCluster::start(Config::default()).await.unwrap();

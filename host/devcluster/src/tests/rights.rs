@@ -249,7 +249,7 @@ async fn over_the_network_one_is_nobody_without_a_token() {
 
 #[tokio::test]
 async fn kubectl_shows_its_token_asks_what_it_may_and_makes_tokens() {
-    if !super::kubectl::is_installed() {
+    if super::skip::skip_without("kubectl") {
         return;
     }
     let wire = start().await;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::charts::{chart, pack, write};
 use crate::support::chart_server::{ChartServer, LOGIN, archive, entry, index};
-use crate::support::{OperatorEnv, TestCluster, isolated_command, text};
+use crate::support::{OperatorEnv, TestCluster, isolated_command, skip_without, text};
 
 const CONFIG: &str = r#"apiVersion: v1
 kind: ConfigMap
@@ -85,7 +85,9 @@ pub(super) struct Comparison {
 impl Comparison {
     /// `None` if Helm is missing.
     pub(super) async fn start() -> Option<Self> {
-        helm_output("version")?;
+        if skip_without("helm") {
+            return None;
+        }
         let challenge = || (StatusCode::UNAUTHORIZED, [("www-authenticate", "Basic realm=test")]).into_response();
         let server = ChartServer::start(move |_, login| (login != LOGIN).then(challenge)).await;
         let entries = ["1.0.0", "1.1.0", "2.0.0-rc.1"].map(|version| {
@@ -179,11 +181,8 @@ pub(super) fn command_of(line: &str) -> &str {
     line.split(' ').find(|it| !it.contains('=')).unwrap()
 }
 
-/// `None` if Helm is missing.
-pub(super) fn helm_output(line: &str) -> Option<String> {
-    let output = isolated_command("helm").args(line.split(' ')).output().ok();
-    assert!(output.is_some() || std::env::var_os("CI").is_none(), "CI needs helm");
-    output.map(|it| text(&it.stdout))
+pub(super) fn helm_output(line: &str) -> String {
+    text(&isolated_command("helm").args(line.split(' ')).output().unwrap().stdout)
 }
 
 fn objects_in(manifest: &str) -> BTreeSet<String> {

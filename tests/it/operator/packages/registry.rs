@@ -6,7 +6,7 @@ use std::process::Stdio;
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
-use crate::support::{async_barbless_command, eventually};
+use crate::support::{async_barbless_command, eventually, skip_without};
 
 /// Passwords of the user `test`, with their bcrypt hashes.
 const PASSWORDS: [(&str, &str); 2] = [
@@ -23,6 +23,9 @@ pub(super) struct Registry {
 impl Registry {
     /// Nothing where `docker-registry` is not installed, except in CI.
     pub(super) async fn start() -> Option<Self> {
+        if skip_without("docker-registry") {
+            return None;
+        }
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name);
         let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
@@ -40,11 +43,7 @@ impl Registry {
             .arg(at("registry.yaml"))
             .stdout(Stdio::null())
             .stderr(std::fs::File::create(at("log")).unwrap());
-        let Ok(process) = command.kill_on_drop(true).spawn() else {
-            assert!(std::env::var_os("CI").is_none(), "CI needs docker-registry");
-            std::io::Write::write_all(&mut std::io::stderr(), b"no docker-registry: a test is left out\n").unwrap();
-            return None;
-        };
+        let process = command.kill_on_drop(true).spawn().unwrap();
         let host = eventually("the registry", async || {
             let log = std::fs::read_to_string(at("log")).unwrap();
             let host = log.split_once("listening on ").and_then(|(_, rest)| rest.split_once(','));
@@ -95,16 +94,14 @@ impl Registry {
     }
 
     async fn tool(&self, name: &str, line: &str) -> Option<()> {
+        if skip_without(name) {
+            return None;
+        }
         let mut command = tokio::process::Command::new(name);
         command.args(line.replace("ROOT", &format!("{}/packages", self.host)).split_whitespace());
         command.current_dir(self.path("")).env("DOCKER_CONFIG", self.path("")).env("NO_PROXY", "127.0.0.1");
         command.env("COSIGN_PASSWORD", "test").env("SSL_CERT_FILE", self.path("ca.pem"));
-        let Ok(output) = command.stdin(Stdio::null()).output().await else {
-            assert!(std::env::var_os("CI").is_none(), "CI needs {name}");
-            let notice = format!("no {name}: a test is left out\n");
-            std::io::Write::write_all(&mut std::io::stderr(), notice.as_bytes()).unwrap();
-            return None;
-        };
+        let output = command.stdin(Stdio::null()).output().await.unwrap();
         assert!(output.status.success(), "{name} {line}: {}", String::from_utf8_lossy(&output.stderr));
         Some(())
     }

@@ -17,6 +17,7 @@ mod terminal;
 
 use super::features;
 use super::runner::Suite;
+use crate::support::skip_without;
 use history::History;
 
 const SUITE: Suite = Suite {
@@ -39,9 +40,8 @@ const SUITE: Suite = Suite {
 
 #[test]
 fn each_write_was_confirmed_or_follows_from_the_spec() {
-    if !terminal::is_available() {
-        assert!(std::env::var_os("CI").is_none(), "CI needs python3");
-        return println!("skipped: python3 is not installed");
+    if skip_without("python3") {
+        return;
     }
     let packages = chart::publish();
     terminal::compile_interpreter(&chart::folder(packages.path(), 1));

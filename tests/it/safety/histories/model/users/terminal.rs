@@ -20,10 +20,6 @@ const QUESTION: &str = "[y/N]";
 /// All processes share the compiled interpreter in it.
 const CACHE: &str = env!("CARGO_TARGET_TMPDIR");
 
-pub(super) fn is_available() -> bool {
-    isolated_command("python3").arg("--version").output().is_ok()
-}
-
 fn program() -> String {
     std::env::var("BARBLESS_PROGRAM").unwrap_or_else(|_| env!("CARGO_BIN_EXE_barbless").to_owned())
 }
