@@ -1,5 +1,5 @@
 # Publishes a release when a tag such as v0.2.0 is pushed. Only the last job has write permissions. It starts after
-# every test and build has passed, and runs no code from the repository.
+# the tests and the Linux builds have passed, and runs no code from the repository.
 name: Release
 
 on:
@@ -92,10 +92,13 @@ jobs:
       - name: Build the binary and its SBOM
         run: |
           rustup toolchain install
-          brew install bash coreutils gnu-tar xz
+          # The scripts use options of the GNU tools.
+          gnu=(coreutils findutils gnu-sed gnu-tar grep)
+          brew install bash jq xz "${gnu[@]}"
           brew=$(brew --prefix)
-          PATH=$brew/opt/coreutils/libexec/gnubin:$brew/opt/gnu-tar/libexec/gnubin:$brew/bin:$PATH \
-            deploy/release/build dist binary sbom
+          PATH=$brew/bin:$PATH
+          for formula in "${gnu[@]}"; do PATH=$brew/opt/$formula/libexec/gnubin:$PATH; done
+          deploy/release/build dist binary sbom
       - name: Run the binary
         run: deploy/release/install.sh --dir "$RUNNER_TEMP/bin" dist
       - uses: actions/upload-artifact@v4
@@ -107,6 +110,8 @@ jobs:
   files:
     name: Add the chart, the SDKs, install.sh and the checksums
     needs: [version, linux, macos]
+    # If the macOS job fails, the release has only the files for Linux.
+    if: ${{ !cancelled() && needs.linux.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     env:
@@ -131,6 +136,8 @@ jobs:
 
   publish:
     needs: [version, files]
+    # By default, the failure of any earlier job would skip this one.
+    if: ${{ !cancelled() && needs.files.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
