@@ -86,7 +86,14 @@ with_curl() {
     esac
 }
 with_wget() {
-    wget --no-verbose --tries=1 --timeout=60 --output-document="$2" "$1" 2>"$work/wget.log" || {
+    case $(wget --help 2>&1) in
+    # The timeout is an optional feature of BusyBox.
+    *BusyBox*"-T SEC"*) options='-q -T 60' ;;
+    *BusyBox*) options=-q ;;
+    *) options='--no-verbose --tries=1 --timeout=60' ;;
+    esac
+    # shellcheck disable=SC2086 # one argument for each word
+    wget $options -O "$2" "$1" 2>"$work/wget.log" || {
         status=$?
         cat "$work/wget.log" >&2
         [ $status != 4 ] || fail "cannot download $1: the connection failed, or the download is truncated"
@@ -111,6 +118,15 @@ find_archive() {
 
 sha256() { if have sha256sum; then sha256sum; else shasum -a 256; fi; }
 
+# unpack ARCHIVE FOLDER. The tar of BusyBox has a decoder of its own, which lacks the archive's filter for x86.
+unpack() {
+    if have xz; then
+        xz -dc <"$1" >"$1.tar" && tar -xmof "$1.tar" -C "$2" barbless
+    else
+        tar -xJmof "$1" -C "$2" barbless
+    fi
+}
+
 main() {
     parse_arguments "$@"
     detect_platform
@@ -133,7 +149,7 @@ main() {
 
     # In the same file system, so that one rename replaces the program, even while it runs.
     { mkdir -p "$dir" && staging=$(mktemp -d "$dir/.barbless.XXXXXX"); } || fail "cannot write to $dir: choose a folder with --dir"
-    tar -xJmof "$work/archive" -C "$staging" barbless || fail "cannot unpack $archive into $dir"
+    unpack "$work/archive" "$staging" || fail "cannot unpack $archive into $dir"
     chmod 755 "$staging/barbless"
     version=$("$staging/barbless" --version </dev/null) ||
         fail "the program does not run on this machine. If $dir is mounted with noexec, choose another folder with --dir"
