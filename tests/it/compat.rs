@@ -1,6 +1,7 @@
 //! What earlier releases stored and offered still works. See `tests/compat/README.md`.
 
 mod authority;
+mod changes;
 mod charts;
 mod interfaces;
 #[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
@@ -12,9 +13,12 @@ mod library_0_1_1;
 #[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
 #[path = "../compat/0.1.2/library.rs"]
 mod library_0_1_2;
+#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
+#[path = "../compat/0.1.3/library.rs"]
+mod library_0_1_3;
 mod stored;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use barbless::cli::{Cli, Command};
@@ -31,14 +35,17 @@ use crate::support::{TestOperator, barbless, condition, eventually, root, sandbo
 #[derive(Clone, Copy)]
 struct Release {
     version: &'static str,
+    /// Its folder in `wit/released`.
+    contract: &'static str,
     /// The namespace of the operator that wrote its state.
     operator_namespace: &'static str,
 }
 
-const V0_1_0: Release = Release { version: "0.1.0", operator_namespace: "default" };
-const V0_1_1: Release = Release { version: "0.1.1", operator_namespace: "barbless-system" };
-const V0_1_2: Release = Release { version: "0.1.2", operator_namespace: "barbless-system" };
-const RELEASES: [Release; 3] = [V0_1_0, V0_1_1, V0_1_2];
+const V0_1_0: Release = Release { version: "0.1.0", contract: "0.1.0", operator_namespace: "default" };
+const V0_1_1: Release = Release { version: "0.1.1", contract: "0.1.1", operator_namespace: "barbless-system" };
+const V0_1_2: Release = Release { version: "0.1.2", contract: "0.1.2", operator_namespace: "barbless-system" };
+const V0_1_3: Release = Release { version: "0.1.3", contract: "0.2.0", operator_namespace: "barbless-system" };
+const RELEASES: [Release; 4] = [V0_1_0, V0_1_1, V0_1_2, V0_1_3];
 
 impl Release {
     fn fixture(self, name: &str) -> PathBuf {
@@ -83,8 +90,12 @@ struct RecordedState(tempfile::TempDir);
 
 impl RecordedState {
     fn unpack(release: Release) -> Self {
+        Self::unpack_file(&release.fixture("state.tar.gz"))
+    }
+
+    fn unpack_file(path: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let archive = std::fs::File::open(release.fixture("state.tar.gz")).unwrap();
+        let archive = std::fs::File::open(path).unwrap();
         tar::Archive::new(flate2::read::GzDecoder::new(archive)).unpack(folder.path()).unwrap();
         Self(folder)
     }
@@ -104,14 +115,28 @@ struct RecordedCluster {
     server: DevCluster,
     state: RecordedState,
     release: Release,
+    operator_config: PathBuf,
 }
 
 impl RecordedCluster {
     async fn start(release: Release) -> Self {
-        let state = RecordedState::unpack(release);
+        Self::start_from(release, "state.tar.gz", "operator.yaml").await
+    }
+
+    async fn start_from(release: Release, archive: &str, operator_config: &str) -> Self {
+        let state = RecordedState::unpack_file(&release.fixture(archive));
+        let operator_config = release.fixture(operator_config);
         let data_dir = Some(state.path("cluster/cluster").into());
         let server = DevCluster::start(barbless_devcluster::Config { data_dir, ..Default::default() }).await.unwrap();
-        Self { api: Cluster::new(barbless::app::client_of(&server)), server, state, release }
+        Self { api: Cluster::new(barbless::app::client_of(&server)), server, state, release, operator_config }
+    }
+
+    /// Serves the API on a port until the server is dropped. Also returns the path of a kubeconfig for it.
+    async fn serve(&self) -> (barbless_devcluster::Server, String) {
+        let server = self.server.serve("127.0.0.1:0".parse().unwrap()).await.unwrap();
+        let kubeconfig = self.state.path("kubeconfig");
+        std::fs::write(&kubeconfig, server.kubeconfig(None)).unwrap();
+        (server, kubeconfig)
     }
 
     async fn find(&self, api_version: &str, kind: &str, namespace: &str, name: &str) -> Option<Value> {
@@ -138,7 +163,7 @@ impl RecordedCluster {
 
     /// Starts the current operator with the recorded configuration and OCI layout.
     async fn operator(&self, flags: &[&str]) -> TestOperator {
-        let config = self.release.fixture("operator.yaml").display().to_string();
+        let config = self.operator_config.display().to_string();
         let packages = self.state.path("packages");
         let command = ["barbless", "operator", "--install-crds", "--lease-duration=10m"];
         let cli = Cli::try_parse_from([&command, &["--config", &config, "--packages", &packages], flags].concat());

@@ -1,11 +1,14 @@
-//! The chart that release 0.1.2 installed with attachments, through the operator and without one.
+//! The chart that releases since 0.1.2 installed with attachments, through the operator and without one.
 
 use std::collections::BTreeMap;
 
 use super::*;
 
-/// The image as 0.1.2 rendered it from `--set build=20261229`, after the extension has added its mirror.
-const RECORDED_IMAGE: &str = "mirror.example.com/hub/library/web:2.0261229e+07";
+/// The image as each release rendered it from `--set build=20261229`, after the extension has added its mirror.
+const RECORDED_IMAGES: [(Release, &str); 2] = [
+    (V0_1_2, "mirror.example.com/hub/library/web:2.0261229e+07"),
+    (V0_1_3, "mirror.example.com/hub/library/web:20261229"),
+];
 
 /// A release of the chart in the recorded cluster. Its objects all have its name.
 struct ChartRelease<'a> {
@@ -82,74 +85,78 @@ impl<'a> ChartRelease<'a> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_operator_resumes_attachments_and_outputs_without_a_revision() {
-    let cluster = RecordedCluster::start(V0_1_2).await;
-    let web = ChartRelease::new(&cluster, "shop", "web");
-    let client = ChartRelease::new(&cluster, "shop", "client");
-    let recorded_web = web.objects().await;
-    let recorded_client = client.objects().await;
-    assert_eq!(web.image().await, RECORDED_IMAGE);
-    assert_eq!(recorded_client["ConfigMap"]["data"]["word"], "web.shop.svc");
-    let operator = cluster.operator(&[]).await;
+    for (version, image) in RECORDED_IMAGES {
+        let cluster = RecordedCluster::start(version).await;
+        let web = ChartRelease::new(&cluster, "shop", "web");
+        let client = ChartRelease::new(&cluster, "shop", "client");
+        let recorded_web = web.objects().await;
+        let recorded_client = client.objects().await;
+        assert_eq!(web.image().await, image);
+        assert_eq!(recorded_client["ConfigMap"]["data"]["word"], "web.shop.svc");
+        let operator = cluster.operator(&[]).await;
 
-    // This changes no value, but shows when the operator has reconciled an application.
-    let timeout = json!({"release": {"timeout": "6m"}});
-    assert_eq!(web.apply(&timeout).await["status"]["outputs"], json!({"host": "web.shop.svc"}));
-    client.apply(&timeout).await;
-    assert_eq!(web.objects().await, recorded_web);
-    assert_eq!(client.objects().await, recorded_client);
-    assert_eq!(web.revisions().await, [1]);
-    assert_eq!(client.revisions().await, [1]);
+        // This changes no value, but shows when the operator has reconciled an application.
+        let timeout = json!({"release": {"timeout": "6m"}});
+        assert_eq!(web.apply(&timeout).await["status"]["outputs"], json!({"host": "web.shop.svc"}));
+        client.apply(&timeout).await;
+        assert_eq!(web.objects().await, recorded_web);
+        assert_eq!(client.objects().await, recorded_client);
+        assert_eq!(web.revisions().await, [1]);
+        assert_eq!(client.revisions().await, [1]);
 
-    let upgraded = web.apply(&json!({"settings": {"word": "second"}})).await;
-    assert_eq!(upgraded["status"]["outputs"], json!({"host": "web.shop.svc"}));
-    assert_eq!(web.objects().await["ConfigMap"]["data"]["word"], "second");
-    assert_eq!(web.revisions().await, [1, 2]);
-    web.assert_upgraded_from(&recorded_web).await;
-    operator.stop().await;
+        let upgraded = web.apply(&json!({"settings": {"word": "second"}})).await;
+        assert_eq!(upgraded["status"]["outputs"], json!({"host": "web.shop.svc"}));
+        assert_eq!(web.objects().await["ConfigMap"]["data"]["word"], "second");
+        assert_eq!(web.revisions().await, [1, 2]);
+        web.assert_upgraded_from(&recorded_web).await;
+        operator.stop().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_approval_covers_the_recorded_attachments_and_no_others() {
-    let cluster = RecordedCluster::start(V0_1_2).await;
-    let web = ChartRelease::new(&cluster, "shop", "web");
-    let operator = cluster.operator(&[]).await;
-    let approved = web.apply(&json!({"settings": {"word": "second"}})).await;
+    for (version, _) in RECORDED_IMAGES {
+        let cluster = RecordedCluster::start(version).await;
+        let web = ChartRelease::new(&cluster, "shop", "web");
+        let operator = cluster.operator(&[]).await;
+        let approved = web.apply(&json!({"settings": {"word": "second"}})).await;
 
-    cluster.api.patch_application(&web.id, &json!({"patches": null})).await.unwrap();
-    web.wait_for_application("the refusal", |it| condition(it, "Stalled") == "True/AwaitingApproval").await;
-    assert_eq!(web.objects().await["ConfigMap"]["data"], json!({"word": "second", "patched": "yes"}));
+        cluster.api.patch_application(&web.id, &json!({"patches": null})).await.unwrap();
+        web.wait_for_application("the refusal", |it| condition(it, "Stalled") == "True/AwaitingApproval").await;
+        assert_eq!(web.objects().await["ConfigMap"]["data"], json!({"word": "second", "patched": "yes"}));
 
-    web.apply(&json!({"patches": approved["spec"]["patches"], "settings": {"word": "third"}})).await;
-    assert_eq!(web.objects().await["ConfigMap"]["data"], json!({"word": "third", "patched": "yes"}));
-    operator.stop().await;
+        web.apply(&json!({"patches": approved["spec"]["patches"], "settings": {"word": "third"}})).await;
+        assert_eq!(web.objects().await["ConfigMap"]["data"], json!({"word": "third", "patched": "yes"}));
+        operator.stop().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_release_without_an_operator_is_listed_upgraded_and_uninstalled() {
-    let cluster = RecordedCluster::start(V0_1_2).await;
-    let server = cluster.server.serve("127.0.0.1:0".parse().unwrap()).await.unwrap();
-    let kubeconfig = cluster.state.path("kubeconfig");
-    std::fs::write(&kubeconfig, server.kubeconfig(None)).unwrap();
-    let run = |arguments: &[&str]| stdout(&[arguments, &["-n", "tools", "--kubeconfig", &kubeconfig]].concat());
-    let chart = V0_1_2.fixture("chart").display().to_string();
-    let release = ChartRelease::new(&cluster, "tools", "standalone");
-    let recorded = release.objects().await;
-    assert_eq!(release.image().await, RECORDED_IMAGE);
+    for (version, image) in RECORDED_IMAGES {
+        let cluster = RecordedCluster::start(version).await;
+        let (_server, kubeconfig) = cluster.serve().await;
+        let run = |arguments: &[&str]| stdout(&[arguments, &["-n", "tools", "--kubeconfig", &kubeconfig]].concat());
+        let chart = version.fixture("chart").display().to_string();
+        let release = ChartRelease::new(&cluster, "tools", "standalone");
+        let recorded = release.objects().await;
+        assert_eq!(release.image().await, image);
 
-    let listed = run(&["list"]);
-    assert!(listed.lines().any(|line| line.contains("standalone") && line.contains("1.0.0")), "{listed}");
+        let listed = run(&["list"]);
+        assert!(listed.lines().any(|line| line.contains("standalone") && line.contains("1.0.0")), "{listed}");
 
-    run(&["plan", "standalone", &chart]);
-    run(&["upgrade", "standalone", &chart, "--yes"]);
-    assert_eq!(release.objects().await, recorded);
-    assert_eq!(release.revisions().await, [1, 2]);
+        run(&["plan", "standalone", &chart]);
+        run(&["upgrade", "standalone", &chart, "--yes"]);
+        assert_eq!(release.objects().await, recorded);
+        assert_eq!(release.revisions().await, [1, 2]);
 
-    run(&["upgrade", "standalone", &chart, "--yes", "--set", "build=20261230"]);
-    assert_eq!(release.image().await, "mirror.example.com/hub/library/web:20261230");
-    assert_eq!(release.revisions().await, [1, 2, 3]);
-    release.assert_upgraded_from(&recorded).await;
+        run(&["upgrade", "standalone", &chart, "--yes", "--set", "build=20261230"]);
+        assert_eq!(release.image().await, "mirror.example.com/hub/library/web:20261230");
+        assert_eq!(release.revisions().await, [1, 2, 3]);
+        release.assert_upgraded_from(&recorded).await;
 
-    run(&["uninstall", "standalone", "--yes"]);
-    assert_eq!(release.objects().await, BTreeMap::new());
-    assert!(release.revisions().await.is_empty());
+        run(&["uninstall", "standalone", "--yes"]);
+        assert_eq!(release.objects().await, BTreeMap::new());
+        assert!(release.revisions().await.is_empty());
+    }
 }

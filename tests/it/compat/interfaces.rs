@@ -74,9 +74,8 @@ async fn routes_and_metrics_are_served() {
     operator.stop().await;
 
     // Probes and process metrics are set up once per process.
-    let server = cluster.server.serve("127.0.0.1:0".parse().unwrap()).await.unwrap();
-    let (kubeconfig, log) = (cluster.state.path("kubeconfig"), cluster.state.path("log"));
-    std::fs::write(&kubeconfig, server.kubeconfig(None)).unwrap();
+    let (_server, kubeconfig) = cluster.serve().await;
+    let log = cluster.state.path("log");
     let _process = async_barbless_command()
         .args(["operator", "--namespace=default", "--listen=127.0.0.1:0", "--lease-duration=10m"])
         .args(["--kubeconfig", &kubeconfig, "--packages", &cluster.state.path("packages"), "--config"])
@@ -173,7 +172,7 @@ fn the_wit_contract_does_not_change_without_a_new_version() {
     };
     let current = read("wit");
     for release in RELEASES {
-        let released = read(&format!("wit/released/{}", release.version));
+        let released = read(&format!("wit/released/{}", release.contract));
         assert!(current == released || current.0 > released.0, "wit/ changed: raise the version of its package");
     }
 }
