@@ -3,6 +3,7 @@
 //! An entry is machine code that this process would run, so only what was written with the key of the folder is read:
 //! each file ends with a keyed digest over its own name and content. The name has the digest of the component and the
 //! settings of the engine. A file that is damaged, foreign or of another engine is compiled again, never trusted.
+//! The entry of the built-in interpreter is compared with the code in this program instead.
 //! Files are made under another name and renamed, and never changed afterwards: they are mapped into memory.
 
 use std::fs::{DirBuilder, File, OpenOptions};
@@ -83,6 +84,19 @@ impl Cache {
         loaded.map_err(|error| tracing::warn!(file = name, "a compiled component does not load: {error:#}")).ok()
     }
 
+    /// Loads an entry if it is a copy of machine code that this program contains. Comparing is much faster than hashing.
+    pub(super) fn load_copy_of(&self, engine: &Engine, digest: &str, built_in: &'static [u8]) -> Option<Component> {
+        let path = self.folder.join(entry_name(digest, &self.engine));
+        if !has_content(&mut File::open(&path).ok()?, built_in).ok()? {
+            return None;
+        }
+        #[expect(unsafe_code, reason = "the file has just been compared with our own machine code")]
+        // SAFETY: the build script has compiled the content, the folder is writable by this user only, and files in it
+        // are replaced, never written to.
+        let loaded = unsafe { Component::deserialize_file(engine, &path) };
+        loaded.ok()
+    }
+
     /// The content of an entry, if its keyed digest is right.
     fn verified(&self, name: &str) -> io::Result<Option<MachineCode>> {
         let mut file = File::open(self.folder.join(name))?;
@@ -140,6 +154,22 @@ impl Cache {
             let _ = std::fs::remove_file(path);
         }
     }
+}
+
+/// Whether an entry has exactly these bytes before its keyed digest.
+fn has_content(entry: &mut File, expected: &[u8]) -> io::Result<bool> {
+    if entry.metadata()?.len() != (expected.len() + KEY_BYTES) as u64 {
+        return Ok(false);
+    }
+    let mut buffer = Vec::new();
+    for chunk in expected.chunks(64 * 1024) {
+        buffer.resize(chunk.len(), 0);
+        entry.read_exact(&mut buffer)?;
+        if buffer != chunk {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// The name of a component's machine code for an engine with this [`fingerprint`].
