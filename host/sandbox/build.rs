@@ -15,6 +15,8 @@ const X86_FLAGS: [&str; 6] = ["has_sse3", "has_ssse3", "has_sse41", "has_sse42",
 fn main() -> wasmtime::Result<()> {
     println!("cargo::rerun-if-changed={INTERPRETER}");
     let code = match config().and_then(|config| Engine::new(&config)) {
+        // Clippy runs its own build of this script, and never runs the result.
+        Ok(_) if cfg!(clippy) => Vec::new(),
         Ok(engine) => engine.precompile_component(&fs::read(INTERPRETER)?)?,
         // Cranelift is built only for the architecture of the build machine.
         Err(error) => {
