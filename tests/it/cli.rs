@@ -170,3 +170,12 @@ fn inspect_can_do_without_running_the_component() {
     assert_eq!(facts["hooks"], serde_json::json!([]), "nothing was asked");
     assert_eq!(facts["declared"][0]["name"], "greet");
 }
+
+#[test]
+fn the_help_and_the_readme_open_with_the_same_sentence() {
+    let one_line = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+    let help = text(&barbless(&["--help"]).stdout);
+    let sentence = one_line(help.split("\n\n").next().unwrap());
+    let readme = one_line(&std::fs::read_to_string(crate::support::root().join("README.md")).unwrap());
+    assert!(readme.starts_with(&format!("# Barbless **{sentence}**")), "{sentence}");
+}
