@@ -165,7 +165,8 @@ async fn a_second_operator_is_refused_until_the_first_is_removed() {
     let (own, (flag, trial)) = (env.api.namespace(), elsewhere(&env, "trial").await);
     let _serving = env.serve(env.api.router()).await;
     let ended = with_timeout("the refusal", env.program().args(env.arguments(&[&flag])).output()).await;
-    let (ended, expected) = (ended.unwrap(), format!("the operator in namespace '{own}' (leader first)"));
+    let ended = ended.unwrap();
+    let expected = format!("the operator in namespace '{own}' (leader first)");
     let said = String::from_utf8_lossy(&ended.stderr);
     assert!(ended.status.code() == Some(1) && said.contains("OperatorConflict") && said.contains(&expected), "{said}");
 

@@ -112,8 +112,8 @@ impl Scope<'_> {
         match running.keys().find(|other| may_overlap && **other != self.namespace && makes_no_claim(other)) {
             Some(other) => {
                 let message = format!("{} is running and may manage the same Applications", describe(other));
-                let hint =
-                    "stop that operator, or upgrade it to 0.1.2 or later and give each a different --watch-namespace";
+                let hint = "stop that operator, or upgrade it to 0.1.2 or later and give each a different --watch-namespace; \
+                     if it has stopped, delete its Lease or wait until that expires";
                 Err(Code::OperatorConflict.failure(message).hint(hint))
             }
             None => Ok(()),
