@@ -10,6 +10,7 @@ mod locate;
 mod lookups;
 mod matching;
 mod path;
+mod recorded;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -53,6 +54,12 @@ pub struct ReleaseState {
     pub clock_unix_ms: Option<i64>,
     /// Prevents renewal, and rotation after a deletion.
     pub frozen: bool,
+    /// Internal. A deletion rotates nothing: `lookup` finds the missing Secrets and ConfigMaps in `deployed`.
+    #[doc(hidden)]
+    pub restores_deleted: bool,
+    /// Internal. The Secrets, each with one key or all, whose values are generated again, even if `lookup` keeps them.
+    #[doc(hidden)]
+    pub rotations: Vec<(String, Option<String>)>,
 }
 
 /// The result of [`render_release`].
@@ -74,20 +81,22 @@ pub struct ReleaseRender {
 /// # Errors
 /// As [`render`](crate::render()). The limits apply to each evaluation of the templates, and the deadline to all together.
 pub fn render_release(input: &Input<'_>, options: &Options, state: &ReleaseState) -> Result<ReleaseRender, Error> {
-    render::with_stack(&input.limits, || render_and_assign(input, options, state))
+    render::with_stack(&input.limits, || recorded::render(input, options, state))
 }
 
-fn render_and_assign(input: &Input<'_>, options: &Options, state: &ReleaseState) -> Result<ReleaseRender, Error> {
-    let namespace = &input.release.namespace;
-    let cluster = CachedLookup::new(input.lookup, namespace);
+fn render_and_assign(base: &Renderer<'_>, state: &ReleaseState) -> Result<ReleaseRender, Error> {
+    let namespace = &base.release.namespace;
+    let cluster = CachedLookup::new(base.lookup, namespace);
     let lookup = MaskedLookup::new(&cluster, state, &state.lookup_mask);
-    let shared = &render::SharedWork::default();
-    let renderer = Renderer { input, options, shared, lookup: &lookup, release: &input.release };
+    let renderer = Renderer { lookup: &lookup, ..*base };
     let locations = Locations::find(&renderer, state.values.salt)?;
 
     let deployed = LazyCell::new(|| Fields::of(&state.deployed, namespace));
-    let is_deleted =
-        |entry: &Entry| !state.frozen && entry.field_names().any(|field| cluster.missed(field) && deployed.has(field));
+    let is_deleted = |entry: &Entry| {
+        !state.frozen
+            && !state.restores_deleted
+            && entry.field_names().any(|field| cluster.missed(field) && deployed.has(field))
+    };
     let stored = state.values.entries.iter().filter(|entry| !is_deleted(entry)).cloned().collect();
     let (mut assigned, mut unused) = matching::assign(&locations.calls, stored);
     let mut edited = Vec::new();

@@ -7,7 +7,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::fields::Field;
+use super::fields::{Field, ObjectId};
 use crate::{funcs::crypto::certificate::inspect, object::Object, value::Value};
 
 /// How much is kept of values whose fields are not rendered at present. Release records are limited in size.
@@ -24,6 +24,18 @@ pub struct GeneratedValues {
     /// How often each `SECRET/KEY` was rotated.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) rotations: BTreeMap<String, u32>,
+    /// Rotated values that `lookup` keeps, until their Secrets have them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) replacements: Vec<Replacement>,
+}
+
+/// A new value for a key of a Secret. Both values are in base64.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(super) struct Replacement {
+    pub(super) secret: ObjectId,
+    pub(super) key: String,
+    pub(super) old: String,
+    pub(super) new: String,
 }
 
 /// One call of a generating function, and its result.
@@ -77,7 +89,7 @@ impl GeneratedValues {
                 entries.push(entry);
             }
         }
-        Self { salt: (!entries.is_empty()).then_some(salt), entries, rotations: BTreeMap::new() }
+        Self { salt: (!entries.is_empty()).then_some(salt), entries, ..Self::default() }
     }
 
     /// Whether there are none.
@@ -117,6 +129,23 @@ impl GeneratedValues {
         let rotated = Vec::from_iter(self.entries.extract_if(.., is_named));
         self.count_rotations(&rotated);
         !rotated.is_empty()
+    }
+
+    /// Internal. Gives a Secret, or one of its keys, the values of an earlier state again.
+    #[doc(hidden)]
+    pub fn undo_rotation(&mut self, secret: &str, key: Option<&str>, earlier: &Self) {
+        let keys_of = |entry: &Entry| Vec::from_iter(entry.field_names().filter_map(Field::secret_key));
+        let is_named =
+            |entry: &Entry| keys_of(entry).iter().any(|it| it.0 == secret && key.is_none_or(|key| it.1 == key));
+        for (secret, key) in self.entries.extract_if(.., |it| is_named(it)).flat_map(|it| keys_of(&it)) {
+            self.replacements.retain(|it| it.secret.name != secret || it.key != key);
+            let name = format!("{secret}/{key}");
+            match earlier.rotations.get(&name) {
+                Some(count) => self.rotations.insert(name, *count),
+                None => self.rotations.remove(&name),
+            };
+        }
+        self.entries.extend(earlier.entries.iter().filter(|it| is_named(it)).cloned());
     }
 
     /// Internal. Forgets the values that only annotations of Pods depend on. Charts use them to restart Pods in an upgrade:

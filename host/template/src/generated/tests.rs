@@ -267,3 +267,43 @@ fn short_values_keep_their_fields_with_and_without_a_render_for_each() {
         assert_eq!(second.rendered.manifests[0].object, first.rendered.manifests[0].object, "{filter}");
     }
 }
+
+/// Like Bitnami's charts, it refuses to upgrade without its Secret.
+const KEPT_WITH_LOOKUP: &str = r#"{{ $old := (lookup "v1" "Secret" "ns" "db").data }}
+{{ if and .Values.strict (not $old) }}{{ fail "the passwords are missing" }}{{ end }}
+{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {
+  a: {{ if $old }}{{ $old.a }}{{ else }}{{ randAlpha 16 | b64enc }}{{ end }},
+  b: {{ if $old }}{{ $old.b }}{{ else }}{{ randAlpha 16 | b64enc }}{{ end }} }}"#;
+
+#[test]
+fn a_deleted_secret_is_restored_however_the_templates_look_for_it() {
+    let only_if_missing = r#"{{ if not (lookup "v1" "Secret" "ns" "db") }}
+{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: {{ randAlpha 16 }} }}{{ end }}"#;
+    for template in [KEPT_WITH_LOOKUP, only_if_missing] {
+        let mut release = FakeRelease::new(template);
+        release.deploy(&json!({}));
+        let before = std::mem::take(&mut release.live);
+        release.state.restores_deleted = true;
+        release.deploy(&json!({"strict": true}));
+        assert_eq!(release.live, before);
+    }
+}
+
+#[test]
+fn the_rotation_of_a_key_that_lookup_keeps_survives_an_attempt_that_writes_nothing() {
+    let mut release = FakeRelease::new(KEPT_WITH_LOOKUP);
+    release.deploy(&json!({}));
+    release.deploy(&json!({}));
+    let before = release.live.clone();
+    release.state.rotations = vec![("db".to_owned(), Some("a".to_owned()))];
+    release.deploy(&json!({}));
+    let rotated = std::mem::replace(&mut release.live, before.clone());
+    assert_ne!(rotated[0]["data"]["a"], before[0]["data"]["a"]);
+    assert_eq!(rotated[0]["data"]["b"], before[0]["data"]["b"]);
+
+    for _ in 0..2 {
+        release.deploy(&json!({}));
+        assert_eq!(release.live, rotated);
+    }
+    assert!(release.state.values.replacements.is_empty(), "the old value is not kept");
+}
