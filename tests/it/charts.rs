@@ -1,6 +1,7 @@
 //! Helm charts as packages.
 
 mod approvals;
+mod changes;
 mod commands;
 mod confirmation;
 mod helm_flags;

@@ -22,7 +22,7 @@ spec:
     - jsonPath: .spec.packageName
       name: Package
       type: string
-    - jsonPath: .spec.packageVersion
+    - jsonPath: .status.currentVersion.version
       name: Version
       type: string
     - jsonPath: .status.summary.state
@@ -37,6 +37,10 @@ spec:
       type: string
     - jsonPath: .status.currentVersion.version
       name: Current
+      priority: 1
+      type: string
+    - jsonPath: .spec.packageVersion
+      name: Requested
       priority: 1
       type: string
     - jsonPath: .status.conditions[?(@.type=='Installed')].status
@@ -63,7 +67,13 @@ spec:
                 nullable: true
                 properties:
                   enabled:
-                    description: Return to the previous version if an upgrade fails or turns Degraded.
+                    description: Return to the last healthy version if an upgrade fails or turns Degraded.
+                    type: boolean
+                  includeSettings:
+                    description: >-
+                      Also roll back changes of settings and attachments, and restore both together
+                      with the version.
+                    nullable: true
                     type: boolean
                   observationPeriod:
                     description: How long after an upgrade a Degraded object causes a rollback. Defaults to `5m`.
@@ -662,6 +672,98 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              change:
+                description: The newest change.
+                nullable: true
+                properties:
+                  command:
+                    description: The ID of the command that requested it.
+                    nullable: true
+                    type: string
+                  deadline:
+                    description: When the running attempt times out, RFC 3339.
+                    nullable: true
+                    type: string
+                  expiredRequests:
+                    description: The one-off requests in the annotations that belong to an earlier change.
+                    items:
+                      type: string
+                    type: array
+                  failures:
+                    default: 0
+                    description: >-
+                      The number of failed attempts, without those for which the API server was
+                      unavailable.
+                    format: int32
+                    type: integer
+                  generation:
+                    description: The last generation that it applies to.
+                    format: int64
+                    type: integer
+                  id:
+                    description: Identifies the change. It is never reused.
+                    type: string
+                  kind:
+                    description: What the change does.
+                    enum:
+                    - Install
+                    - Upgrade
+                    - Rollback
+                    - Uninstall
+                    type: string
+                  origin:
+                    description: What started it.
+                    enum:
+                    - Spec
+                    - Request
+                    - Source
+                    - UpdatePolicy
+                    - AutoRollback
+                    type: string
+                  phase:
+                    description: "`Progressing`, `Waiting` or `Retrying` until it has a result, and then that result."
+                    enum:
+                    - Progressing
+                    - Waiting
+                    - Retrying
+                    - Succeeded
+                    - Refused
+                    - Withdrawn
+                    - Superseded
+                    type: string
+                  reason:
+                    description: The reason code of its last failure, or of what it waits for.
+                    nullable: true
+                    type: string
+                  requests:
+                    description: The one-off requests in the annotations that belong to it.
+                    items:
+                      type: string
+                    type: array
+                  revision:
+                    description: The revision of its last attempt. Absent if it has made none.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  sourcesDigest:
+                    description: A keyed digest that also covers the contents of `settingsFrom` and `scriptFrom`.
+                    nullable: true
+                    type: string
+                  specDigest:
+                    description: The digest of the version, settings and attachments in the spec.
+                    type: string
+                  startTime:
+                    description: When it started, RFC 3339.
+                    type: string
+                required:
+                - generation
+                - id
+                - kind
+                - origin
+                - phase
+                - specDigest
+                - startTime
+                type: object
               conditions:
                 description: Conditions of the application.
                 items:
@@ -841,6 +943,11 @@ spec:
                 - id
                 - objects
                 type: object
+              previousChange:
+                description: The change before it, with its result.
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-preserve-unknown-fields: true
               recentRuns:
                 description: The most recent hook runs as of the last status change, oldest first.
                 items:
@@ -910,8 +1017,8 @@ spec:
                 type: object
               update:
                 description: |-
-                  Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation, and
-                  the `failed` versions.
+                  Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation,
+                  the last `healthy` revision, and the `failed` versions.
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
@@ -1705,6 +1812,98 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              change:
+                description: The newest change.
+                nullable: true
+                properties:
+                  command:
+                    description: The ID of the command that requested it.
+                    nullable: true
+                    type: string
+                  deadline:
+                    description: When the running attempt times out, RFC 3339.
+                    nullable: true
+                    type: string
+                  expiredRequests:
+                    description: The one-off requests in the annotations that belong to an earlier change.
+                    items:
+                      type: string
+                    type: array
+                  failures:
+                    default: 0
+                    description: >-
+                      The number of failed attempts, without those for which the API server was
+                      unavailable.
+                    format: int32
+                    type: integer
+                  generation:
+                    description: The last generation that it applies to.
+                    format: int64
+                    type: integer
+                  id:
+                    description: Identifies the change. It is never reused.
+                    type: string
+                  kind:
+                    description: What the change does.
+                    enum:
+                    - Install
+                    - Upgrade
+                    - Rollback
+                    - Uninstall
+                    type: string
+                  origin:
+                    description: What started it.
+                    enum:
+                    - Spec
+                    - Request
+                    - Source
+                    - UpdatePolicy
+                    - AutoRollback
+                    type: string
+                  phase:
+                    description: "`Progressing`, `Waiting` or `Retrying` until it has a result, and then that result."
+                    enum:
+                    - Progressing
+                    - Waiting
+                    - Retrying
+                    - Succeeded
+                    - Refused
+                    - Withdrawn
+                    - Superseded
+                    type: string
+                  reason:
+                    description: The reason code of its last failure, or of what it waits for.
+                    nullable: true
+                    type: string
+                  requests:
+                    description: The one-off requests in the annotations that belong to it.
+                    items:
+                      type: string
+                    type: array
+                  revision:
+                    description: The revision of its last attempt. Absent if it has made none.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  sourcesDigest:
+                    description: A keyed digest that also covers the contents of `settingsFrom` and `scriptFrom`.
+                    nullable: true
+                    type: string
+                  specDigest:
+                    description: The digest of the version, settings and attachments in the spec.
+                    type: string
+                  startTime:
+                    description: When it started, RFC 3339.
+                    type: string
+                required:
+                - generation
+                - id
+                - kind
+                - origin
+                - phase
+                - specDigest
+                - startTime
+                type: object
               conditions:
                 description: Conditions of the application.
                 items:
@@ -1884,6 +2083,11 @@ spec:
                 - id
                 - objects
                 type: object
+              previousChange:
+                description: The change before it, with its result.
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-preserve-unknown-fields: true
               recentRuns:
                 description: The most recent hook runs as of the last status change, oldest first.
                 items:
@@ -1953,8 +2157,8 @@ spec:
                 type: object
               update:
                 description: |-
-                  Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation, and
-                  the `failed` versions.
+                  Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation,
+                  the last `healthy` revision, and the `failed` versions.
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true

@@ -10,6 +10,7 @@ use crate::identity::Gvk;
 mod application;
 mod approval;
 mod attachments;
+mod change;
 #[cfg(feature = "kube")]
 mod definitions;
 mod depends_on;
@@ -34,6 +35,8 @@ pub use application::{
 #[cfg(feature = "kube")]
 pub use approval::ApplicationApproval;
 pub use approval::{ApplicationApprovalSpec, PendingApproval, PendingDeletion};
+#[doc(hidden)]
+pub use change::{ChangeKind, ChangeOrigin, ChangePhase, ChangeStatus};
 #[cfg(feature = "kube")]
 pub use definitions::crds;
 pub use depends_on::DependencyReference;

@@ -85,6 +85,8 @@ pub use policy::stored_exemptions;
 pub use predicted::{PredictedWrites, ReplacedPredictions};
 pub use preview::{ForeseenOperation, harmless};
 #[doc(hidden)]
+pub use record::ChangeAttempt;
+#[doc(hidden)]
 pub use record::RevisionFence;
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
@@ -125,6 +127,8 @@ pub struct Cluster {
     revision_fence: Option<Arc<RevisionFence>>,
     /// See [`Self::with_confirmed_plan`].
     confirmed_plan: Option<Arc<barbless_domain::release::scope::PlanScope>>,
+    /// See [`Self::with_attempt`].
+    attempt: Option<Arc<ChangeAttempt>>,
     /// See [`Self::load_record_key`].
     record_key: record::CurrentKey,
     /// See [`Self::with_write_check`].
@@ -169,6 +173,7 @@ impl Cluster {
             takes_unowned_objects: false,
             revision_fence: None,
             confirmed_plan: None,
+            attempt: None,
             record_key: record::CurrentKey::default(),
             write_check: None,
             release_access: barbless_domain::release::access::ReleaseAccess::Own,

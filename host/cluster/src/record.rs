@@ -26,6 +26,7 @@ use crate::error::Error;
 use crate::limits::RECORD_BYTES;
 use crate::request::label;
 
+mod attempt;
 mod chart_files;
 mod claimant;
 mod codec;
@@ -47,6 +48,7 @@ mod store;
 mod suspended;
 mod takeover;
 
+pub use attempt::ChangeAttempt;
 pub use fence::RevisionFence;
 pub use fields::adopt_fields;
 pub use hook_values::UnrecordedValues;
@@ -587,7 +589,8 @@ impl Cluster {
         let number = history::next_number(known.iter().map(|it| it.number));
         let first_deployed = stored.iter().rev().find_map(|it| it.record.as_ref()?.first_deployed);
         let revisions = Vec::from_iter(stored.iter().map(store::Stored::revision_objects));
-        let mut pruned = history::pruned(&revisions, new.kept_revisions, new.rollback_of);
+        let protected = self.attempt.as_ref().and_then(|it| it.protected_revision).into_iter().chain(new.rollback_of);
+        let mut pruned = history::pruned(&revisions, new.kept_revisions, protected);
         if let Some(confirmed) = &self.confirmed_plan {
             pruned.retain(|old| revisions.iter().any(|it| it.number == *old && confirmed.allows_pruning(it)));
         }
@@ -602,6 +605,9 @@ impl Cluster {
         if let Some(identity) = identity {
             record.set_identity(identity);
             record.set_copied_secrets(&identity.copied_secrets);
+        }
+        if let Some((attempt, last)) = self.attempt.as_ref().zip(stored.last().and_then(|it| it.record.as_ref())) {
+            record.set_hook_journal(&last.journal_for(attempt, new.plan));
         }
         let payload = record.fitting()?;
         if payload.len() > RECORD_BYTES {
@@ -698,6 +704,11 @@ impl Cluster {
     pub async fn hook_started(&self, record: &mut Record, hook: &ObjectRef, now: Timestamp) -> Result<(), RecordError> {
         let Some(found) = record.hook_mut(hook) else { return Ok(()) };
         found.last_run = Some(HookRun { started_at: Some(now), completed_at: None, phase: HookPhase::Running });
+        self.store_progress(record, now).await
+    }
+
+    /// Writes the record of an operation that goes on.
+    pub(crate) async fn store_progress(&self, record: &mut Record, now: Timestamp) -> Result<(), RecordError> {
         if let Some(owner) = record.owner.as_mut() {
             owner.seen = now;
         }

@@ -27,6 +27,7 @@ mod apply;
 mod claims;
 mod data_loss;
 mod deploy;
+mod earlier_hooks;
 mod executor;
 mod external;
 mod hooks;

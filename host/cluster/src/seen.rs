@@ -62,6 +62,7 @@ fn input_of(application: &Application) -> ApplicationInput {
     let annotations = metadata.annotations.as_ref().unwrap_or(&none);
     let generation = metadata.generation.unwrap_or_default();
     let mut input = ApplicationInput::of_object(spec.clone(), annotations, status.as_ref(), generation);
+    input.observed.uid = metadata.uid.clone().unwrap_or_default();
     input.observed.is_deleting = metadata.deletion_timestamp.is_some();
     input
 }

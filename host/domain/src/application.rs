@@ -1,13 +1,18 @@
 //! Internal. An Application as the input of [`crate::pipeline::step`], and its status as the output.
 
+pub(crate) mod change;
 pub(crate) mod changes;
+mod command;
 mod confirmation;
+pub mod hold;
 mod input;
 mod intent;
 mod requests;
 mod retention;
 pub mod status;
 
+pub use change::{AttemptProgress, ChangeLog};
+pub use command::CommandRequest;
 pub use confirmation::{CONFIRMATION_BYTES, Confirmation};
 pub use input::{ApplicationInput, Observed};
 pub use intent::{Intent, ReconcileMode};

@@ -89,8 +89,22 @@ impl DriftPolicy {
 pub struct DriftReport {
     /// How many objects are missing.
     pub missing: u32,
+    /// Whether they are recreated from the release record. Otherwise a reconciliation follows.
+    pub is_repairable: bool,
     /// The objects that differ from the release.
     pub edits: Vec<ObjectEdit>,
+}
+
+/// Internal. The Event for an object that somebody has deleted, and that exists again.
+#[doc(hidden)]
+#[must_use]
+pub fn recreated(target: &ObjectRef) -> crate::event::Failure {
+    if target.gvk.is_core("PersistentVolumeClaim") {
+        Code::VolumeRecreated
+            .failure(format!("{target} was missing, and is recreated without its data; restore it from a backup"))
+    } else {
+        Code::DriftCorrected.failure(format!("{target} was missing, and is recreated"))
+    }
 }
 
 /// Internal. How a live object differs from the release.

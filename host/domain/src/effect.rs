@@ -49,6 +49,12 @@ pub enum Effect {
         /// `spec.settings`.
         settings: Value,
     },
+    /// Internal. Make the values from the settings of the last revision.
+    #[doc(hidden)]
+    ConfigureAccepted {
+        /// To be given back.
+        ticket: Ticket,
+    },
     /// Start schedules and watches of the loaded package; answered when every snapshot is synchronised. Changes that
     /// happen meanwhile are reported after the answer.
     StartBindings {
@@ -260,6 +266,7 @@ impl Effect {
             | Self::Adopt { ticket }
             | Self::CheckRequirements { ticket }
             | Self::Configure { ticket, .. }
+            | Self::ConfigureAccepted { ticket }
             | Self::StartBindings { ticket }
             | Self::StopBindings { ticket }
             | Self::RunHook { ticket, .. }

@@ -97,6 +97,9 @@ pub enum Event {
     /// Internal. The request with this ID starts, unless it has already.
     #[doc(hidden)]
     ActionStarted(String),
+    /// Internal. News of the apply, rollback or uninstall that is running.
+    #[doc(hidden)]
+    Attempt(Box<crate::application::AttemptProgress>),
     /// An effect came to its end. Each effect that carries a ticket is answered exactly once.
     Answered(Ticket, Answer),
     /// The requirements were evaluated again; one line for each that is not met. For a module: why it is disabled.
@@ -174,6 +177,9 @@ pub enum Answer {
     /// Internal. A rollback is done, and stays in place of what the spec renders.
     #[doc(hidden)]
     RollbackHolds,
+    /// Internal. A rollback is done, or a load has found one, and its inputs take the place of those in the spec.
+    #[doc(hidden)]
+    Restored(std::sync::Arc<crate::application::hold::RestoredInputs>),
     /// The templates were rendered.
     Rendered(Rendered),
     /// The objects were looked up; how many are missing.

@@ -9,6 +9,7 @@ use crate::identity::ApplicationId;
 use crate::pipeline::App;
 use crate::reason::Code;
 
+pub mod answer;
 pub mod approvals;
 pub mod recovery;
 pub mod rollback_status;

@@ -34,11 +34,14 @@ mod actions;
 mod acts;
 mod answers;
 mod approval;
+mod change;
 mod depends_on;
 mod drift;
 mod drift_correction;
 mod failed_rollback;
+mod follow_up;
 mod freeze;
+mod hold;
 mod hooks;
 pub mod inspect;
 mod not_yet;
@@ -46,6 +49,7 @@ mod operations;
 mod postponed_hook;
 mod readiness;
 mod rebinding;
+mod rejected;
 mod revision_hooks;
 mod rollout;
 mod task;
@@ -65,6 +69,8 @@ pub(crate) use answers::again_and_again;
 pub use hooks::NOT_SYNCHRONISED;
 pub(crate) use hooks::not_synchronised;
 pub(crate) use not_yet::WaitingHook;
+#[doc(hidden)]
+pub use rollout::ChangeProgress;
 pub use rollout::Rollout;
 pub use task::{DeletionStep, DisableAt, EnableAt, HookTask, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 pub use turn::{Order, Turn};
@@ -98,7 +104,15 @@ pub struct App {
     id: ApplicationId,
     intervals: Intervals,
     mode: ReconcileMode,
+    /// The input that it runs with: without expired requests, and with what a rollback has restored.
     input: Tracked<Option<Arc<ApplicationInput>>>,
+    change: change::ChangeState,
+    /// The inputs of the rollback that holds.
+    restored: Option<Arc<crate::application::hold::RestoredInputs>>,
+    /// Why another reconciliation follows the running one.
+    follow_up: Option<Cause>,
+    /// Whether the last failure came from the inputs, before anything was applied.
+    is_rejected: bool,
     pub(crate) desired_cache: DesiredCache,
     /// What the applied release shows in the status. Absent until this process has rendered or applied it.
     publication: Tracked<Option<Box<Publication>>>,
@@ -178,8 +192,9 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     let mut out = Vec::new();
     match event {
         #[allow(deprecated, reason = "released programs send it")]
-        Event::Observed(desired) => app.observed(desired.into(), now, &mut out),
-        Event::Input(input) => app.observed(*input, now, &mut out),
+        Event::Observed(desired) => app.receive(desired.into(), now, &mut out),
+        Event::Input(input) => app.receive(*input, now, &mut out),
+        Event::Attempt(progress) => app.attempt_progressed(*progress, now),
         // The answer that follows shows it, together with the conditions that it belongs to.
         Event::Published(publication) => {
             if app.publication() != Some(&*publication) {
@@ -240,6 +255,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     app.pump(now, &mut out);
     app.end_dropped_actions();
     app.follow_availability(now);
+    app.follow_change();
     app.show(now, &mut out);
     (app, out)
 }
@@ -259,6 +275,10 @@ impl App {
             intervals,
             mode: ReconcileMode::Continuous,
             input: Tracked::default(),
+            change: change::ChangeState::default(),
+            restored: None,
+            follow_up: None,
+            is_rejected: false,
             desired_cache: DesiredCache::default(),
             publication: Tracked::default(),
             retention: None,
@@ -377,6 +397,7 @@ impl App {
     #[doc(hidden)]
     #[must_use]
     pub fn intent(&self) -> Intent {
+        let is_checking_drift = self.lifecycle.head().is_some_and(|it| it.task == Task::CheckDrift);
         Intent {
             input: Option::clone(&self.input).unwrap_or_default(),
             mode: self.mode,
@@ -385,7 +406,12 @@ impl App {
                 && (self.facts.deletion.is_some()
                     || self.input().is_some_and(|it| it.observed.deletion_step.is_some())),
             retention: self.retention,
-            is_change_waiting: self.corrections.is_change_waiting(),
+            is_change_waiting: is_checking_drift && self.corrections.is_change_waiting(),
+            is_repair: is_checking_drift && self.corrections.recreates(),
+            change: self.changes().current.as_ref().map(|it| it.id.clone()).unwrap_or_default(),
+            is_follow_up: self.changes().current.as_ref().is_some_and(|it| it.phase.is_result()),
+            time_left: self.change.time_left,
+            looks_for_hold: self.looks_for_hold(),
         }
     }
 
@@ -449,7 +475,7 @@ impl App {
             return;
         }
         self.quiet_until = None;
-        let is_published = self.publication.take_touched();
+        let is_published = self.publication.take_touched() | self.change.take_news();
         let touched = [
             is_published,
             self.facts.take_touched(),
@@ -509,31 +535,30 @@ impl App {
         }
     }
 
-    fn observed(&mut self, input: ApplicationInput, now: Time, out: &mut Vec<Effect>) {
-        let new = Arc::new(input);
-        let old = self.input.replace(Arc::clone(&new));
+    fn observed(&mut self, new: &Arc<ApplicationInput>, now: Time, out: &mut Vec<Effect>) {
+        let old = self.input.replace(Arc::clone(new));
         self.desired_cache = DesiredCache::default();
         if !new.detects_drift() {
             self.facts.edited.clear();
         }
-        self.facts.observed(old.as_deref(), &new);
+        self.facts.observed(old.as_deref(), new);
         if old.is_none() {
             let recorded = &new.observed.recorded;
             self.facts.taken_over(recorded);
-            self.postponement.start(&new);
+            self.postponement.start(new);
             self.suspension = recorded.suspension_step;
             // A disabled module has a status that stands, and no version.
             let shown = recorded.version.is_some() || (self.id.is_module() && recorded.generation > 0);
             self.quiet_until = shown.then(|| now.after(crate::limits::TAKE_OVER_QUIET));
         }
-        self.follow_dependencies(old.as_deref(), &new, now, out);
+        self.follow_dependencies(old.as_deref(), new, now, out);
         self.turns.asked = false;
         self.turns.new_settings |= old.as_ref().is_some_and(|old| old.settings() != new.settings());
         let skips_changed = old.as_ref().is_some_and(|old| old.requests.skip_hooks != new.requests.skip_hooks);
         if skips_changed {
             self.skips_changed(now);
         }
-        let changes = old.as_ref().map(|old| Changes::between(old, &new, self.id.is_module()));
+        let changes = old.as_ref().map(|old| Changes::between(old, new, self.id.is_module()));
         // What is being removed follows no new wishes: neither settings nor a version make a difference to it. Its
         // operator can ask for another attempt, and for one without the delete hooks.
         if self.removing {
@@ -563,6 +588,10 @@ impl App {
             self.recheck_at = Some(now);
             self.corrections.reset();
             self.facts.waiting = None;
+        }
+        if old.requests.rotations != new.requests.rotations {
+            // A running reconciliation may have rendered already.
+            self.follow_up = Some(Cause::RetryRequested);
         }
         match changes.reaction {
             Some(Reaction::Update) => self.begin_update(Cause::UpdateStarted, now, out),

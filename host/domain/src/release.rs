@@ -38,6 +38,8 @@ mod helm;
 #[doc(hidden)]
 pub mod helm_marks;
 pub mod history;
+#[doc(hidden)]
+pub mod hook_journal;
 mod identity;
 #[doc(hidden)]
 pub mod live_difference;
@@ -93,9 +95,9 @@ pub use execution::{CleanUp, Execution, Outcome, StepState};
 pub use failures::{PodFailures, failures_allowed};
 pub use graph::{DeleteCause, Step, StepId, Work};
 pub use helm::{DeletePolicy, HOOK_ANNOTATION, HelmHook, HookEvent, is_kept, sort_hooks};
-#[doc(hidden)]
-pub use identity::AppliedAttachments;
 pub use identity::ReleaseIdentity;
+#[doc(hidden)]
+pub use identity::{AppliedAttachments, Hold, RecordedChange};
 pub use names::check_release_name;
 pub use order::{install_rank, remove_rank};
 pub use output::{ContainerRef, OUTPUT_LINES, last_words, shows_output_of_failure, speakers};

@@ -38,6 +38,9 @@ pub const AWAIT_PACKAGE: &str = "packages.deckhouse.io/await-package";
 /// Internal. What the user of a command has confirmed. The operator stays within it, and then removes it.
 #[doc(hidden)]
 pub const CONFIRMED_PLAN: &str = "packages.deckhouse.io/confirmed-plan";
+/// Internal. The request of the last command. `status.change` answers it.
+#[doc(hidden)]
+pub const COMMAND: &str = "packages.deckhouse.io/command";
 /// `true`: generated values that no release record has are read back from the existing Secrets.
 pub const KEEP_SECRETS: &str = "packages.deckhouse.io/keep-secrets";
 /// `NAME[/KEY][@TAG]`, separated by commas: the generated values of these Secrets are replaced, once for each item.

@@ -557,12 +557,15 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
                 "Ready",
                 format!("rolled back to the objects of version {version}"),
                 Some(if app.id().is_module() {
-                    "to resume reconciliation, change spec.settings of its ModuleConfig so that other objects are rendered"
+                    "to end the rollback, change spec.settings of its ModuleConfig"
                 } else {
-                    "to resume reconciliation, change spec.settings or spec.packageVersion so that other objects are rendered"
+                    "to end the rollback, change the version, settings or attachments in the spec, or run `barbless upgrade`"
                 }),
             ),
-            None => make("Ready", String::new(), None),
+            None => match app.input().and_then(|it| it.version_rollback()) {
+                Some(why) => make("Ready", why.message.clone(), why.hint.as_deref()),
+                None => make("Ready", String::new(), None),
+            },
         },
     }
 }
@@ -582,6 +585,9 @@ pub(crate) fn progress(app: &App) -> String {
     if let Some(message) = app.waiting_hook() {
         return message.to_owned();
     }
+    if let Some(message) = app.earlier_hook() {
+        return message;
+    }
     if let Some(other) = &app.facts().held_up_by {
         return format!("{HELD_UP_BY}module/{other}");
     }
@@ -596,7 +602,7 @@ pub(crate) fn progress(app: &App) -> String {
         Task::Load { version } => format!("loading version {version}"),
         Task::Switch(_) => "switching to the new version".to_owned(),
         Task::Requirements => "checking the requirements".to_owned(),
-        Task::Configure => "checking the settings".to_owned(),
+        Task::Configure | Task::ConfigureAccepted => "checking the settings".to_owned(),
         Task::Enable(EnableAt::Bindings) | Task::StartBindings => "waiting for the snapshots of the hooks".to_owned(),
         Task::Enable(EnableAt::Synchronization) => "waiting for the synchronization of the hooks".to_owned(),
         Task::Enable(EnableAt::Startup(_)) => hook(Stage::OnStartup),

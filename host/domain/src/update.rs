@@ -5,7 +5,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use semver::Version;
 
-use crate::pipeline::Rollout;
+use self::status::{FailedChange, HealthyRevision};
+use crate::pipeline::{ChangeProgress, Rollout};
 use crate::reason::Code;
 use crate::requirement::Platform;
 use crate::status::Milestone;
@@ -67,12 +68,24 @@ pub struct Decision {
 /// Decides the next `status.update`.
 #[must_use]
 pub fn decide(before: &UpdateStatus, situation: &Situation<'_>) -> Decision {
+    decide_for_change(before, situation, None)
+}
+
+/// Internal. As [`decide`]. Only the change tells which revision is healthy, and how a change of settings fares.
+#[doc(hidden)]
+#[must_use]
+pub fn decide_for_change(
+    before: &UpdateStatus,
+    situation: &Situation<'_>,
+    change: Option<&ChangeProgress>,
+) -> Decision {
     let Situation { spec, rollout, .. } = *situation;
     let mut status = UpdateStatus { selected: before.selection(spec).cloned(), ..before.clone() };
     if let Some(selection) = &mut status.selected {
         selection.package_version.clone_from(&spec.package_version);
         selection.rollback.iter_mut().filter(|_| *rollout != Rollout::RollingBack).for_each(|it| it.revision = None);
     }
+    status.failed_change.iter_mut().filter(|_| *rollout != Rollout::RollingBack).for_each(|it| it.revision = None);
     let mut decision = Decision { status, event: None, recheck: None };
     let wanted = decision.status.version(spec).unwrap_or(spec.version()).to_owned();
     match (situation.installed, rollout) {
@@ -81,7 +94,7 @@ pub fn decide(before: &UpdateStatus, situation: &Situation<'_>) -> Decision {
             decision.status.upgrade = None;
             decision.say(PAUSED, "it is in maintenance, suspended, frozen or held by a rollback".to_owned());
         }
-        (Some(installed), _) if decision.observe(situation, installed, &wanted) => {}
+        (Some(installed), _) if decision.observe(situation, change, installed, &wanted) => {}
         (Some(installed), _) => match &spec.policy {
             Some(Ok(policy)) => decision.update(situation, policy, installed, &wanted),
             Some(Err(failure)) => decision.say(&failure.reason, failure.message.clone()),
@@ -89,6 +102,7 @@ pub fn decide(before: &UpdateStatus, situation: &Situation<'_>) -> Decision {
         },
         (None, _) => {}
     }
+    decision.follow_health(situation, change);
     // A refused rollback says more than that the upgrade goes on.
     if let Some(Milestone { reason, message, .. }) = decision.event.clone().filter(|it| it.warning) {
         decision.say(&reason, message);
@@ -125,22 +139,57 @@ impl Decision {
         }
     }
 
-    /// Follows a change of version, and rolls it back if it fails. True if no update may start now.
-    fn observe(&mut self, situation: &Situation<'_>, installed: &str, wanted: &str) -> bool {
+    /// Remembers the deployed revision while it is healthy. One that a rollback holds at counts as healthy.
+    fn follow_health(&mut self, situation: &Situation<'_>, change: Option<&ChangeProgress>) {
+        if situation.spec.observation.is_none() {
+            self.status.healthy = None;
+        } else if let Some(change) = change.filter(|it| it.has_succeeded)
+            && let Some((revision, version)) = change.deployed_revision.zip(situation.installed)
+            && (*situation.rollout == Rollout::Installed
+                || (*situation.rollout == Rollout::Paused && change.is_rollback))
+        {
+            self.status.healthy =
+                Some(HealthyRevision { revision, version: version.to_owned(), change: change.id.clone() });
+        }
+    }
+
+    /// Follows a change, and rolls it back if it fails. True if no update may start now.
+    fn observe(
+        &mut self,
+        situation: &Situation<'_>,
+        change: Option<&ChangeProgress>,
+        installed: &str,
+        wanted: &str,
+    ) -> bool {
         let Situation { spec, generation, rollout, now, .. } = *situation;
+        let healthy = self.status.healthy.as_ref();
+        let change = change.filter(|it| spec.includes_settings && !it.is_rollback);
+        let change_id = change.map(|it| it.id.clone());
         let is_returning = self.status.selected.as_ref().is_some_and(|it| it.rollback.is_some());
-        let known = self.status.upgrade.take().filter(|it| it.to == wanted);
-        let begun = (installed != wanted && !is_returning).then(|| Upgrade {
-            from: installed.to_owned(),
+        let has_new_settings = change.zip(healthy).is_some_and(|(change, healthy)| change.id != healthy.change);
+        let known = self.status.upgrade.take().filter(|it| it.to == wanted && it.change == change_id);
+        let begun = ((installed != wanted && !is_returning) || has_new_settings).then(|| Upgrade {
+            from: healthy.map_or(installed, |it| &it.version).to_owned(),
             to: wanted.to_owned(),
+            change: change_id,
+            fallback: healthy.cloned(),
             ..Upgrade::default()
         });
-        let Some((period, mut upgrade)) = spec.observation.zip(known.or(begun)) else { return false };
-        if installed != wanted {
-            if let Rollout::Failed(why) = rollout {
+        // A return to the healthy version has no other to fall back on.
+        let upgrade = known.or(begun).filter(|it| it.from != it.to || it.change.is_some());
+        let Some((period, mut upgrade)) = spec.observation.zip(upgrade) else { return false };
+        if installed != wanted || change.is_some_and(|it| !it.has_succeeded) {
+            let failure =
+                if let Rollout::Failed(why) = rollout { Some(why) } else { change.and_then(|it| it.failure.as_ref()) };
+            if let Some(why) = failure {
                 return self.roll_back(situation, &upgrade, why);
             }
-            self.say(UPDATING, format!("from version {installed} to {wanted}"));
+            let message = if installed == wanted {
+                format!("within version {wanted}")
+            } else {
+                format!("from version {installed} to {wanted}")
+            };
+            self.say(UPDATING, message);
             self.status.upgrade = Some(upgrade);
             return *rollout != Rollout::Blocked;
         }
@@ -172,6 +221,8 @@ impl Decision {
         };
         let left = match problem {
             Some((since, allowed, why)) => {
+                // A Pod in a crash loop can be ready for a moment.
+                self.status.healthy.clone_from(&upgrade.fallback);
                 match allowed.saturating_sub(elapsed(since.get_or_insert_with(stamp), now)) {
                     Duration::ZERO => return self.roll_back(situation, &upgrade, &why),
                     left => Some(left),
@@ -188,7 +239,7 @@ impl Decision {
     /// False if the package forbids it.
     fn roll_back(&mut self, situation: &Situation<'_>, upgrade: &Upgrade, why: &str) -> bool {
         let (Situation { spec, generation, offers, .. }, Upgrade { from, to, .. }) = (*situation, upgrade);
-        let versions = Version::parse(to).ok().zip(Version::parse(from).ok());
+        let versions = Version::parse(to).ok().zip(Version::parse(from).ok()).filter(|_| from != to);
         let objection = offers.zip(versions).and_then(|(offers, (to, from))| offers.downgrade_objection(&to, &from));
         if let Some(objection) = objection {
             let message = format!("version {to} failed, and is not rolled back to {from}: {objection}");
@@ -196,12 +247,30 @@ impl Decision {
                 Some(Milestone { warning: true, reason: Code::RollbackForbidden.as_str().to_owned(), message });
             return false;
         }
+        let message = why.chars().take(FAILED_KEPT.1).collect();
+        // A hold would pause the update policy, which has to move on from a version that it has selected.
+        let holds = upgrade.change.is_some() && (from == to || self.status.selected.is_none());
+        if let Some(HealthyRevision { revision, .. }) = upgrade.fallback.as_ref().filter(|_| holds) {
+            self.status.failed_change = Some(FailedChange { message, generation, revision: Some(*revision) });
+            self.announce(
+                true,
+                ROLLED_BACK,
+                format!("the change failed and is rolled back to revision {revision}: {why}"),
+            );
+            return true;
+        }
         let failed = &mut self.status.failed;
         failed.retain(|it| it.version != *to);
-        failed.push(FailedVersion { version: to.clone(), message: why.chars().take(FAILED_KEPT.1).collect() });
+        failed.push(FailedVersion { version: to.clone(), message });
         failed.drain(..failed.len().saturating_sub(FAILED_KEPT.0));
         let settings_digest = spec.settings_digest.clone();
-        let rollback = Rollback { from: to.clone(), settings_digest, generation, revision: Some(0) };
+        let rollback = Rollback {
+            from: to.clone(),
+            upgrade_request: spec.upgrade_request.clone(),
+            settings_digest,
+            generation,
+            revision: Some(0),
+        };
         self.status.selected = Some(Selection { rollback: Some(rollback), ..Selection::new(from, spec) });
         self.announce(true, ROLLED_BACK, format!("version {to} failed and is rolled back to {from}: {why}"));
         true

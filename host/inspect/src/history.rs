@@ -42,7 +42,10 @@ pub(super) async fn revision(
     if options.plan_rollback == Some(true) {
         let request =
             RollbackRequest { history: &history, target: record, mask: &mask, show_secrets: options.show_secrets };
-        let plan = rollback_plan(&request, Box::pin(inspection.plan_rollback(&request)).await);
+        let plan = rollback_plan(
+            &request,
+            Box::pin(inspection.plan_rollback(&request, options.force_conflicts == Some(true))).await,
+        );
         return Ok(Redacted::new(&plan, mask.secrets()).with_review(plan.review.as_ref()));
     }
     let previous = history.iter().rfind(|it| it.revision < record.revision);
@@ -98,6 +101,8 @@ fn item(record: &Record, show_secrets: bool) -> Revision {
         version: record.package.1.clone(),
         updated: record.last_deployed.map(|it| format!("{it:.0}")),
         rollback_of: record.rollback_of,
+        follow_up: !record.written_by_helm
+            && record.identity().and_then(|it| it.change).is_some_and(|it| it.is_follow_up),
         objects: record.objects.len(),
         description: description(record, show_secrets),
     }

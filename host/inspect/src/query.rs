@@ -76,6 +76,8 @@ pub struct Options {
     pub revision: Option<u32>,
     /// With `revision`: what a rollback to it would do. Absent unless it is wanted, because older operators reject it.
     pub plan_rollback: Option<bool>,
+    /// For the plan of a rollback: with `--force-conflicts`. Absent unless it is wanted.
+    pub force_conflicts: Option<bool>,
     /// For the plan of an uninstall: without delete hooks. Absent unless it is wanted.
     pub skip_hooks: Option<bool>,
 }

@@ -321,7 +321,7 @@ pub struct Rollback {
     /// Which release or module.
     #[command(flatten)]
     pub named: Named,
-    /// A revision, as `barbless history` lists it. Default, or 0: the newest successful one before the last.
+    /// A revision, as `barbless history` lists it. Default, or 0: the newest successful one before the last change.
     pub revision: Option<u32>,
     /// Show what the rollback would change, and whether it would be refused, without requesting it.
     #[arg(

@@ -244,6 +244,22 @@ async fn a_rollback_shows_what_it_loses_and_holds_only_for_that_plan() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_plan_of_a_forced_rollback_shows_the_field_that_it_takes() {
+    let cli = TestCli::new().await;
+    let env = &cli.env;
+    env.publish(&shop("1.0.0", "made-up", ""));
+    let _operator = cli.operator().await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    env.change("web", json!({"settings": {"word": "later"}})).await;
+    env.ready("web").await;
+    let edit = json!({"data": {"word": "hotfix"}});
+    env.send("PATCH", "api/v1", "configmaps/web-config?fieldManager=kubectl-edit", &edit).await.unwrap();
+    assert!(cli.run("rollback web --dry-run").await.1.contains("FieldConflict"));
+    cli.shows("rollback web --dry-run --force-conflicts", &["1 to change", "word:"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_approval_shows_what_it_loses_and_holds_only_for_that_plan() {
     if skip_without("python3") {
         return;

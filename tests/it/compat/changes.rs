@@ -47,7 +47,8 @@ impl<'a> Database<'a> {
             let application = self.live("Application").await;
             let is_settled = !SINGLE_USE_REQUESTS.iter().any(|name| has_request(&application, name))
                 && application["status"]["observedGeneration"] == application["metadata"]["generation"]
-                && condition(&application, "Ready") == "True/Ready"
+                && condition(&application, "Ready")
+                    == if reason == ROLLED_BACK { "False/RolledBack" } else { "True/Ready" }
                 && condition(&application, "ConfigurationApplied").ends_with(reason)
                 && self.live("ConfigMap").await["data"]["word"] == word;
             if is_settled { Ok(()) } else { Err(application.to_string()) }

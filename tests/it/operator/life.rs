@@ -212,7 +212,7 @@ async fn what_was_asked_while_no_operator_ran_is_judged_by_what_was_applied() {
     env.wait_for_application("moved", "serving", |it| condition(it, "Ready") == "True/Ready").await;
     env.wait_for_application("moved", "as applied", |it| it["status"]["lastAppliedConfiguration"]["zone"] == "a").await;
     env.shows("back", "word", json!("hello")).await;
-    env.ready("back").await;
+    env.rolled_back("back").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -124,7 +124,7 @@ async fn only_a_change_that_the_templates_notice_is_an_upgrade() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deletion_rotates_what_lookup_keeps_and_an_annotation_rotates_the_rest_once() {
+async fn a_deletion_rotates_nothing_and_an_annotation_rotates_once_even_what_lookup_keeps() {
     let (env, operator) = install(&without_hooks()).await;
     set_word(&env, "one").await;
     let first = secrets(&env).await;
@@ -133,12 +133,14 @@ async fn a_deletion_rotates_what_lookup_keeps_and_an_annotation_rotates_the_rest
     delete(&env, "secrets/plain").await;
     set_word(&env, "two").await;
     let mut expected = secrets(&env).await;
-    assert_eq!(expected["plain"], first["plain"]);
-    assert!(!first.to_string().contains(expected["kept"]["a"].as_str().unwrap()));
+    assert_eq!(expected, first);
 
-    env.cluster.annotate_application(&env.id("app"), ROTATE_SECRETS, Some("plain/a@1")).await.unwrap();
-    let rotated = async || Some(secrets(&env).await["plain"]["a"].take()).filter(|it| *it != first["plain"]["a"]);
-    expected["plain"]["a"] = eventually("a new password", async || rotated().await.ok_or_else(String::new)).await;
+    env.cluster.annotate_application(&env.id("app"), ROTATE_SECRETS, Some("plain/a@1,kept/a@1")).await.unwrap();
+    for name in ["kept", "plain"] {
+        let rotated = async || Some(secrets(&env).await[name]["a"].take()).filter(|it| *it != first[name]["a"]);
+        expected[name]["a"] = eventually("a new password", async || rotated().await.ok_or_else(String::new)).await;
+        assert_eq!(expected[name]["a"].as_str().map(str::len), Some(24));
+    }
     set_word(&env, "three").await;
     assert_eq!(secrets(&env).await, expected);
 
@@ -215,7 +217,7 @@ async fn an_automatic_rollback_keeps_what_the_failed_version_rotated() {
         if is_done { Ok(()) } else { Err(format!("{} is {:?}", last.package.1, last.status)) }
     })
     .await;
-    env.ready("app").await;
+    env.rolled_back("app").await;
     let after = secrets(&env).await;
     assert_eq!(after["kept"]["a"], edited);
     assert_ne!(after["plain"]["a"], first["plain"]["a"]);
@@ -241,7 +243,7 @@ async fn values_survive_both_rollbacks_pruning_and_a_suspension() {
     env.cluster.annotate_application(&id, ROLLBACK_TO, Some("1")).await.unwrap();
     env.shows("app", "word", "hello".into()).await;
     env.wait_for_application("app", "rolled back", |it| it["metadata"]["annotations"][ROLLBACK_TO].is_null()).await;
-    env.ready("app").await;
+    env.rolled_back("app").await;
     operator.stop().await;
     for record in env.cluster.release_history(&id).await.unwrap().iter().rev().skip(1) {
         delete(&env, &format!("secrets/sh.helm.release.v1.app.v{}", record.revision)).await;
@@ -354,4 +356,29 @@ async fn a_restore_without_records_asks_before_it_goes_on() {
     set_word(&env, "two").await;
     assert_eq!(secrets(&env).await, before);
     operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_that_fails_in_its_migration_leaves_the_secrets_as_they_were() {
+    let (env, operator) = install(&without_hooks()).await;
+    let migration = crate::support::chart::job("migrate").hook("pre-upgrade").run("fail").0.to_string();
+    env.publish(
+        &plain("shop", "2.0.0", MANIFEST).with("templates/secret.yaml", SECRETS).with("templates/job.yaml", &migration),
+    );
+    let before = secrets(&env).await;
+    operator.stop().await;
+    let commit = async |version: &str, rotation: Option<&str>| {
+        let patch =
+            json!({"metadata": {"annotations": {ROTATE_SECRETS: rotation}}, "spec": {"packageVersion": version}});
+        env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/app", &patch).await.unwrap();
+    };
+    commit("2.0.0", Some("plain/a@1,kept/a@1")).await;
+    let _operator = env.operator(&["--restoration-interval=1s"]).await;
+    env.fails_with("app", "HelmHookFailed").await;
+
+    delete(&env, "secrets/kept").await;
+    eventually("the repair", async || (secrets(&env).await == before).then_some(()).ok_or_else(String::new)).await;
+    commit("1.0.0", None).await;
+    env.ready("app").await;
+    assert_eq!(secrets(&env).await, before);
 }

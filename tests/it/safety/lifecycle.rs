@@ -31,7 +31,12 @@ async fn settles(env: &OperatorEnv, word: &str, labelled: bool) {
         holds.then_some(()).ok_or(map.to_string())
     })
     .await;
-    env.ready("web").await;
+    let spec = env.object("deckhouse.io/v1alpha1", "Application", "web").await["spec"].take();
+    if spec["settings"]["word"].as_str().is_some_and(|it| it != word) {
+        env.rolled_back("web").await;
+    } else {
+        env.ready("web").await;
+    }
 }
 
 async fn statuses(env: &OperatorEnv) -> Vec<ReleaseStatus> {

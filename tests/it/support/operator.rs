@@ -239,6 +239,14 @@ impl OperatorEnv {
         .await
     }
 
+    /// Waits until it has reconciled an earlier revision or version in place of its spec.
+    pub(crate) async fn rolled_back(&self, name: &str) -> Value {
+        self.wait_for_application(name, "rolled back", |it| {
+            condition(it, "Stalled").ends_with("RolledBack") && condition(it, "Scaled").starts_with("True/")
+        })
+        .await
+    }
+
     /// Waits until it is stalled for this reason; gives the message.
     pub(crate) async fn stalled(&self, name: &str, reason: &str) -> String {
         let object =

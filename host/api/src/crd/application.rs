@@ -24,11 +24,12 @@ use super::{
         status = "ApplicationStatus",
         derive = "PartialEq",
         printcolumn(name = "Package", type_ = "string", json_path = ".spec.packageName"),
-        printcolumn(name = "Version", type_ = "string", json_path = ".spec.packageVersion"),
+        printcolumn(name = "Version", type_ = "string", json_path = ".status.currentVersion.version"),
         printcolumn(name = "State", type_ = "string", json_path = ".status.summary.state"),
         printcolumn(name = "Message", type_ = "string", json_path = ".status.summary.message"),
         printcolumn(name = "Repository", type_ = "string", json_path = ".spec.packageRepositoryName", priority = "1"),
         printcolumn(name = "Current", type_ = "string", json_path = ".status.currentVersion.version", priority = "1"),
+        printcolumn(name = "Requested", type_ = "string", json_path = ".spec.packageVersion", priority = "1"),
         printcolumn(
             name = "Installed",
             type_ = "string",

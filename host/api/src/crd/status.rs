@@ -28,6 +28,15 @@ pub struct ApplicationStatus {
     /// A human-readable summary of the state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<Summary>,
+    /// The newest change.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<Box<super::ChangeStatus>>,
+    /// The change before it, with its result.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
+    pub previous_change: Option<Box<super::ChangeStatus>>,
     /// Progress or result of the last apply, rollback or removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "tracking")]
@@ -57,8 +66,8 @@ pub struct ApplicationStatus {
     /// What keeps the application from making progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocked_by: Option<BlockedBy>,
-    /// Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation, and
-    /// the `failed` versions.
+    /// Automatic updates and rollbacks: `reason`, `message`, the `selected` version, the `upgrade` under observation,
+    /// the last `healthy` revision, and the `failed` versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
     pub update: Option<Box<Value>>,

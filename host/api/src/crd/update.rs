@@ -87,8 +87,11 @@ impl BlockOnAlerts {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AutoRollback {
-    /// Return to the previous version if an upgrade fails or turns Degraded.
+    /// Return to the last healthy version if an upgrade fails or turns Degraded.
     pub enabled: bool,
+    /// Also roll back changes of settings and attachments, and restore both together with the version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub include_settings: Option<bool>,
     /// How long after an upgrade a Degraded object causes a rollback. Defaults to `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 2, max = 16), regex(pattern = r"^(\d{1,4}h)?(\d{1,4}m)?(\d{1,4}s)?$"))]

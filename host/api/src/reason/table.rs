@@ -812,7 +812,7 @@ reasons! {
                 `packages.deckhouse.io/skip-delete-hooks=true`."),
         DownloadFailed(Failed, "The package could not be fetched.")
             .fix("Run `kubectl get packagerepositories,applicationpackageversions`."),
-        DriftCorrected(Failed, "Manual edits of the release's objects were undone.")
+        DriftCorrected(Failed, "Manual edits of the release's objects were undone, or a deleted one was recreated.")
             .fix("Change the settings instead, or add the field to `spec.driftDetection.ignore`."),
         EventHookFailed(Failed,
             "In `barbless debug dump`: a hook with a schedule or a Kubernetes binding is failing."),
@@ -851,7 +851,8 @@ reasons! {
         RollbackForbidden(Failed, "An upgrade failed, and its `versionCompatibilityRules` forbid the downgrade.")
             .fix("Repair the application, or upgrade it to a later version."),
         RolledBack(Failed,
-            "The release is held at an earlier revision, so the current settings are not applied."),
+            "The release is held at an earlier revision, so its spec is not applied.")
+            .fix("Change the spec, or run `barbless upgrade`."),
         Scaled(Failed, "The application's resources are healthy."),
         SettingsInvalid(Failed, "The settings failed validation, or could not be read.")
             .fix("Correct `spec.settings` or its sources."),
@@ -873,7 +874,11 @@ reasons! {
         UpgradeRolledBack(Failed, "An upgrade failed or turned Degraded, and the previous version was restored.")
             .fix("See `status.update.failed`."),
         UpToDate(Failed, "The channel or range of `spec.update` has no newer version."),
+        VolumeRecreated(Failed, "A deleted PVC of the release was created again, without its data.")
+            .fix("Restore the data from a backup."),
         WaitForReadiness(Failed, "A readiness hook has not run since the objects were applied."),
+        WaitingForHelmHook(Failed, "A Helm hook of an earlier change is still running.")
+            .fix("Wait for it, or delete its Job or Pod."),
         WaitingForWindow(Failed, "An update waits for the next window of `spec.update.windows`."),
     }
     "Causes of a reconciliation or cancellation" {

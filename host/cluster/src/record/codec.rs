@@ -108,6 +108,9 @@ pub(super) fn update(document: &mut Map<String, Value>, record: &Record) {
     }
     if let Some(ours) = document.get_mut(OURS).and_then(Value::as_object_mut) {
         ours.remove(PATCHES);
+        if record.set_aside.is_none() {
+            ours.remove("setAside");
+        }
     }
     chart_files::write(document, PATCHES_FILE, (!record.patches.is_empty()).then(|| json!(record.patches)).as_ref());
     for RecordedHook { last_run, at, .. } in &record.hooks {

@@ -13,6 +13,13 @@ use crate::{Cluster, ReleaseError};
 const LABEL: &str = "packages.deckhouse.io/failure-reported";
 
 impl Record {
+    /// Internal. Whether its apply was cancelled, or its process has not finished it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_interrupted(&self) -> bool {
+        self.status.is_pending() || (self.status == ReleaseStatus::Failed && !self.has_failed())
+    }
+
     /// Internal. Whether its apply has failed. One that was cancelled for a newer request has not.
     #[doc(hidden)]
     #[must_use]

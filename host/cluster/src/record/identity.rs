@@ -175,6 +175,8 @@ impl Cluster {
         }
         let mut updated = Record { patches: patches.clone(), ..record.clone() };
         updated.set_identity(identity);
+        // The spec has come to ask for the objects of the rollback.
+        updated.set_aside.take_if(|_| identity.hold.is_none() && identity.change.is_some());
         if updated == *record || record.is_rendered_by_helm() || record.owner.is_some() {
             return Ok(());
         }

@@ -1,7 +1,10 @@
 //! Carries out a plan together with the record of the release: looked at first, begun, kept alive, told of each hook, and
 //! ended, whatever happens.
 
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::release::hook_journal::HookJournal;
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus, history};
 use jiff::Timestamp;
@@ -21,18 +24,28 @@ pub(super) enum Moment {
     HookBegins(ObjectRef, oneshot::Sender<()>),
     /// A hook has ended.
     HookEnds(ObjectRef, HookPhase),
+    /// The journal may have changed. It is stored once this is answered.
+    JournalChanged(oneshot::Sender<()>),
     /// The first object is about to be removed: the hooks before have allowed it.
     RemovalBegins(oneshot::Sender<()>),
 }
 
 /// Tells the record; a plan that is carried out without one tells nobody.
 #[derive(Clone, Default)]
-pub(super) struct ReleaseRecorder(Option<mpsc::Sender<Moment>>);
+pub(super) struct ReleaseRecorder {
+    moments: Option<mpsc::Sender<Moment>>,
+    journal: Arc<Mutex<HookJournal>>,
+}
 
 impl ReleaseRecorder {
+    /// The journal, which each write of the record stores.
+    pub(super) fn journal(&self) -> MutexGuard<'_, HookJournal> {
+        self.journal.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Tells of a moment and waits until it is written down. If it cannot be, the operation is cancelled meanwhile.
     pub(super) async fn write(&self, moment: impl FnOnce(oneshot::Sender<()>) -> Moment) {
-        let Some(sender) = &self.0 else { return };
+        let Some(sender) = &self.moments else { return };
         let (written, answer) = oneshot::channel();
         if sender.send(moment(written)).await.is_ok() {
             let _ = answer.await;
@@ -41,8 +54,12 @@ impl ReleaseRecorder {
 
     /// Tells how a hook ended. It is written down with what comes next.
     pub(super) fn hook_ended(&self, hook: &ObjectRef, phase: HookPhase) {
-        if let Some(sender) = &self.0 {
+        if let Some(sender) = &self.moments {
             let _ = sender.try_send(Moment::HookEnds(hook.clone(), phase));
+            // Not later, because `ttlSecondsAfterFinished` can remove the only other evidence.
+            if phase == HookPhase::Succeeded && self.journal().succeed(hook) {
+                let _ = sender.try_send(Moment::JournalChanged(oneshot::channel().0));
+            }
         }
     }
 }
@@ -152,9 +169,13 @@ impl Cluster {
             prepared => prepared?,
         };
         let mut record = self.begin_release_with(application, revision, identity).await?;
+        if let Some(attempt) = &self.attempt {
+            attempt.progress.send_modify(|it| it.revision = Some(record.revision));
+        }
         let kept = Kept { record: &mut record, owner: "", take_over };
         let result = self.keep(kept, plan, prepared, options).await?;
         if let Ok(applied) = &result {
+            record.set_hook_journal(&record.hook_journal().after_success());
             record.out_of_reach.retain(|it| !applied.pruned.contains(it));
         }
         let (status, description) = match &result {
@@ -183,6 +204,9 @@ impl Cluster {
         history::may_remove(std::slice::from_ref(&revision), owner, Timestamp::now())
             .map_err(|refusal| RecordError::Refused { application: application.clone(), refusal })?;
         let prepared = Box::pin(self.prepare(plan, options, false)).await?;
+        if let Some(attempt) = &self.attempt {
+            record.set_hook_journal(&record.journal_for(attempt, plan));
+        }
         let kept = Kept { record, owner, take_over: false };
         let applied = self.keep(kept, plan, prepared, options).await??;
         match after {
@@ -240,18 +264,21 @@ impl Cluster {
         let stop = options.cancel.child_token();
         let options = ReleaseOptions { cancel: stop.clone(), ..options.clone() };
         let (told, mut moments) = mpsc::channel(MOMENTS);
+        let journal = self.attempt.as_ref().map(|_| record.hook_journal()).unwrap_or_default();
+        let recorder = ReleaseRecorder { moments: Some(told), journal: Arc::new(Mutex::new(journal)) };
         let work = async {
+            let prepared = Box::pin(self.after_earlier_hooks(plan, &options, prepared, &recorder, take_over)).await?;
             if take_over {
                 self.adopt(plan, &options.manager).await?;
             }
-            self.carry_out_prepared(plan, &options, prepared, ReleaseRecorder(Some(told))).await
+            self.carry_out_prepared(plan, &options, prepared, recorder.clone()).await
         };
         let mut broken = None;
         let mut work = std::pin::pin!(work);
         let result = loop {
             let written = tokio::select! {
                 biased;
-                Some(moment) = moments.recv() => self.note(record, owner, moment).await,
+                Some(moment) = moments.recv() => self.note(record, owner, moment, &recorder).await,
                 result = &mut work => break result,
                 () = tokio::time::sleep(HEARTBEAT), if record.owner.is_some() => {
                     match self.release_heartbeat(record, Timestamp::now()).await {
@@ -275,13 +302,29 @@ impl Cluster {
                 record.hook_ended(&hook, phase, Timestamp::now());
             }
         }
+        record.set_hook_journal(&recorder.journal());
         broken.map_or(Ok(result), Err)
     }
 
-    async fn note(&self, record: &mut Record, owner: &str, moment: Moment) -> Result<(), RecordError> {
+    async fn note(
+        &self,
+        record: &mut Record,
+        owner: &str,
+        moment: Moment,
+        recorder: &ReleaseRecorder,
+    ) -> Result<(), RecordError> {
+        let journal = recorder.journal().clone();
         let now = Timestamp::now();
         match moment {
+            Moment::JournalChanged(written) => {
+                if record.hook_journal() != journal {
+                    record.set_hook_journal(&journal);
+                    self.store_progress(record, now).await?;
+                }
+                let _ = written.send(());
+            }
             Moment::HookBegins(hook, written) => {
+                record.set_hook_journal(&journal);
                 self.hook_started(record, &hook, now).await?;
                 let _ = written.send(());
             }

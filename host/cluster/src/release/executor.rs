@@ -91,6 +91,34 @@ impl Cluster {
         Ok(prepared)
     }
 
+    /// Waits for the hooks that earlier attempts have left running, and then looks again at what is there.
+    pub(super) async fn after_earlier_hooks(
+        &self,
+        plan: &Plan,
+        options: &ReleaseOptions,
+        prepared: Prepared,
+        recorder: &ReleaseRecorder,
+        take_over: bool,
+    ) -> Result<Prepared, ReleaseError> {
+        let unfinished = Vec::from_iter(recorder.journal().unfinished().cloned());
+        let Some(attempt) = self.attempt.as_ref().filter(|_| !unfinished.is_empty()) else { return Ok(prepared) };
+        let mut started = prepared.started;
+        let run = Run::new(self, plan, options, prepared, mpsc::channel(1).0, recorder.clone());
+        for entry in &unfinished {
+            options
+                .cancel
+                .run_until_cancelled(run.await_earlier_hook(attempt, entry))
+                .await
+                .ok_or(ReleaseError::Cancelled)??;
+            // The time that another change takes does not count against this one.
+            if entry.work != attempt.work {
+                started = Instant::now();
+            }
+        }
+        recorder.write(Moment::JournalChanged).await;
+        Ok(Prepared { started, ..Box::pin(self.prepare(plan, options, take_over)).await? })
+    }
+
     /// Carries out a plan over what was there.
     pub(super) async fn carry_out_prepared(
         &self,
@@ -200,7 +228,7 @@ impl Run<'_> {
     }
 
     /// The error of a time that is up, naming the first few of those waited for.
-    fn timed_out(&self, mut pending: Vec<(ObjectRef, String)>) -> ReleaseError {
+    pub(super) fn timed_out(&self, mut pending: Vec<(ObjectRef, String)>) -> ReleaseError {
         let more = pending.len().saturating_sub(TIMEOUT_NAMES);
         pending.truncate(TIMEOUT_NAMES);
         ReleaseError::TimedOut { after: self.started.elapsed(), pending, more }
@@ -354,10 +382,16 @@ impl<'r> PlanExecutor<'r> {
                 Some(object) => self.work.push(async move { (id, run.apply(id, object).await) }.boxed()),
                 None => self.execution.complete(id, Outcome::Done),
             },
-            Work::Hook { event, hook } => match run.plan.hook(*event, *hook) {
+            Work::Hook { event, hook: index } => match run.plan.hook(*event, *index) {
                 Some(hook) => {
-                    run.tell(Progress::HookStarted { target: hook.target.clone(), event: *event });
-                    self.work.push(async move { (id, run.hook(id, hook).await) }.boxed());
+                    let work = match run.earlier_success(*event, *index) {
+                        Some(earlier) => run.skip_hook(hook, earlier).boxed(),
+                        None => {
+                            run.tell(Progress::HookStarted { target: hook.target.clone(), event: *event });
+                            run.hook(id, *event, hook).boxed()
+                        }
+                    };
+                    self.work.push(async move { (id, work.await) }.boxed());
                 }
                 None => self.execution.complete(id, Outcome::Done),
             },
@@ -371,7 +405,7 @@ impl<'r> PlanExecutor<'r> {
                 let uid = uid.map(str::to_owned);
                 let work = async move {
                     let ended = match cause {
-                        DeleteCause::Succeeded => run.delete_applied(target, uid, *propagation).await,
+                        DeleteCause::Succeeded => run.delete_finished(target, uid, *propagation).await,
                         DeleteCause::Dropped => run.delete(target, *propagation).await,
                         DeleteCause::Removed => {
                             run.removal_begins().await;
@@ -647,6 +681,8 @@ impl<'r> PlanExecutor<'r> {
         if drained.await.is_err() {
             tracing::warn!(application = %self.run.application(), "abandoning requests that got no response");
         }
+        // The next attempt waits for such a hook, which needs its Job and the hooks before it.
+        let is_hook_running = !matches!(stop, Stop::Failed) && self.run.chronicle.journal().awaited().is_some();
         if timed_out.is_some() {
             // Whoever has not ended in time has failed.
             let waiting: Vec<(StepId, String)> = self
@@ -675,7 +711,9 @@ impl<'r> PlanExecutor<'r> {
             }
         }
         self.execution.give_up();
-        self.clean_up().await;
+        if !is_hook_running {
+            self.clean_up().await;
+        }
         match stop {
             Stop::TimeUp => timed_out.unwrap_or(ReleaseError::Cancelled),
             Stop::Cancelled => ReleaseError::Cancelled,
@@ -735,6 +773,7 @@ impl<'r> PlanExecutor<'r> {
     async fn clean_up(&mut self) {
         let run = self.run;
         let deletions = async {
+            run.chronicle.write(Moment::JournalChanged).await;
             for todo in self.execution.clean_up() {
                 let target = &todo.target;
                 let uid = self.applied.get(target).and_then(|it| metadata(it, "uid")).map(str::to_owned);

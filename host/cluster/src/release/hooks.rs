@@ -3,7 +3,8 @@
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::{
-    DeletePolicy, Directives, HelmHook, Ownership, ReleaseAction, StepId, belongs_to_host, is_kept, is_permanent,
+    DeletePolicy, Directives, HelmHook, HookEvent, Ownership, ReleaseAction, StepId, belongs_to_host, is_kept,
+    is_permanent,
 };
 
 use super::deploy::Moment;
@@ -20,7 +21,7 @@ fn is_updated_in_place(hook: &HelmHook, live: &serde_json::Value) -> bool {
 
 impl Run<'_> {
     /// Applies the object of a hook, after what an earlier run left of it is gone.
-    pub(super) async fn hook(&self, step: StepId, hook: &HelmHook) -> Result<Ended, ReleaseError> {
+    pub(super) async fn hook(&self, step: StepId, event: HookEvent, hook: &HelmHook) -> Result<Ended, ReleaseError> {
         let target = &hook.target;
         if let Some(why) = self.disbelieved(hook).await? {
             return Ok(Ended::left(why));
@@ -28,10 +29,9 @@ impl Run<'_> {
         if self.has_lost_namespace(target).await? {
             return Ok(Ended::left("its namespace has been deleted already"));
         }
-        self.chronicle.write(|written| Moment::HookBegins(target.clone(), written)).await;
-        // A hook that is not in the record does not run.
-        if self.options.cancel.is_cancelled() {
-            return Err(ReleaseError::Cancelled);
+        let journaled = self.cluster.attempt.as_ref().filter(|_| hook.runs_once());
+        if journaled.is_none() {
+            self.record_start(target).await?;
         }
         // The gate admitted the hook for the scope that the plan assumed. The next plan knows the real one.
         if (self.served(target).await?.scope == Scope::Cluster) != target.namespace.is_empty() {
@@ -39,6 +39,8 @@ impl Run<'_> {
                        attempt uses the right one";
             return Err(ReleaseError::ObjectFailed { target: Box::new(target.clone()), why: why.to_owned() });
         }
+        // A Job that does not run again may have filled this Secret or volume.
+        let is_resumed = !hook.runs_once() && self.precedes_earlier_success(event, hook);
         let mut before = self.cluster.get(target).await?;
         if let Some(live) = &before {
             if let Some(owner) = foreign_owner(self.application(), target, live, false) {
@@ -49,10 +51,16 @@ impl Run<'_> {
             let has_failed = hook.runs_once()
                 && hook.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable)
                 && matches!(outcome(live), Verdict::Failed(_));
-            if (hook.is_made_anew() && !is_updated_in_place(hook, live)) || has_failed {
+            if (hook.is_made_anew() && !is_updated_in_place(hook, live) && !is_resumed) || has_failed {
                 self.delete_and_wait(step, target, live).await?;
                 before = None;
             }
+        }
+        if let Some(attempt) = journaled {
+            if before.is_none() {
+                self.add_to_journal(attempt, event, hook);
+            }
+            self.record_start(target).await?;
         }
         let object = with_creator(self.application(), target, &hook.object, before.as_ref());
         if is_permanent(self.application(), target) {
@@ -60,7 +68,18 @@ impl Run<'_> {
         }
         let anew = hook.runs_once() || hook.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable);
         let (outcome, after) = self.apply_object(step, target, &object, before.as_ref(), anew).await?;
+        // Until now, the result of an earlier run could have been taken for that of this one.
+        if let Some(attempt) = journaled.filter(|_| before.is_some()) {
+            self.add_to_journal(attempt, event, hook);
+            self.chronicle.write(Moment::JournalChanged).await;
+        }
         Ok(Ended { object: Some(after), ..Ended::of(outcome) })
+    }
+
+    /// A hook that is not in the record does not run.
+    async fn record_start(&self, target: &ObjectRef) -> Result<(), ReleaseError> {
+        self.chronicle.write(|written| Moment::HookBegins(target.clone(), written)).await;
+        if self.options.cancel.is_cancelled() { Err(ReleaseError::Cancelled) } else { Ok(()) }
     }
 
     /// Whether an earlier attempt of this removal got as far as the Namespace of a hook, which can then never run again.

@@ -45,7 +45,7 @@ impl Run<'_> {
     }
 
     /// The Pods that a hook has made, or is. Others are none of its business, whatever labels they have.
-    async fn pods_of(&self, target: &ObjectRef, uid: &str) -> Result<Vec<Value>, Error> {
+    pub(super) async fn pods_of(&self, target: &ObjectRef, uid: &str) -> Result<Vec<Value>, Error> {
         if target.gvk.kind == "Pod" {
             let pod = self.cluster.get(target).await?;
             return Ok(pod.into_iter().filter(|pod| metadata(pod, "uid") == Some(uid)).collect());

@@ -61,7 +61,7 @@ async fn definitions_are_established_and_can_be_applied_again() {
     let columns: Vec<&str> = columns.iter().filter_map(|column| column["name"].as_str()).collect();
     assert_eq!(
         columns,
-        ["Package", "Version", "State", "Message", "Repository", "Current", "Installed", "Ready", "Age"]
+        ["Package", "Version", "State", "Message", "Repository", "Current", "Requested", "Installed", "Ready", "Age"]
     );
 }
 

@@ -64,6 +64,8 @@ impl Changes {
             // A rollback is a task of its own.
             rollback_to: _,
             undo: _,
+            // It only names the change that the other requests make.
+            command: _,
             upgrade,
             forces_conflicts,
             resets_values,
@@ -103,7 +105,7 @@ impl Changes {
             || (confirmation.as_ref().is_some_and(|it| !it.is_for_uninstall())
                 && *confirmation != old.requests.confirmation);
 
-        let reaction = if new.version() != old.version() || has_other_attachments {
+        let reaction = if new.version() != old.version() || new.restored() != old.restored() || has_other_attachments {
             Some(Reaction::Update)
         } else if new.settings() != old.settings()
             || *integer_settings != old.spec.integer_settings

@@ -41,6 +41,7 @@ struct ConfirmedRequest {
 
 impl ConfirmedRequest {
     fn of(input: &ApplicationInput) -> Self {
+        let input = input.requested();
         if input.observed.is_deleting {
             // A deletion increases the generation, and follows no other request from then on.
             return Self { is_uninstall: true, ..Self::default() };

@@ -6,7 +6,8 @@ use std::sync::LazyLock;
 use barbless_api::crd::{ApplicationSpec, ApplicationStatus, DriftMode, Maintenance, UpdateMode};
 use serde_json::{Value, json};
 
-use super::{AnnotationRequests, Retention, status};
+use super::hold::Selection;
+use super::{AnnotationRequests, ChangeLog, Retention, status};
 use crate::attachment::{self, AttachmentSpec};
 use crate::depends_on::DependencyStatus;
 use crate::drift::DriftPolicy;
@@ -16,6 +17,7 @@ use crate::reason::Code;
 use crate::release::spec::ReleaseSpec;
 use crate::resources::ResourceRequest;
 use crate::update::UpdateSpec;
+use crate::values::digest;
 
 #[cfg(test)]
 mod tests;
@@ -38,6 +40,18 @@ pub struct ApplicationInput {
 /// The metadata and status of an Application, and the state of the objects that it refers to.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Observed {
+    /// `metadata.uid`. Empty if there is no object.
+    pub uid: String,
+    /// The changes in its status. They count when `recorded` does.
+    pub changes: ChangeLog,
+    /// With `settingsFrom`: the digest of `spec.settings` alone.
+    pub inline_settings: Option<String>,
+    /// The UIDs of the objects of `settingsFrom`. Only their readers know them, so they are the key of a digest in the status.
+    pub source_uids: Vec<String>,
+    /// Set if the inputs of a rollback have replaced those of the spec.
+    pub selection: Option<Selection>,
+    /// The revision that an automatic rollback would return to.
+    pub healthy_revision: Option<u32>,
     /// `metadata.generation`.
     pub generation: i64,
     /// Whether the object is being deleted.
@@ -58,6 +72,8 @@ pub struct Observed {
     pub automatic_rollback: Option<u32>,
     /// Why it does.
     pub rollback_cause: String,
+    /// Whether that rollback holds like a requested one. Otherwise `status.update` selects its version.
+    pub automatic_rollback_holds: bool,
     /// Whether the package is loaded only to run an action. The release is not reconciled.
     pub is_for_action: bool,
     /// Whether the input was converted from a released type that lacks most fields. They are then read from the cluster.
@@ -101,6 +117,9 @@ impl ApplicationInput {
         refused.extend(ineffective_fields(&spec));
         let observed = Observed {
             generation,
+            changes: stored.map(ChangeLog::of).unwrap_or_default(),
+            inline_settings: (!spec.settings_from.is_empty())
+                .then(|| digest(spec.settings.as_ref().unwrap_or(&NO_SETTINGS))),
             deletion_step: stored.and_then(status::deletion_step),
             recorded: stored.map(status::recorded).unwrap_or_default(),
             is_reconciled: stored.is_some_and(|it| status::is_reconciled(it, generation)),
@@ -113,11 +132,46 @@ impl ApplicationInput {
     #[must_use]
     pub fn for_preview(mut self) -> Self {
         self.requests.rollback_to = None;
+        self.requests.command = None;
+        self.observed.changes = ChangeLog::default();
         self.requests.confirmation = None;
         self.observed.automatic_rollback = None;
         self.observed.recorded = Recorded::default();
         self.observed.is_reconciled = false;
         self
+    }
+
+    /// The digest of what the Application itself says about its objects. The contents of its sources do not count.
+    #[must_use]
+    pub fn spec_digest(&self) -> String {
+        let input = self.requested();
+        let ApplicationSpec { settings_from, integer_settings, patches, hooks, extensions, resource_requests, .. } =
+            &input.spec;
+        let settings = input.observed.inline_settings.clone().unwrap_or_else(|| digest(input.settings()));
+        digest(&json!([
+            input.version(),
+            settings,
+            settings_from,
+            integer_settings,
+            patches,
+            hooks,
+            extensions,
+            resource_requests
+        ]))
+    }
+
+    /// The digest of all that a user has decided about the objects. It allows testing guesses of a secret setting.
+    #[must_use]
+    pub fn inputs_digest(&self) -> String {
+        match self.restored() {
+            Some(restored) => restored.change.inputs.clone(),
+            None => digest(&json!([
+                self.spec_digest(),
+                self.settings(),
+                self.observed.scripts_digest,
+                self.requests.resets_values
+            ])),
+        }
     }
 
     /// The version of the package, without a leading `v`.
@@ -143,7 +197,12 @@ impl ApplicationInput {
     /// Whether the version of the spec has failed, and an earlier one runs in its place.
     #[must_use]
     pub fn is_version_rolled_back(&self) -> bool {
-        self.refused.iter().any(|it| it.failure.reason == crate::update::ROLLED_BACK)
+        self.version_rollback().is_some()
+    }
+
+    /// What the status says about the failed version of the spec.
+    pub(crate) fn version_rollback(&self) -> Option<&Failure> {
+        self.refused.iter().map(|it| &it.failure).find(|it| it.reason == crate::update::ROLLED_BACK)
     }
 
     /// Whether its objects are not reconciled.

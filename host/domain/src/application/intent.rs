@@ -1,6 +1,7 @@
 //! What an effect is performed with.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use barbless_api::crd::CrdPolicy;
 
@@ -37,6 +38,16 @@ pub struct Intent {
     pub retention: Option<Retention>,
     /// Whether a drift check runs while a change waits for a hook. It then works with the deployed revision, and renders nothing.
     pub is_change_waiting: bool,
+    /// Whether the correction of a drift recreates missing objects from the deployed revision.
+    pub is_repair: bool,
+    /// The ID of the newest change. Empty for a module.
+    pub change: String,
+    /// Whether that change has ended, so that nobody has asked for what happens now.
+    pub is_follow_up: bool,
+    /// How long the apply may take, if it continues an attempt that was interrupted.
+    pub time_left: Option<Duration>,
+    /// Whether a load has to find out if a rollback holds.
+    pub looks_for_hold: bool,
 }
 
 impl Intent {
@@ -56,7 +67,8 @@ impl Intent {
     #[must_use]
     pub fn confirmed_plan(&self, action: ReleaseAction) -> Option<&Arc<PlanScope>> {
         let confirmation = self.input.requests.confirmation.as_ref()?;
-        let is_other_work = action == ReleaseAction::Uninstall || self.is_uninstalling() || self.is_change_waiting;
+        let is_other_work =
+            action == ReleaseAction::Uninstall || self.is_uninstalling() || self.is_change_waiting || self.is_repair;
         confirmation.scope_for(&self.input).filter(|_| confirmation.is_for_uninstall() || !is_other_work)
     }
 
@@ -67,6 +79,22 @@ impl Intent {
             Some(requested) => requested == revision && self.input.requests.undo.is_some(),
             None => self.input.observed.automatic_rollback == Some(revision),
         }
+    }
+
+    /// What the attempts at an apply of this package have in common. The same command again is such an attempt.
+    #[must_use]
+    pub fn apply_work(&self, package_digest: &str) -> String {
+        crate::values::digest(&serde_json::json!([
+            self.input.inputs_digest(),
+            package_digest,
+            self.input.requests.rotations
+        ]))
+    }
+
+    /// What the attempts at an uninstall have in common. A command that is run again has a backup to take again.
+    #[must_use]
+    pub fn uninstall_work(&self) -> String {
+        format!("uninstall {}", if self.mode == ReconcileMode::Once { &self.change } else { &self.input.observed.uid })
     }
 
     /// The conflict rules of an apply, in order of precedence. `restoring` ends maintenance. `only_recreates` says that the

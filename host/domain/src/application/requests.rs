@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ApplicationInput, Confirmation};
+use super::{ApplicationInput, CommandRequest, Confirmation};
 use crate::approval::{APPROVE_DELETION, approved_id};
 use crate::event::RefusedRequest;
 use crate::limits::FIELD_CONFLICTS_BYTES;
 use crate::reason::Code;
 use crate::release::{conflict, rendering};
 use crate::request::{
-    CONFIRMED_PLAN, FIELD_CONFLICTS, FORCE_CONFLICTS, KEEP_SECRETS, RESET_VALUES, RETRY, ROLLBACK_TO,
+    COMMAND, CONFIRMED_PLAN, FIELD_CONFLICTS, FORCE_CONFLICTS, KEEP_SECRETS, RESET_VALUES, RETRY, ROLLBACK_TO,
     SKIP_DELETE_HOOKS, SKIP_HOOKS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM, UNDO_UPGRADE, UPGRADE,
 };
 
@@ -68,6 +68,8 @@ pub struct AnnotationRequests {
     pub field_conflicts: String,
     /// [`CONFIRMED_PLAN`].
     pub confirmation: Option<Confirmation>,
+    /// [`COMMAND`].
+    pub command: Option<CommandRequest>,
 }
 
 impl AnnotationRequests {
@@ -138,7 +140,15 @@ impl AnnotationRequests {
             }
             confirmation
         });
+        let command = text(COMMAND).and_then(|value| {
+            let command = serde_json::from_str(value).ok();
+            if command.is_none() {
+                refused.push(refusal(COMMAND, value, "not a request that this operator can read", "remove it"));
+            }
+            command
+        });
         let requests = Self {
+            command,
             skip_delete_hooks,
             skip_hooks: skip_hooks.into_iter().collect(),
             retry: text(RETRY).unwrap_or_default().to_owned(),
@@ -165,7 +175,8 @@ impl AnnotationRequests {
         match name {
             APPROVE_DELETION => approved_id(value) == id,
             CONFIRMED_PLAN => Confirmation::read(value).is_some_and(|it| it.id() == id),
-            FORCE_CONFLICTS | UNDO_UPGRADE => id == name,
+            FORCE_CONFLICTS | UNDO_UPGRADE | TAKE_OVER => id == name,
+            ROLLBACK_TO => value.parse().is_ok_and(|it| rollback_id(it) == id),
             UPGRADE => upgrade_id(value) == id,
             _ => false,
         }
@@ -188,7 +199,11 @@ impl ApplicationInput {
     }
 }
 
-fn upgrade_id(value: &str) -> String {
+pub(super) fn rollback_id(revision: u32) -> String {
+    format!("{ROLLBACK_TO}={revision}")
+}
+
+pub(super) fn upgrade_id(value: &str) -> String {
     format!("{UPGRADE}={value}")
 }
 

@@ -55,6 +55,8 @@ impl App {
     pub fn application_status(&self, conditions: &Status, history: StatusHistory) -> ApplicationStatus {
         let mut status = ApplicationStatus::from(conditions);
         status.blocked_by = self.blocked_by();
+        status.change.clone_from(&self.changes().current);
+        status.previous_change.clone_from(&self.changes().previous);
         status.pending_deletion = self.pending_deletion().map(Into::into);
         status.pending_approval = self.pending_permissions().cloned().map(|it| PendingApproval {
             id: it.id,

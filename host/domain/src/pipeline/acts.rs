@@ -53,6 +53,9 @@ impl App {
         if self.id.is_module() && self.pump_turn(now, out) {
             return true;
         }
+        if self.end_hold_without_release(now, out) || self.start_follow_up(now, out) {
+            return true;
+        }
         if self.lifecycle_waits() || self.is_held() {
             return false;
         }
@@ -62,8 +65,12 @@ impl App {
         if self.next_lifecycle_run_at() > now && self.is_exhausted(Resource::Operations, now, out) {
             return false;
         }
+        self.absorb_follow_up(&task);
         match self.next_act(&task, attempt) {
             Act::Do(effect) => {
+                if matches!(*effect, Effect::Apply { .. } | Effect::Rollback { .. }) {
+                    self.begin_attempt(now);
+                }
                 if let Effect::RunHook { hook, .. } = effect.as_ref() {
                     self.running_in_lifecycle = Some(hook.clone());
                 }
@@ -110,7 +117,7 @@ impl App {
 
     /// What the head of the lifecycle queue has to do next.
     fn next_act(&mut self, task: &Task, attempt: u32) -> Act {
-        if let Some(id) = self.used_approval.take() {
+        if let Some(id) = self.used_approval.take().or_else(|| self.change.to_remove.pop()) {
             return Act::effect(Effect::ClearApproval { ticket: self.ticket(), id });
         }
         match task {
@@ -125,6 +132,7 @@ impl App {
                 let settings = self.input().map(|input| input.settings().clone()).unwrap_or_default();
                 Act::effect(Effect::Configure { ticket: self.ticket(), settings })
             }
+            Task::ConfigureAccepted => Act::effect(Effect::ConfigureAccepted { ticket: self.ticket() }),
             Task::Enable(at) => self.enable_act(*at, attempt),
             Task::Run { at, applies, changed } => self.run_act(*at, *applies, *changed, attempt),
             Task::Disable(at) => self.disable_act(*at, attempt),
@@ -179,7 +187,10 @@ impl App {
 
     /// Removes the next single-use request at the end of a run. If that fails, the next run tries again.
     fn remove_used_request(&mut self) -> Option<Act> {
-        let id = self.input()?.single_use_ids().find(|id| !self.removed_requests.contains(id))?;
+        let of_command =
+            self.changes().current.iter().flat_map(|it| &it.requests).filter(|it| *it == crate::request::TAKE_OVER);
+        let id =
+            of_command.cloned().chain(self.input()?.single_use_ids()).find(|id| !self.removed_requests.contains(id))?;
         self.removed_requests.insert(id.clone());
         Some(Act::effect(Effect::ClearApproval { ticket: self.ticket(), id }))
     }

@@ -21,6 +21,7 @@ impl App {
         self.running_in_lifecycle = None;
         if answer != Answer::ApprovalCleared {
             self.learn(&task, &answer);
+            self.attempt_answered(&task, &answer, cancelled);
         }
         if cancelled {
             self.lifecycle.pop();
@@ -78,6 +79,9 @@ impl App {
             // The step itself is still to be done.
             (_, Answer::Persisted(_) | Answer::Registered(_) | Answer::ApprovalCleared)
             | (Task::CheckDrift | Task::ReportFailure(_), _) => {}
+            (Task::Deploy { .. } | Task::Load { .. }, Answer::Restored(restored)) => {
+                self.set_restored(Some(restored), now, out)
+            }
             (Task::Deploy { .. } | Task::StartBindings, _) => {
                 self.lifecycle.pop();
             }
@@ -113,6 +117,12 @@ impl App {
                 self.lifecycle.pop();
                 self.facts.settings_are_valid();
             }
+            (Task::ConfigureAccepted, answer) => {
+                if let Answer::Bound(hooks) = answer {
+                    self.rebind(hooks);
+                }
+                self.start_accepted_hooks();
+            }
             (Task::Enable(EnableAt::Bindings), _) => {
                 self.enqueue_synchronization(now);
                 self.become_task(Task::Enable(EnableAt::Synchronization));
@@ -143,9 +153,14 @@ impl App {
                 self.rollback = Some(revision);
                 self.become_task(Task::Rollback(self.first_rollback_step(revision)));
             }
-            (Task::Rollback(RollbackAt::Apply(revision)), _) => {
+            (Task::Rollback(RollbackAt::Apply(revision)), answer) => {
                 self.release = true;
                 self.become_task(Task::Rollback(RollbackAt::Settle(revision)));
+                let restored = if let Answer::Restored(restored) = &answer { Some(restored.clone()) } else { None };
+                self.set_restored(restored, now, out);
+                if answer == Answer::RollbackHolds {
+                    self.facts.rolled_back();
+                }
             }
             (Task::Rollback(RollbackAt::Settle(_)), _) => {
                 self.facts.manifests = Condition::True;
@@ -183,7 +198,7 @@ impl App {
                 Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }
                 | Task::Rollback(RollbackAt::Apply(_))
                 | Task::Disable(DisableAt::Uninstall),
-                Answer::Done | Answer::RollbackHolds,
+                Answer::Done | Answer::RollbackHolds | Answer::Restored(_),
             ) => true,
             _ => false,
         }
@@ -212,11 +227,12 @@ impl App {
                 Needed::Nothing => {
                     let held = rendered.released.as_ref().filter(|last| last.set_aside.is_some());
                     let held = held.filter(|last| self.maintenance() || last.holds_against(&rendered.digest));
-                    self.facts.held = held.map(|last| last.version.clone());
+                    self.facts.held = held.map(|last| last.version.clone()).or_else(|| self.restored_version());
                     self.after_apply(applies, changed)
                 }
             },
             (RunAt::Render | RunAt::Restore(_), _) => self.after_apply(applies, changed),
+            (RunAt::Apply, _) if self.restored.is_some() => self.after_apply(applies, changed),
             (RunAt::Apply, _) => {
                 self.facts.held = None;
                 // In maintenance, too: what was applied with the label are these settings.
@@ -361,6 +377,9 @@ impl App {
         let Some(loaded) = self.candidate.take() else { return };
         self.release |= loaded.release;
         self.facts.adopted(&loaded);
+        if self.restored.is_some() {
+            self.facts.rolled_back();
+        }
         *self.loaded = Some(loaded);
         self.started = false;
         self.no_bindings();
@@ -377,6 +396,11 @@ impl App {
 
     pub(super) fn task_failed(&mut self, task: &Task, mut failure: Failure, now: Time) {
         self.postponement.task_failed();
+        // The failure of the settings in the spec is the one to report.
+        if *task == Task::ConfigureAccepted {
+            self.lifecycle.pop();
+            return;
+        }
         if self.fail_rollback_instead(task, &failure, now) {
             return;
         }
@@ -409,6 +433,7 @@ impl App {
         }
         let failure = self.name_rollback(task, failure);
         self.facts.failed(task, &failure);
+        self.attempt_failed(task, &failure);
         // A stage is repeated from its first hook; a run from its beginning, because afterHelm hooks may have changed
         // what was rendered.
         let restart = match task {
@@ -423,6 +448,7 @@ impl App {
         };
         self.become_task(restart);
         self.lifecycle.fail(failure, now);
+        self.keep_accepted_running(task, now);
         if self.removing
             && matches!(task, Task::Deploy { .. } | Task::Load { .. })
             && let Some(head) = self.lifecycle.head_mut()
@@ -449,6 +475,7 @@ impl App {
                 let maintenance = self.maintenance();
                 self.removed_requests.clear();
                 self.facts.ran(version, maintenance);
+                self.change_reconciled();
                 self.reconciliation_finished(now);
                 self.probe_readiness(now);
                 self.plan_drift_check(now);

@@ -50,6 +50,10 @@ impl Corrections {
         self.is_change_waiting
     }
 
+    pub(super) fn recreates(&self) -> bool {
+        self.recreates
+    }
+
     /// Allows corrections again after a user's change or retry.
     pub(super) fn reset(&mut self) {
         self.recent.clear();
@@ -73,7 +77,7 @@ impl App {
         let was_recreating = std::mem::take(&mut self.corrections.recreates);
         let reconciles = match answer {
             Answer::Missing(count) => count > 0,
-            Answer::Drifted(DriftReport { missing, edits }) => {
+            Answer::Drifted(DriftReport { missing, is_repairable, edits }) => {
                 // A contested object stays so for as long as it is edited.
                 let contested = Vec::from_iter(edits.iter().filter(|it| self.corrections.is_contested(it)));
                 self.corrections.recent.retain(|target, times| {
@@ -82,7 +86,7 @@ impl App {
                     }
                     !times.is_empty()
                 });
-                self.corrections.recreates = missing > 0 && self.corrections.is_change_waiting;
+                self.corrections.recreates = missing > 0 && (is_repairable || self.corrections.is_change_waiting);
                 let corrects = self.corrects_drift() && edits.iter().any(|it| self.corrections.is_due(it));
                 if self.corrections.recreates || (missing == 0 && corrects) {
                     self.corrections.pending = edits;
@@ -113,7 +117,8 @@ impl App {
                     let message = format!("missing objects are not recreated: {}", failure.message);
                     out.push(Effect::Warn(Failure { message, ..failure }));
                 }
-                false
+                // A reconciliation shows the failure in the status, and retries.
+                was_recreating
             }
             _ => false,
         };

@@ -1,4 +1,4 @@
-//! A rollback that fails. It is retried ahead of every other change, so its failure must say what it is and how to end it.
+//! A rollback that fails. It is retried until a newer change replaces it, so its failure must say what it is and how to end it.
 
 use super::{App, Task};
 use crate::approval::APPROVAL_REQUIRED;
@@ -26,9 +26,7 @@ impl App {
         let known = failure.hint.as_ref().map(|hint| format!("; to let it succeed: {hint}")).unwrap_or_default();
         Failure {
             message: format!("the {kind} to revision {revision} failed: {}", failure.message),
-            hint: Some(format!(
-                "the rollback is retried, and other changes wait for it; to withdraw it, {remedy}{known}"
-            )),
+            hint: Some(format!("the rollback is retried; to withdraw it, {remedy}{known}")),
             ..failure
         }
     }

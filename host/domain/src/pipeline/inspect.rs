@@ -69,7 +69,7 @@ fn name_of(task: &Task) -> &'static str {
         Task::Load { .. } => "Load",
         Task::Switch(_) => "Switch",
         Task::Requirements => "Requirements",
-        Task::Configure => "Configure",
+        Task::Configure | Task::ConfigureAccepted => "Configure",
         Task::Enable(_) => "Enable",
         Task::Run { .. } => "Run",
         Task::Disable(_) => "Disable",

@@ -71,14 +71,15 @@ impl App {
         self.lifecycle.iter().find(|it| it.task != Task::CheckDrift)
     }
 
-    /// Whether a change of an installed release is between two attempts of the hook that it waits for. A command
+    /// Whether a change of an installed release is between two attempts, of its own or of the hook that it waits for. A command
     /// writes only what its user has confirmed, so it repairs nothing meanwhile.
     pub(super) fn is_change_waiting(&self) -> bool {
         let Some(head) = self.lifecycle.head().filter(|it| it.running.is_none()) else { return false };
-        let is_overdue = head.failure.as_ref().is_some_and(|it| it.reason == Code::HookWaitTimedOut);
-        matches!(head.task, Task::Enable(_) | Task::Run { .. })
+        let has_failed =
+            head.failure.as_ref().is_some_and(|it| it.reason != Code::ApprovalRequired) && !self.id.is_module();
+        matches!(head.task, Task::Configure | Task::Enable(_) | Task::Run { .. })
             && self.release
             && self.mode == ReconcileMode::Continuous
-            && (is_overdue || self.waiting_hook().is_some())
+            && (has_failed || self.waiting_hook().is_some())
     }
 }

@@ -45,6 +45,9 @@ impl App {
             }
             return;
         }
+        if self.queue_follow_up(cause) {
+            return;
+        }
         if cause == Cause::SettingsChanged && self.facts.configured == Condition::True {
             self.facts.configured = Condition::no(Code::SettingsChanged.as_str(), "the settings are not applied yet");
         }

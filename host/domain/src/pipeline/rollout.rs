@@ -1,5 +1,7 @@
 //! How far an application is with the version that it was told to run. [`crate::update`] decides from this.
 
+use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
+
 use super::{App, Task};
 use crate::approval::APPROVAL_REQUIRED;
 use crate::queue::Time;
@@ -9,7 +11,7 @@ use crate::status::{Condition, Probe};
 /// Failed attempts in a row after which an upgrade has failed.
 const ATTEMPTS: u32 = 2;
 /// Failures that say nothing about the version.
-const TRANSIENT: [&str; 10] = [
+pub(super) const TRANSIENT: [&str; 10] = [
     Code::ApiTimedOut.as_str(),
     Code::ApiUnreachable.as_str(),
     "Conflict",
@@ -46,7 +48,41 @@ pub enum Rollout {
     Unassessed,
 }
 
+/// Internal. What an automatic rollback has to know of the newest change.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ChangeProgress {
+    pub(crate) id: String,
+    pub(crate) is_rollback: bool,
+    pub(crate) has_succeeded: bool,
+    pub(crate) deployed_revision: Option<u32>,
+    /// Set once its revisions have failed repeatedly.
+    pub(crate) failure: Option<String>,
+}
+
 impl App {
+    /// Internal. See [`ChangeProgress`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn change_progress(&self) -> Option<ChangeProgress> {
+        let change = self.changes().current.as_ref()?;
+        Some(ChangeProgress {
+            id: change.id.clone(),
+            is_rollback: change.kind == ChangeKind::Rollback,
+            has_succeeded: change.phase == ChangePhase::Succeeded,
+            deployed_revision: self.change.deployed_revision,
+            failure: change.revision.and_then(|_| self.repeated_failure()),
+        })
+    }
+
+    /// The failure of the lifecycle, if this process or the stored change has seen enough of them.
+    fn repeated_failure(&self) -> Option<String> {
+        let head = self.lifecycle.head().filter(|head| !head.cancelled)?;
+        let stored = self.changes().unfinished().map_or(0, |it| it.failures.unsigned_abs());
+        let failure = head.failure.as_ref().filter(|_| head.failures.max(stored) >= ATTEMPTS)?;
+        let counts = failure.reason != APPROVAL_REQUIRED && !TRANSIENT.contains(&failure.reason.as_str());
+        counts.then(|| format!("{}: {}", failure.reason, failure.message))
+    }
+
     /// The version that was last applied completely.
     #[must_use]
     pub fn installed_version(&self) -> Option<&str> {
@@ -58,8 +94,14 @@ impl App {
     #[must_use]
     pub fn rollout_after_pause(&self) -> Rollout {
         let is_reconciled = self.loaded().is_some() && self.lifecycle.iter().all(|it| it.task == Task::CheckDrift);
+        let upgrade = self
+            .changes()
+            .unfinished()
+            .filter(|it| it.kind == ChangeKind::Upgrade && it.origin != ChangeOrigin::Source);
         match self.rollout() {
             Rollout::RollingBack => Rollout::RollingBack,
+            // A person has decided anew, which ends any rollback.
+            rollout if upgrade.is_some() && self.changes().previous.is_some() => rollout,
             _ if !is_reconciled && self.facts.held.is_none() => Rollout::Paused,
             rollout => rollout,
         }
@@ -77,7 +119,7 @@ impl App {
         let head = self.lifecycle.head().filter(|head| !head.cancelled);
         let is_changing =
             matches!(self.facts.manifests, Condition::False { .. }) || head.is_some_and(|it| it.failure.is_some());
-        if is_inactive || (self.facts.held.is_some() && is_loaded && !is_changing) {
+        if is_inactive || self.restored.is_some() || (self.facts.held.is_some() && is_loaded && !is_changing) {
             return Rollout::Paused;
         }
         if self.facts.held.is_none() && self.installed_version() == self.input().map(|it| it.version()) {
@@ -86,15 +128,13 @@ impl App {
         if !is_loaded && self.is_held_by_dependencies() {
             return Rollout::Blocked;
         }
-        let Some((head, failure)) = head.and_then(|head| Some((head, head.failure.as_ref()?))) else {
+        let Some(failure) = head.and_then(|head| head.failure.as_ref()) else {
             return Rollout::Progressing;
         };
         if !is_loaded || failure.reason == APPROVAL_REQUIRED {
             Rollout::Blocked
-        } else if head.failures >= ATTEMPTS && !TRANSIENT.contains(&failure.reason.as_str()) {
-            Rollout::Failed(format!("{}: {}", failure.reason, failure.message))
         } else {
-            Rollout::Progressing
+            self.repeated_failure().map_or(Rollout::Progressing, Rollout::Failed)
         }
     }
 

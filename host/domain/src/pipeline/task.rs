@@ -70,6 +70,9 @@ pub enum Task {
     Requirements,
     /// Make the values.
     Configure,
+    /// Internal. Make the values from the settings that run, because those of the spec are rejected.
+    #[doc(hidden)]
+    ConfigureAccepted,
     /// Start bindings, synchronise, run onStartup hooks.
     Enable(EnableAt),
     /// Run hooks, render, apply, run hooks.

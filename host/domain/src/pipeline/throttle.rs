@@ -12,8 +12,7 @@ use crate::status::throttled::Throttle;
 
 /// How long the status reports a delay after its end, so that a series of delays causes one write.
 const REPORTED_FOR: Duration = Duration::from_secs(30);
-/// How long a delayed reconciliation lets a running one finish. Otherwise a hook could interrupt every apply.
-const GRACE: Duration = Duration::from_secs(60);
+
 /// Hooks that the status names for one limit.
 const HOOKS_NAMED: usize = 5;
 
@@ -118,8 +117,7 @@ impl App {
 
     fn delayed_values_due(&self) -> Option<Time> {
         let (_, since) = self.budget.delayed_values.as_ref()?;
-        let is_busy = self.lifecycle.head().is_some_and(|head| head.running.is_some());
-        Some(self.budget.reconciliations.available_at().max(if is_busy { since.after(GRACE) } else { *since }))
+        Some(self.budget.reconciliations.available_at().max(*since))
     }
 
     /// Starts the delayed reconciliation if it is due, and ends the reports of past delays. True if one has started.

@@ -290,7 +290,7 @@ pub fn last_good(history: &[Revision], failed: u32) -> Option<u32> {
 #[must_use]
 pub fn surplus(history: &[Revision], kept: usize) -> Vec<u32> {
     let known = history.iter().map(|it| RevisionObjects { number: it.number, status: it.status, objects: Vec::new() });
-    pruned(&Vec::from_iter(known), kept, None)
+    pruned(&Vec::from_iter(known), kept, [])
 }
 
 /// Internal. A revision and the objects that its record lists.
@@ -306,13 +306,14 @@ pub struct RevisionObjects<'a> {
 }
 
 /// Internal. The revisions that are deleted before a new one is created, oldest first, so that with it there are at most
-/// `kept`; 0 keeps all. The deployed revision and the target of a rollback stay even above that limit.
+/// `kept`; 0 keeps all. The deployed revision and the `protected` ones stay even above that limit.
 ///
 /// Failed revisions go first, so that retries do not push good ones out. The exception is the last revision, which has the
 /// newest generated values.
 #[doc(hidden)]
 #[must_use]
-pub fn pruned(history: &[RevisionObjects<'_>], kept: usize, rollback_target: Option<u32>) -> Vec<u32> {
+pub fn pruned(history: &[RevisionObjects<'_>], kept: usize, protected: impl IntoIterator<Item = u32>) -> Vec<u32> {
+    let protected = Vec::from_iter(protected);
     let count = (history.len() + 1).saturating_sub(kept);
     if kept == 0 || count == 0 {
         return Vec::new();
@@ -321,7 +322,7 @@ pub fn pruned(history: &[RevisionObjects<'_>], kept: usize, rollback_target: Opt
     let deployed = deployed_number(history);
     let is_expendable = |it: &RevisionObjects<'_>| it.status == ReleaseStatus::Failed && Some(it.number) != last;
     let mut candidates = Vec::from_iter(history);
-    candidates.retain(|it| Some(it.number) != deployed && Some(it.number) != rollback_target);
+    candidates.retain(|it| Some(it.number) != deployed && !protected.contains(&it.number));
     candidates.sort_by_key(|it| (!is_expendable(it), it.number));
     let mut numbers = Vec::from_iter(candidates.iter().take(count).map(|it| it.number));
     numbers.sort_unstable();

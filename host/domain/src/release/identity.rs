@@ -128,6 +128,42 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_heritage: bool,
+    /// Internal. The change that made this revision. Absent in the records of 0.1.3 and earlier.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<RecordedChange>,
+    /// Internal. Set while a rollback holds.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<Hold>,
+}
+
+/// Internal. What a revision stores of its change, beside the version, the settings and the attachments.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RecordedChange {
+    /// The ID that the status shows.
+    pub id: String,
+    /// The digest of its inputs.
+    pub inputs: String,
+    /// The digest of the package's files.
+    pub package: String,
+    /// `spec.resourceRequests`.
+    pub resource_requests: Vec<barbless_api::crd::ResourceRequest>,
+    /// Whether the change had succeeded before this revision, which is a repair or has new values of hooks.
+    pub is_follow_up: bool,
+}
+
+/// Internal. What a rollback holds against.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Hold {
+    /// The digest of the spec that it has overruled.
+    pub spec: String,
+    /// Whether its objects stay as they are recorded, and are not rendered again.
+    pub is_frozen: bool,
 }
 
 /// Internal. The attachments of one revision.
@@ -183,6 +219,8 @@ impl ReleaseIdentity {
             integer_settings: BTreeSet::new(),
             upgrade_request: None,
             keeps_heritage: true,
+            change: None,
+            hold: None,
         }
     }
 

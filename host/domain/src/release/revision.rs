@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 
 use super::adoption::{apply_pins, without_taken_back};
 use super::history::{self, Revision};
+use super::identity::{Hold, RecordedChange};
 use super::object_names::ObjectNames;
 use super::rendering::RenderContext;
 use super::uninstall_work::UninstallWork;
@@ -105,6 +106,7 @@ pub fn rendered_identity(
 ) -> ReleaseIdentity {
     identity.generated_values = Some(render.generated_values);
     identity.render = render.context;
+    identity.hold = intent.input.restored().map(|it| it.hold.clone());
     identity.upgrade_request = intent.input.requests.upgrade.clone().or(identity.upgrade_request);
     identity.attachments = AppliedAttachments {
         all: source.attachments.to_vec(),
@@ -127,6 +129,19 @@ pub fn rendered_identity(
         identity.helm_values = without_taken_back(&identity.helm_values, intent.input.settings());
     }
     identity
+}
+
+/// What the next revision stores of its change. `continued` is that of the deployed revision, unless an upgrade is requested.
+#[must_use]
+pub fn recorded_change(intent: &Intent, package_digest: &str, continued: Option<RecordedChange>) -> RecordedChange {
+    let inputs = intent.input.inputs_digest();
+    RecordedChange {
+        id: intent.change.clone(),
+        is_follow_up: continued.is_some_and(|it| it.inputs == inputs && it.package == package_digest),
+        inputs,
+        package: package_digest.to_owned(),
+        resource_requests: intent.input.spec.resource_requests.clone(),
+    }
 }
 
 /// Adds what the identity of a release asks for to its rendered objects.
@@ -190,6 +205,8 @@ pub struct RestoredRevision<'a> {
     pub chart_values: Map<String, Value>,
     /// The permissions with which it is applied.
     pub requested: Vec<Permission>,
+    /// What the rollback holds against.
+    pub hold: Option<Hold>,
 }
 
 /// Whether the inputs go back with a rollback: the spec has gone back too, or there is none. Such a rollback does not hold, and
@@ -210,6 +227,10 @@ pub fn restored_identity(
     let requests = &intent.input.requests;
     identity.requested_permissions = Some(target.requested);
     identity.chart_values = target.chart_values;
+    identity.hold = target.hold;
+    let change = target.identity.as_ref().and_then(|it| it.change.clone());
+    let is_follow_up = intent.input.rollback_to().is_none();
+    identity.change = change.map(|it| RecordedChange { id: intent.change.clone(), is_follow_up, ..it });
     // An upgrade that was requested before the rollback must not undo it.
     identity.upgrade_request = requests.upgrade.clone().or(identity.upgrade_request);
     let target_work = target.identity.as_ref().and_then(|it| it.uninstall_work);
@@ -223,11 +244,11 @@ pub fn restored_identity(
     };
     identity.attachments = restored.attachments;
     identity.helm_values = restored.helm_values;
-    if restores_inputs(intent) {
+    if restores_inputs(intent) || identity.change.is_some() {
         identity.render = restored.render;
     }
-    if intent.mode == ReconcileMode::Once {
-        // No spec remains that asks for anything else.
+    if intent.mode == ReconcileMode::Once || identity.hold.as_ref().is_some_and(|it| !it.is_frozen) {
+        // The spec, if there is one, no longer decides these.
         identity.integer_settings = restored.integer_settings;
         identity.package_hooks = restored.package_hooks;
         identity.revision_hooks = restored.revision_hooks;
@@ -265,16 +286,21 @@ pub fn kept_identity(
     standing: Standing,
     mut planned: ReleaseIdentity,
     recorded_values: Map<String, Value>,
-    recorded: impl FnOnce() -> Option<ReleaseIdentity>,
+    recorded: Option<ReleaseIdentity>,
+    intent: &Intent,
 ) -> Option<ReleaseIdentity> {
+    planned.change = recorded.as_ref().and_then(|it| it.change.clone()).or(planned.change);
     match standing {
         Standing::Changed => return None,
         // The values belong to the settings and the version of the record. Only missing ones are filled in.
         Standing::Unchanged if recorded_values.is_empty() => {}
         Standing::Unchanged => planned.chart_values = recorded_values,
+        Standing::HeldBack if recorded.as_ref().is_some_and(|it| it.hold.is_some()) => return None,
+        // The rollbacks of 0.1.3 and earlier hold only against one render, which any value of a hook can change.
         Standing::HeldBack => {
+            planned.hold = Some(Hold { spec: intent.input.spec_digest(), is_frozen: true });
+            planned.change = None;
             planned.chart_values = recorded_values;
-            let recorded = recorded();
             let recorded_work = recorded.as_ref().and_then(|it| it.uninstall_work);
             planned.uninstall_work = UninstallWork::of_all([planned.uninstall_work, recorded_work]);
             // They made the objects of the record, and the gate checks them when those are restored.

@@ -2,7 +2,7 @@
 
 use super::conflict::{self, Rule};
 use super::history::{self, Revision};
-use super::{Plan, ReleaseStatus};
+use super::{Plan, ReleaseIdentity, ReleaseStatus};
 use crate::event::{Failure, Released};
 
 /// A release record without its objects.
@@ -74,7 +74,7 @@ pub fn check_rollback(
     }
 }
 
-/// The digest that a rollback holds against: it stays in place while the package renders exactly that.
+/// The digest that a rollback sets aside, if it holds. This decides for a target that does not store its inputs.
 #[must_use]
 pub fn set_aside<'a>(last: &StoredRevision<'a>, target: &StoredRevision<'_>, wanted_version: &str) -> Option<&'a str> {
     // If the version goes back too, there is nothing to hold against, and a later upgrade must not be taken for that.
@@ -89,6 +89,44 @@ pub fn restoring_rules(history: &[StoredRevision<'_>], plan: &Plan, maintenance:
     let deployed = history.iter().rposition(StoredRevision::is_deployed).unwrap_or(0);
     let ends = !maintenance && history.iter().skip(deployed).any(|it| it.maintenance);
     if ends { conflict::restoring(&plan.objects) } else { Vec::new() }
+}
+
+/// A render that the stored revisions are compared with.
+#[derive(Debug)]
+pub struct ComparedRender<'a> {
+    /// The identity that its revision would have.
+    pub identity: &'a ReleaseIdentity,
+    /// The digest of its plan.
+    pub digest: &'a str,
+    /// The same without the maintenance label.
+    pub unlabelled: &'a str,
+    /// Whether it has that label.
+    pub maintenance: bool,
+    /// Whether it is of the spec, while a rollback holds against that.
+    pub is_frozen: bool,
+}
+
+impl<'a> ComparedRender<'a> {
+    /// A revision as [`released`] has to see it.
+    #[must_use]
+    pub fn compared(
+        &self,
+        mut revision: StoredRevision<'a>,
+        identity: impl FnOnce() -> Option<ReleaseIdentity>,
+    ) -> StoredRevision<'a> {
+        let is_of_rollback = revision.rollback_of.is_some() || revision.set_aside.is_some();
+        let Some(recorded) = is_of_rollback.then(identity).flatten() else { return revision };
+        // The digest of a rollback lacks the contents of `crds/`, which it does not apply.
+        let output = |it: &ReleaseIdentity| it.render.as_ref()?.output.clone();
+        let is_repeated = output(&recorded).is_some() && output(&recorded) == output(self.identity);
+        if is_repeated && recorded.change.is_some() && revision.maintenance == self.maintenance {
+            revision.digest = self.digest;
+        }
+        if recorded.hold.is_some() {
+            revision.set_aside = (self.is_frozen && revision.digest != self.digest).then_some(self.unlabelled);
+        }
+        revision
+    }
 }
 
 /// The revision that the pipeline compares a plan with. `unlabelled` is the digest of the plan without the maintenance label.

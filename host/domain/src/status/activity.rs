@@ -69,13 +69,19 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     // A hook's new values or a change of the platform replace the task that failed, but not the spec.
     let has_failed = failure.is_some() || facts.last_failure.as_ref().is_some_and(|it| !is_wait(it));
     let untried = new_wish && !has_failed && facts.failing_hooks.is_empty();
+    // A request or a source starts a change within one generation.
+    let is_changing = head.is_some() && app.changes().unfinished().is_some();
     match (blockers.first(), facts.unhealthy()) {
         (Some(blocker), _) if waits || untried => reconciling(&blocker.reason),
         (Some(blocker), _) => stalled(&blocker.reason),
         _ if app.waiting_hook().is_some() => reconciling(Code::HookNotYet.as_str()),
         _ if !facts.installed || facts.suspended => reconciling("Pending"),
         _ if new_wish && app.last_cause() == Cause::SettingsChanged => reconciling(Code::SettingsChanged.as_str()),
-        _ if new_wish || facts.manifests != Condition::True => reconciling(Code::ApplyingManifests.as_str()),
+        _ if new_wish || is_changing || facts.manifests != Condition::True => {
+            reconciling(Code::ApplyingManifests.as_str())
+        }
+        _ if facts.is_rolled_back() && !app.id().is_module() => stalled(Code::RolledBack.as_str()),
+        _ if app.input().is_some_and(|it| it.is_version_rolled_back()) => stalled(Code::UpgradeRolledBack.as_str()),
         (_, Some(unhealthy)) if unhealthy.is_temporary => reconciling(unhealthy.reason),
         (_, Some(unhealthy)) => stalled(unhealthy.reason),
         _ if facts.awaits_health() => reconciling("Reconciling"),
@@ -85,14 +91,16 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
 
 impl Status {
     /// The conditions as the object has them: those of Deckhouse, and `Reconciling` or `Stalled` while one of them holds.
-    /// `Ready` is always among them, and never true of a generation that is still on its way.
+    /// `Ready` is always among them, and never true of a generation that is still on its way or was rolled back.
     #[must_use]
     pub fn published_conditions(&self) -> Vec<StatusCondition> {
         let mut conditions = self.conditions.clone();
-        let (kind, reason, on_its_way) = match &self.activity {
+        let (kind, reason, is_unready) = match &self.activity {
             Activity::Current => return conditions,
             Activity::Reconciling(reason) => ("Reconciling", reason, true),
-            Activity::Stalled(reason) => ("Stalled", reason, false),
+            Activity::Stalled(reason) => {
+                ("Stalled", reason, reason == Code::RolledBack || reason == Code::UpgradeRolledBack)
+            }
         };
         let condition = |kind: &str, status: &str| StatusCondition {
             kind: kind.to_owned(),
@@ -101,7 +109,7 @@ impl Status {
             message: self.summary.message.clone(),
         };
         match conditions.iter_mut().find(|it| it.kind == "Ready") {
-            Some(ready) if on_its_way && ready.status == "True" => *ready = condition("Ready", "False"),
+            Some(ready) if is_unready && ready.status == "True" => *ready = condition("Ready", "False"),
             Some(_) => {}
             None => conditions.push(condition("Ready", "False")),
         }

@@ -17,8 +17,8 @@ use crate::reason::Code;
 use crate::release::tracking::Tracking;
 
 pub(super) const WAIT_FOR_READINESS: &str = Code::WaitForReadiness.as_str();
-const ROLLED_BACK: &str = "an administrator rolled the objects back to an earlier revision; they stay until the rendered objects \
-     change";
+const ROLLED_BACK: &str =
+    "the release was rolled back to an earlier revision, which stays until the spec changes or somebody upgrades";
 
 /// A hook whose last run failed.
 #[derive(Debug, Clone, PartialEq)]
@@ -244,6 +244,21 @@ impl Facts {
         }
     }
 
+    /// The application runs with the inputs of a rollback, so what was wrong with those of the spec no longer counts.
+    pub(crate) fn restored(&mut self, version: String) {
+        self.updated |= self.version.as_ref().is_some_and(|old| *old != version);
+        self.version = Some(version.clone());
+        self.held = Some(version);
+        self.installed = true;
+        self.is_change_pending = false;
+        self.configured = Condition::no(Code::RolledBack.as_str(), ROLLED_BACK);
+    }
+
+    /// Whether a rollback holds. That is known before the reconciliation that follows it.
+    pub(super) fn is_rolled_back(&self) -> bool {
+        matches!(&self.configured, Condition::False { reason, .. } if reason == Code::RolledBack)
+    }
+
     pub(crate) fn ran(&mut self, version: String, maintenance: bool) {
         let version = self.held.clone().unwrap_or(version);
         self.updated |= self.version.as_ref().is_some_and(|old| *old != version);
@@ -305,7 +320,11 @@ impl Facts {
                 self.forget_hook_failure();
                 self.manifests = Condition::failed(Code::ManifestsApplyFailed.as_str(), failure);
             }
-            Task::Requirements | Task::Disable(_) | Task::CheckDrift | Task::Remove { .. } => {}
+            Task::ConfigureAccepted
+            | Task::Requirements
+            | Task::Disable(_)
+            | Task::CheckDrift
+            | Task::Remove { .. } => {}
         }
     }
 }

@@ -26,6 +26,10 @@ pub struct UpdateSpec {
     pub(super) policy: Option<Result<Policy, Failure>>,
     /// Present if failed upgrades are rolled back.
     pub(super) observation: Option<Duration>,
+    /// Whether changes of settings and attachments are rolled back too.
+    pub(super) includes_settings: bool,
+    /// The pending request for an upgrade.
+    pub(super) upgrade_request: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,6 +67,8 @@ impl From<&ApplicationSpec> for UpdateSpec {
             settings_digest: crate::values::digest(&json!([spec.settings, sources])),
             policy: update.map(Policy::of),
             observation,
+            includes_settings: spec.auto_rollback.as_ref().is_some_and(|it| it.include_settings == Some(true)),
+            upgrade_request: None,
         }
     }
 }
@@ -75,7 +81,16 @@ impl UpdateSpec {
             settings_digest: String::new(),
             policy: Some(Err(Code::BadUpdatePolicy.failure(why))),
             observation: None,
+            includes_settings: false,
+            upgrade_request: None,
         }
+    }
+
+    /// Internal. The same spec with a request for an upgrade, which tries a version again that was rolled back.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_upgrade_request(&self, upgrade_request: Option<String>) -> Self {
+        Self { upgrade_request, ..self.clone() }
     }
 
     /// Whether it names a channel or a range.

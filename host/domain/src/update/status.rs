@@ -22,6 +22,32 @@ pub struct UpdateStatus {
     /// Oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) failed: Vec<FailedVersion>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) healthy: Option<HealthyRevision>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) failed_change: Option<FailedChange>,
+}
+
+/// The last revision whose objects were healthy.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct HealthyRevision {
+    pub(super) revision: u32,
+    pub(super) version: String,
+    /// The ID of its change.
+    pub(super) change: String,
+}
+
+/// A change that is rolled back with its settings and attachments. The release record stores that the rollback holds.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct FailedChange {
+    pub(super) message: String,
+    /// A newer generation withdraws the request for the revision.
+    pub(super) generation: i64,
+    /// The revision to restore, until that is done.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) revision: Option<u32>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +66,9 @@ pub(super) struct Rollback {
     pub(super) from: String,
     /// If `from` is `spec.packageVersion`, other settings retry it.
     pub(super) settings_digest: String,
+    /// The request for an upgrade that has failed. Another one retries it too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) upgrade_request: Option<String>,
     /// A newer generation withdraws the request for the revision.
     pub(super) generation: i64,
     /// The revision to restore first, until that is done. 0 until it is looked up.
@@ -47,12 +76,18 @@ pub(super) struct Rollback {
     pub(super) revision: Option<u32>,
 }
 
-/// A change of version that would be rolled back.
+/// A change that would be rolled back.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Upgrade {
     pub(super) from: String,
     pub(super) to: String,
+    /// The ID of the change, if its settings would be rolled back too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) change: Option<String>,
+    /// What was healthy when it began.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) fallback: Option<HealthyRevision>,
     pub(super) generation: i64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) installed_at: Option<String>,
@@ -83,6 +118,7 @@ impl Selection {
     fn holds(&self, spec: &UpdateSpec) -> bool {
         let is_same = self.package_version.strip_prefix('v').unwrap_or(&self.package_version) == spec.version();
         match self.overrules(spec) {
+            Some(it) if spec.upgrade_request.is_some() && spec.upgrade_request != it.upgrade_request => false,
             Some(it) => is_same && it.settings_digest == spec.settings_digest,
             None => is_same || spec.keeps(&self.version),
         }
@@ -118,6 +154,20 @@ impl UpdateStatus {
     /// Internal. Puts the selected version, and the rollback to it, into the input of the application.
     #[doc(hidden)]
     pub fn select(&self, spec: &UpdateSpec, input: &mut ApplicationInput) {
+        let spec = &spec.with_upgrade_request(input.requests.upgrade.clone());
+        self.select_version(spec, input);
+        let fallback = self.upgrade.as_ref().and_then(|it| it.fallback.as_ref());
+        input.observed.healthy_revision = fallback.or(self.healthy.as_ref()).map(|it| it.revision);
+        if let Some(FailedChange { message, generation, revision: Some(revision) }) = &self.failed_change
+            && *generation == input.observed.generation
+        {
+            input.observed.automatic_rollback = Some(*revision);
+            input.observed.automatic_rollback_holds = true;
+            input.observed.rollback_cause.clone_from(message);
+        }
+    }
+
+    fn select_version(&self, spec: &UpdateSpec, input: &mut ApplicationInput) {
         let Some(selection) = self.selection(spec) else { return };
         input.spec.package_version.clone_from(&selection.version);
         let rollback = selection.rollback.as_ref().filter(|it| it.generation == input.observed.generation);
@@ -127,7 +177,7 @@ impl UpdateStatus {
         if let Some(Rollback { from, .. }) = selection.overrules(spec) {
             let message = format!("version {from} failed and was rolled back to {}", selection.version);
             let failure = Failure::new(super::ROLLED_BACK, message)
-                .hint("status.update.failed says why; change the version or the settings to try again");
+                .hint("status.update.failed says why; to try again, change the version or the settings, or upgrade");
             input.refused.push(RefusedRequest { place: "spec.packageVersion".to_owned(), failure });
         }
     }
@@ -138,12 +188,14 @@ impl UpdateStatus {
         self.selected.iter().flat_map(|it| &it.rollback).any(|it| it.revision == Some(0))
     }
 
-    /// Picks the newest successful revision of the selected version, unless the failed upgrade left no revision.
+    /// Picks the last healthy revision of the selected version, or else its newest successful one, unless that is the last.
     /// `history` has the number, status and package version of each, oldest first.
     pub fn choose_revision(&mut self, history: &[(u32, ReleaseStatus, &str)]) {
         let Some(Selection { version, rollback: Some(rollback), .. }) = &mut self.selected else { return };
         let is_good = |status| matches!(status, ReleaseStatus::Deployed | ReleaseStatus::Superseded);
         let good = history.iter().rposition(|(_, status, package)| is_good(*status) && package == version);
-        rollback.revision = good.filter(|index| index + 1 < history.len()).map(|index| history[index].0);
+        let healthy = self.healthy.as_ref().filter(|it| it.version == *version);
+        let healthy = healthy.and_then(|it| history.iter().position(|(number, ..)| *number == it.revision));
+        rollback.revision = healthy.or(good).filter(|index| index + 1 < history.len()).map(|index| history[index].0);
     }
 }

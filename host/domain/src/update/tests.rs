@@ -30,6 +30,7 @@ struct Case {
     installed: String,
     offers: Offers,
     now: Timestamp,
+    change: Option<ChangeProgress>,
 }
 
 impl Case {
@@ -39,7 +40,15 @@ impl Case {
         let versions = versions.iter().chain(&["1.0.0"]).map(|it| offer(it, json!({}))).collect();
         let offers = Offers { versions, channels: [("early-access".to_owned(), Version::new(1, 3, 0))].into() };
         let now = "2026-01-05T12:00:00Z".parse().unwrap();
-        Self { spec, generation: 1, status: UpdateStatus::default(), installed: "1.0.0".into(), offers, now }
+        Self {
+            spec,
+            generation: 1,
+            status: UpdateStatus::default(),
+            installed: "1.0.0".into(),
+            offers,
+            now,
+            change: None,
+        }
     }
 
     fn desired(&self) -> Desired {
@@ -60,7 +69,9 @@ impl Case {
             platform: &Platform::default(),
             now: self.now,
         };
-        self.status = serde_json::from_value(json!(decide(&self.status, &situation).status)).unwrap();
+        self.status =
+            serde_json::from_value(json!(decide_for_change(&self.status, &situation, self.change.as_ref()).status))
+                .unwrap();
         self.desired().version
     }
 
@@ -269,4 +280,28 @@ fn a_forbidden_rollback_is_shown_in_the_status() {
     case.step(&Rollout::Progressing);
     assert_eq!(case.step(&Rollout::Failed("no".to_owned())), "1.0.1");
     assert_eq!(case.status.reason, "RollbackForbidden");
+}
+
+#[test]
+fn a_rollback_never_returns_to_a_version_that_was_not_healthy() {
+    for last in ["1.2.1", "1.0.0"] {
+        let mut case = Case::new(json!({"autoRollback": {"enabled": true}}), &["1.2.0", "1.2.1"]);
+        let crashing = Rollout::Degraded("it crashes".to_owned());
+        for (revision, version, result) in
+            [(1, "1.0.0", &Rollout::Installed), (2, "1.2.0", &crashing), (3, last, &crashing)]
+        {
+            case.spec["packageVersion"] = json!(version);
+            case.generation += 1;
+            case.step(&Rollout::Progressing);
+            case.installed = version.to_owned();
+            case.change =
+                Some(ChangeProgress { has_succeeded: true, deployed_revision: Some(revision), ..Default::default() });
+            // Its Pod is ready for a moment.
+            case.step(&Rollout::Installed);
+            case.step(result);
+        }
+        case.now += Duration::from_secs(20);
+        assert_eq!(case.step(&crashing), "1.0.0");
+        assert_eq!(case.status.failed.len(), usize::from(last != "1.0.0"));
+    }
 }

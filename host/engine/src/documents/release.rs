@@ -45,6 +45,9 @@ pub struct Revision {
     pub version: String,
     pub updated: Option<String>,
     pub rollback_of: Option<u32>,
+    /// Whether it only repairs the revision before it, or has newer values of hooks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub follow_up: bool,
     pub objects: usize,
     pub description: String,
 }

@@ -30,6 +30,7 @@ use super::environment::{Environment, locked};
 use super::gate::{Gate, PlanOrigin};
 
 pub(crate) mod attachments;
+pub(crate) mod hold;
 pub(crate) mod jq;
 mod link;
 pub(crate) mod load;
@@ -89,7 +90,7 @@ pub(crate) struct PackageData {
     pub(crate) next_revision: Option<(RevisionPlan, Arc<Plan>)>,
     /// The failure that `onFailure` hooks read.
     pub(crate) failed_revision: Option<RevisionFailure>,
-    /// The objects that lifecycle hooks have written since the last apply.
+    /// The objects that lifecycle hooks have written since the last successful apply.
     pub(crate) written_by_hooks: BTreeSet<ObjectRef>,
 }
 

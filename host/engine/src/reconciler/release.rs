@@ -21,6 +21,7 @@ use super::package::Packages;
 mod adoption;
 pub(crate) mod after_render;
 pub(crate) mod apply;
+mod attempt;
 pub(crate) mod comparison;
 pub(crate) mod crds;
 mod delete_hooks;

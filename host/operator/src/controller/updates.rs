@@ -10,7 +10,7 @@ use barbless_catalog::offers::OfferWatch;
 use barbless_cluster::{Error, EventType, SeenApplication};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::catalogue::LOCAL;
-use barbless_domain::pipeline::{App, Rollout};
+use barbless_domain::pipeline::{App, ChangeProgress, Rollout};
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::requirement::Platform;
 use barbless_domain::status::Milestone;
@@ -28,8 +28,13 @@ const RETRY: Duration = Duration::from_secs(5);
 /// The longest wait for a moment of the wall clock, which may jump.
 const RECHECK_MAX: Duration = Duration::from_secs(60);
 
-/// The installed version and the progress of an application.
-type Progress = (Option<String>, Rollout);
+/// How far an application is.
+#[derive(PartialEq)]
+struct Progress {
+    installed: Option<String>,
+    rollout: Rollout,
+    change: Option<ChangeProgress>,
+}
 
 pub(super) struct Updater {
     shared: Arc<Shared>,
@@ -52,12 +57,17 @@ struct State {
 
 /// `None` until the application has heard what it was told.
 fn progress(app: &App, told: &ApplicationInput, status: &UpdateStatus) -> Option<Progress> {
-    let heard = app.input()?;
+    let heard = app.received_input()?;
     let rollout = || if status.is_paused() { app.rollout_after_pause() } else { app.rollout() };
     let has_heard = heard.observed.generation == told.observed.generation
         && heard.version() == told.version()
-        && heard.rollback_to() == told.rollback_to();
-    has_heard.then(|| (app.installed_version().map(str::to_owned), rollout()))
+        && heard.rollback_to() == told.rollback_to()
+        && heard.requests.upgrade == told.requests.upgrade;
+    has_heard.then(|| Progress {
+        installed: app.installed_version().map(str::to_owned),
+        rollout: rollout(),
+        change: app.change_progress(),
+    })
 }
 
 impl Updater {
@@ -148,11 +158,15 @@ impl Updater {
     pub(super) async fn decide(&mut self, seen: &SeenApplication, told: &ApplicationInput) {
         let Some(state) = &mut self.state else { return };
         (state.decided, state.recheck_at) = (self.handle.read(|app| progress(app, told, &state.status)), None);
-        let Some((installed, rollout)) = state.decided.as_ref().filter(|_| !told.observed.is_deleting) else { return };
+        let Some(Progress { installed, rollout, change }) =
+            state.decided.as_ref().filter(|_| !told.observed.is_deleting)
+        else {
+            return;
+        };
         let offers = state.offers.as_mut().and_then(OfferWatch::current);
         let platform = state.platform.borrow_and_update().clone().seen_by(&told.spec.package_name);
         let situation = Situation {
-            spec: &state.spec,
+            spec: &state.spec.with_upgrade_request(told.requests.upgrade.clone()),
             generation: told.observed.generation,
             installed: installed.as_deref(),
             rollout,
@@ -160,7 +174,8 @@ impl Updater {
             platform: &platform,
             now: Timestamp::now(),
         };
-        let Decision { mut status, event, recheck, .. } = update::decide(&state.status, &situation);
+        let Decision { mut status, event, recheck, .. } =
+            update::decide_for_change(&state.status, &situation, change.as_ref());
         let (cluster, id) = (self.services.cluster.with_application_uid(&seen.uid), &seen.id);
         let stored = async {
             if status.needs_revision() {

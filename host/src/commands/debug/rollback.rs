@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use barbless_domain::application::CommandRequest;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::install::Progress;
+use barbless_domain::install::answer::CommandAnswer;
 use barbless_domain::reason::Code;
 use barbless_domain::release::history::{KEPT_REVISIONS, NoSuchRevision};
 use barbless_domain::release::scope::{PlanScope, overtaken};
-use barbless_domain::request::{CONFIRMED_PLAN, FORCE_CONFLICTS, ROLLBACK_TO, Requests, UNDO_UPGRADE};
+use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, ROLLBACK_TO, Requests, UNDO_UPGRADE};
 use barbless_engine::documents::{Revision, RollbackPlan, RollbackResult, Status, convert};
 use barbless_engine::format::{spelled, text_of};
 use barbless_engine::report::{Exit, Report, printable};
@@ -27,8 +28,6 @@ use crate::cli::{Listing, Rollback};
 use crate::commands::install::{self, confirmation};
 use crate::output;
 
-/// Polls in a row that must show `PlanOutdated`. The status may still be that of an earlier request.
-const OUTDATED_POLLS: u32 = 10;
 const POLL: Duration = Duration::from_millis(500);
 
 pub(super) async fn command(args: &Rollback) -> Result<Exit, Report> {
@@ -95,11 +94,7 @@ async fn through_operator(
     revision: u32,
 ) -> Result<(), Report> {
     check_flags(args, live)?;
-    let mut plan = Box::pin(plan(session, scope, revision)).await;
-    if let Ok(plan) = &mut plan {
-        // The operator's plan does not know the flag.
-        plan.problem.take_if(|it| args.force_conflicts && it.reason == Code::FieldConflict);
-    }
+    let plan = Box::pin(plan(session, scope, revision, args.force_conflicts)).await;
     if args.dry_run {
         let plan = plan?;
         show(args, &plan)?;
@@ -111,9 +106,9 @@ async fn through_operator(
         Err(report) => output::tell(&format!("no plan can be shown: {}", printable(&report.message, true))),
     }
     let shown = plan.ok().and_then(|it| it.review).map(|it| it.scope);
-    Box::pin(request(session, scope, live, revision, shown.as_ref(), args.force_conflicts)).await?;
+    let written = Box::pin(request(session, scope, live, revision, shown.as_ref(), args.force_conflicts)).await?;
     if args.wait {
-        Box::pin(wait_until_ready(session, scope, &status::identity(live)?, revision, args.timeout)).await?;
+        Box::pin(wait_until_ready(session, scope, &written, revision, args.timeout)).await?;
     }
     Ok(())
 }
@@ -163,7 +158,7 @@ pub(crate) async fn request_reviewed(
     let history = history(session, scope).await?;
     let revision = choose(&history, Some(reviewed.revision))?;
     if let Some(shown) = &reviewed.scope {
-        let mut current = Box::pin(plan(session, scope, revision)).await?;
+        let mut current = Box::pin(plan(session, scope, revision, false)).await?;
         let Some(review) = current.review.take() else {
             return Err(problem_of(current).unwrap_or_else(|| overtaken().into()));
         };
@@ -173,15 +168,22 @@ pub(crate) async fn request_reviewed(
         return Err(Report::new(Code::RequestChanged.as_str(), "the release has changed since the plan was made")
             .hint("review the plan again"));
     }
-    Box::pin(request(session, scope, &live, revision, reviewed.scope.as_ref(), false)).await
+    Box::pin(request(session, scope, &live, revision, reviewed.scope.as_ref(), false)).await?;
+    let name = status::identity(&live)?.name().to_owned();
+    Ok(RollbackResult { namespace: scope.namespace().map(str::to_owned), name, revision, done: false })
 }
 
 pub(crate) async fn history(session: &Session, scope: &Scope) -> Result<Vec<Revision>, Report> {
     session.items(&Query { scope: scope.clone(), view: View::History, options: Options::default() }).await
 }
 
-async fn plan(session: &Session, scope: &Scope, revision: u32) -> Result<RollbackPlan, Report> {
-    let options = Options { revision: Some(revision), plan_rollback: Some(true), ..Options::default() };
+async fn plan(session: &Session, scope: &Scope, revision: u32, forces_conflicts: bool) -> Result<RollbackPlan, Report> {
+    let options = Options {
+        revision: Some(revision),
+        plan_rollback: Some(true),
+        force_conflicts: forces_conflicts.then_some(true),
+        ..Options::default()
+    };
     let plans: Vec<RollbackPlan> = session.items(&Query { scope: scope.clone(), view: View::History, options }).await?;
     let mut plan = plans.into_iter().find(|it| it.revision == revision).ok_or_else(|| {
         Report::new(Code::InternalError.as_str(), "the operator's response has no plan")
@@ -198,6 +200,7 @@ fn problem_of(plan: RollbackPlan) -> Option<Report> {
 }
 
 /// Writes the request, unless the spec of the Application is no longer that of `live`. The operator stays within `shown`.
+/// Returns the Application as it was written.
 async fn request(
     session: &Session,
     scope: &Scope,
@@ -205,7 +208,7 @@ async fn request(
     revision: u32,
     shown: Option<&PlanScope>,
     forces_conflicts: bool,
-) -> Result<RollbackResult, Report> {
+) -> Result<Value, Report> {
     let id = status::identity(live)?;
     let value = revision.to_string();
     if id.is_module() {
@@ -215,44 +218,44 @@ async fn request(
         }
         let annotate = session.cluster.annotate_application(&id, ROLLBACK_TO, Some(&value));
         session.within(async { annotate.await.map_err(refusal) }).await?;
-    } else {
-        let mut annotations = BTreeMap::from([(ROLLBACK_TO.to_owned(), value)]);
-        if live["metadata"]["annotations"][UNDO_UPGRADE].is_string() {
-            annotations.insert(UNDO_UPGRADE.to_owned(), String::new());
-        }
-        if forces_conflicts || live["metadata"]["annotations"][FORCE_CONFLICTS].is_string() {
-            annotations.insert(FORCE_CONFLICTS.to_owned(), forces_conflicts.to_string());
-        }
-        if let Some(shown) = shown {
-            let mut requested = live.clone();
-            for (name, value) in &annotations {
-                requested["metadata"]["annotations"][name] = value.as_str().into();
-            }
-            annotations
-                .extend(confirmation::for_operator(&requested, shown)?.map(|it| (CONFIRMED_PLAN.to_owned(), it)));
-        }
-        let write = session.cluster.replace_spec(live, &live["spec"], &annotations);
-        if let Err(report) = session.within(async { write.await.map_err(refusal) }).await {
-            let is_changed =
-                |now: Value| ["uid", "generation"].iter().any(|it| now["metadata"][it] != live["metadata"][it]);
-            return Err(if session.application(scope).await.is_ok_and(is_changed) {
-                overtaken().into()
-            } else {
-                report
-            });
-        }
+        return Ok(live.clone());
     }
-    let namespace = scope.namespace().map(str::to_owned);
-    Ok(RollbackResult { namespace, name: id.name().to_owned(), revision, done: false })
+    let command = CommandRequest {
+        rollback_to: Some(revision),
+        force_conflicts: forces_conflicts,
+        ..CommandRequest::new(install::release::parse(live)?.generation(), jiff::Timestamp::now())
+    };
+    let mut annotations =
+        BTreeMap::from([(ROLLBACK_TO.to_owned(), value), (COMMAND.to_owned(), command.to_annotation())]);
+    if live["metadata"]["annotations"][UNDO_UPGRADE].is_string() {
+        annotations.insert(UNDO_UPGRADE.to_owned(), String::new());
+    }
+    if forces_conflicts || live["metadata"]["annotations"][FORCE_CONFLICTS].is_string() {
+        annotations.insert(FORCE_CONFLICTS.to_owned(), forces_conflicts.to_string());
+    }
+    if let Some(shown) = shown {
+        let mut requested = live.clone();
+        for (name, value) in &annotations {
+            requested["metadata"]["annotations"][name] = value.as_str().into();
+        }
+        annotations.extend(confirmation::for_operator(&requested, shown)?.map(|it| (CONFIRMED_PLAN.to_owned(), it)));
+    }
+    let write = session.cluster.replace_spec(live, &live["spec"], &annotations);
+    let written = session.within(async { write.await.map_err(refusal) }).await;
+    let is_changed = |now: Value| ["uid", "generation"].iter().any(|it| now["metadata"][it] != live["metadata"][it]);
+    if written.is_err() && session.application(scope).await.is_ok_and(is_changed) {
+        return Err(overtaken().into());
+    }
+    written
 }
 
-/// Unlike `helm rollback`, the default skips failed revisions.
+/// Unlike `helm rollback`, the default skips failed revisions, and those of the same change as the last.
 fn choose(history: &[Revision], wanted: Option<u32>) -> Result<u32, Report> {
     let kept = Vec::from_iter(history.iter().map(|it| it.revision));
     let is_good = |it: &&Revision| matches!(it.status.as_str(), "deployed" | "superseded");
     let found = match wanted {
         Some(wanted) => kept.contains(&wanted).then_some(wanted),
-        None => history.iter().rev().skip(1).find(is_good).map(|it| it.revision),
+        None => history.iter().rev().skip_while(|it| it.follow_up).skip(1).find(is_good).map(|it| it.revision),
     };
     found.ok_or_else(|| {
         let error = NoSuchRevision { wanted: wanted.unwrap_or_default(), kept };
@@ -266,13 +269,14 @@ fn choose(history: &[Revision], wanted: Option<u32>) -> Result<u32, Report> {
 pub(crate) async fn wait_until_ready(
     session: &Session,
     scope: &Scope,
-    id: &ApplicationId,
+    written: &Value,
     revision: u32,
     timeout: Duration,
 ) -> Result<(), Report> {
+    let id = &status::identity(written)?;
     let mut state = "the rollback goes on".to_owned();
     let waiting = async {
-        let object = Box::pin(wait(session, scope, id, &revision.to_string())).await?;
+        let object = Box::pin(wait(session, scope, written, &revision.to_string())).await?;
         // Otherwise the operator has waited.
         if object["spec"]["release"]["wait"] == false {
             while let Some(why) = Box::pin(unready_object(session, scope, id)).await? {
@@ -312,24 +316,24 @@ async fn unready_object(session: &Session, scope: &Scope, id: &ApplicationId) ->
     }
 }
 
-/// The operator removes the annotation when it is done, and leaves one that it refuses.
-async fn wait(session: &Session, scope: &Scope, id: &ApplicationId, revision: &str) -> Result<Value, Report> {
-    let mut outdated_polls = 0;
+/// Waits for the result of the request. For a module, and before 0.1.4, the operator only removes the annotation when it is done.
+async fn wait(session: &Session, scope: &Scope, written: &Value, revision: &str) -> Result<Value, Report> {
+    let id = &status::identity(written)?;
     loop {
         tokio::time::sleep(POLL).await;
         let object = status::application(&session.cluster, scope).await?;
-        match object["metadata"]["annotations"][ROLLBACK_TO].as_str() {
-            None => return Ok(object),
-            Some(other) if other != revision => {
+        match (CommandAnswer::of(written, &object), object["metadata"]["annotations"][ROLLBACK_TO].as_str()) {
+            (CommandAnswer::Ended(failure), _) => return Err(failure.into()),
+            (CommandAnswer::Succeeded | CommandAnswer::Unsupported, None) => return Ok(object),
+            (_, Some(other)) if other != revision => {
                 return Err(Report::new(Code::RequestChanged.as_str(), "somebody has asked for another revision"));
             }
-            Some(_) => {}
-        }
-        let is_outdated = Progress::of(&object) == Progress::Stalled(Code::PlanOutdated.as_str());
-        outdated_polls = if is_outdated { outdated_polls + 1 } else { 0 };
-        if outdated_polls == OUTDATED_POLLS {
-            let message = text_of(&object["status"]["summary"]["message"]);
-            return Err(Report::new(Code::PlanOutdated.as_str(), message).hint("run the command again"));
+            (CommandAnswer::Delayed(reason), _) if reason == Code::PlanOutdated => {
+                let message = text_of(&object["status"]["summary"]["message"]);
+                return Err(Report::new(&reason, message).hint("run the command again"));
+            }
+            (CommandAnswer::Pending | CommandAnswer::Delayed(_) | CommandAnswer::Succeeded, _) => continue,
+            (CommandAnswer::Unsupported, Some(_)) => {}
         }
         let is_only_request = match id.is_module() {
             true => Requests::of(&convert(&object["metadata"]["annotations"])).refused.is_empty(),
@@ -357,6 +361,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn the_default_target_is_from_before_the_last_change() {
+        let history = [(1, false), (2, true), (3, false), (4, true), (5, true)].map(|(revision, follow_up)| Revision {
+            revision,
+            follow_up,
+            status: "superseded".to_owned(),
+            ..Revision::default()
+        });
+        assert_eq!(choose(&history, None).unwrap(), 2);
+        assert_eq!(choose(&history[..2], None).unwrap_err().code, "NoSuchRevision");
+    }
 
     #[test]
     fn the_refusal_of_another_request_is_not_that_of_the_rollback() {

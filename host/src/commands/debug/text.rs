@@ -97,11 +97,12 @@ pub(super) fn applications(list: &List<ApplicationRow>, style: Style) -> String 
             it.namespace,
             it.standalone_release.as_ref().unwrap_or(&it.name).clone(),
             it.package,
-            it.version,
+            it.current_version.clone().or_else(|| it.version.clone()),
             it.state,
             health,
             age(&it.created),
             it.current_version,
+            it.version,
             it.repository,
             it.maintenance,
             it.message
@@ -116,11 +117,12 @@ pub(super) fn applications(list: &List<ApplicationRow>, style: Style) -> String 
         "HEALTH",
         "AGE",
         "INSTALLED",
+        "REQUESTED",
         "REPOSITORY",
         "MAINTENANCE",
         "MESSAGE",
     ];
-    table(headings, 4, rows, style)
+    table(headings, 5, rows, style)
 }
 
 fn revisions<'a>(revisions: impl Iterator<Item = &'a Revision>, style: Style) -> String {

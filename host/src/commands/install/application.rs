@@ -8,7 +8,7 @@ use barbless_domain::attachment::{self, AttachmentSpec};
 use barbless_domain::install::application_name;
 use barbless_domain::install::rollback_status::reports_rollback;
 use barbless_domain::reason::Code;
-use barbless_domain::request::{CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, TAKE_OVER, UPGRADE};
+use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, TAKE_OVER, UPGRADE};
 use barbless_engine::format::list;
 use barbless_engine::report::{Exit, Report};
 use serde::Deserialize as _;
@@ -62,6 +62,7 @@ impl Draft {
                 all_annotations.remove("kubectl.kubernetes.io/last-applied-configuration");
                 all_annotations.remove(CONFIRMED_PLAN);
                 all_annotations.remove(UPGRADE);
+                all_annotations.remove(COMMAND);
                 if is_waiting_from_flag(live) {
                     object["spec"]["release"]["wait"] = false.into();
                 }
@@ -102,8 +103,14 @@ impl Draft {
         let mut annotations = BTreeMap::from_iter(args.annotation.iter().cloned());
         annotations.extend(args.take_ownership.then(|| (TAKE_OVER.to_owned(), "true".to_owned())));
         annotations.extend(request.upgrade_id.clone().map(|id| (UPGRADE.to_owned(), id)));
-        let switches =
-            [(FORCE_CONFLICTS, Some(args.force_conflicts)), (RESET_VALUES, values::resets_adopted(request, release))];
+        // The option of an earlier command that has not succeeded. A user's own annotation is not among its requests.
+        let has_earlier_take_over =
+            release.application.iter().any(|it| list(&it["status"]["change"]["requests"]).contains(&TAKE_OVER.into()));
+        let switches = [
+            (TAKE_OVER, has_earlier_take_over.then_some(false)),
+            (FORCE_CONFLICTS, Some(args.force_conflicts)),
+            (RESET_VALUES, values::resets_adopted(request, release)),
+        ];
         for (name, is_on) in switches {
             if let Some(is_on) = is_on.filter(|is_on| *is_on || all_annotations.contains_key(name)) {
                 annotations.entry(name.to_owned()).or_insert_with(|| is_on.to_string());

@@ -6,6 +6,7 @@ use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
+use barbless_domain::install::answer::CommandAnswer;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER, UPGRADE};
@@ -31,8 +32,6 @@ mod submit;
 pub(super) const POLL: Duration = Duration::from_millis(250);
 /// How long a stalled status must stand. The operator may not have seen an approval or a retry yet.
 const SETTLED: Duration = Duration::from_secs(5);
-/// The same for the refusal of an earlier plan. It stands until the operator has rendered and checked the new one.
-const REPLANNED: Duration = Duration::from_secs(60);
 
 /// What the operator would do with the draft, as far as this process can tell.
 pub(super) async fn preview(session: &Session, request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {
@@ -177,7 +176,8 @@ pub(super) async fn after_rollback<F: Future<Output = Result<Release, Report>>>(
     Ok(release)
 }
 
-/// Whether the upgrade that `written` requests is done. Until then, the status may be that of the revision `base`.
+/// For an operator that stores no change: whether the upgrade that `written` requests is done. Until then, the status
+/// may be that of the revision `base`.
 async fn is_upgraded(
     session: &Session,
     release: &Release,
@@ -231,10 +231,24 @@ pub(super) async fn follow(
         if is_changed {
             return Err(Report::new(Code::RequestChanged.as_str(), "somebody else has changed the Application"));
         }
-        let progress = Progress::of(&live);
-        if progress == Progress::Applied && !is_deleting && is_upgraded(session, release, written, &live, base).await? {
-            return Ok(());
-        }
+        let progress = match (CommandAnswer::of(written, &live), Progress::of(&live)) {
+            (_, progress) if is_deleting => progress,
+            (CommandAnswer::Ended(failure), _) => break (live, failure.into()),
+            (CommandAnswer::Succeeded, Progress::Applied) => return Ok(()),
+            (CommandAnswer::Unsupported, Progress::Applied)
+                if is_upgraded(session, release, written, &live, base).await? =>
+            {
+                return Ok(());
+            }
+            // The conditions may still be those of the request before.
+            (CommandAnswer::Pending | CommandAnswer::Unsupported, stalled @ Progress::Stalled(_))
+                if Progress::of(written) == stalled =>
+            {
+                Progress::Working
+            }
+            (CommandAnswer::Delayed(reason), _) if reason == Code::WaitingForHelmHook => Progress::Working,
+            (_, progress) => progress,
+        };
         let line = progress_line(status);
         if line != shown && status["observedGeneration"] == live["metadata"]["generation"] {
             output::tell(&format!("├─ {line}"));
@@ -244,15 +258,13 @@ pub(super) async fn follow(
         if state != standing.0 {
             standing = (state, Instant::now());
         }
-        let ends_with_request = [Code::PlanOutdated, Code::RolledBack].map(|it| Progress::Stalled(it.as_str()));
-        let is_of_earlier_plan = ends_with_request.contains(&progress) && Progress::of(written) == progress;
-        let settled = if is_of_earlier_plan { REPLANNED } else { SETTLED };
+
         let pending = &status["pendingDeletion"];
         if progress != Progress::Working && confirmed.take_if(|it| json!(it) == pending["objects"]).is_some() {
             let id = pending["id"].as_str();
             ask(session, session.cluster.annotate_application(&release.id, APPROVE_DELETION, id)).await?;
         } else if let Progress::Stalled(reason) = progress
-            && standing.1.elapsed() >= settled
+            && standing.1.elapsed() >= SETTLED
         {
             let report = Report::from(Failure::new(reason, "the operator cannot go on"));
             break (live.clone(), report.hint(hint(reason)));

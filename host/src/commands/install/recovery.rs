@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use barbless_cluster::Record;
-use barbless_domain::application::UndoExtent;
+use barbless_domain::application::{CommandRequest, UndoExtent};
 use barbless_domain::install::Progress;
 use barbless_domain::install::recovery::{PriorState, Recovery, rollback_target};
 use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseStatus, data_loss};
-use barbless_domain::request::{FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_TO, UNDO_UPGRADE, UPGRADE};
+use barbless_domain::request::{COMMAND, FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_TO, UNDO_UPGRADE, UPGRADE};
 use barbless_engine::format::text_of;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::Change;
@@ -123,12 +123,15 @@ pub(super) async fn through_operator(
     let Attempt { written, base, failure } = attempt;
     // An approval is no failure: undoing the request would withdraw it.
     let is_waiting = [Code::AwaitingApproval, Code::ApprovalRequired].iter().any(|it| failure.code == *it);
-    let Some(recovery) = recovery.filter(|_| !is_waiting) else { return failure };
+    // Undoing it would overrule the newer request.
+    let is_replaced = failure.code == Code::UpgradeRolledBack;
+    let Some(recovery) = recovery.filter(|_| !is_waiting && !is_replaced) else { return failure };
     let undo = async {
         let current = Box::pin(Release::find(session, release.id.namespace(), &release.name, false)).await?;
         let is_own =
             |live: &&Value| ["uid", "generation"].iter().all(|it| live["metadata"][it] == written["metadata"][it]);
-        let Some(live) = current.application.as_ref().filter(is_own) else {
+        let Some(live) = current.application.as_ref().filter(is_own).filter(|_| failure.code != Code::RequestChanged)
+        else {
             return Ok("somebody else has changed the Application, so nothing was undone".to_owned());
         };
         match recovery {
@@ -136,8 +139,9 @@ pub(super) async fn through_operator(
             Recovery::RollBack => Box::pin(restore(session, request, release, live, base)).await,
         }
     };
+    let outcome = Box::pin(undo).await;
     // The hint says that the operator goes on.
-    with_outcome(Report { hint: None, ..failure }, Box::pin(undo).await)
+    with_outcome(Report { hint: None, ..failure }, outcome)
 }
 
 /// Requests the rollback. If the earlier spec was applied, the Application gets it back; otherwise the rollback holds.
@@ -173,11 +177,19 @@ async fn restore(
             annotations.insert(name.to_owned(), text_of(&source["metadata"]["annotations"][name]).to_owned());
         }
     }
+    let spec = &applied.unwrap_or(live)["spec"];
+    let generation = super::release::parse(live)?.generation() + i64::from(*spec != live["spec"]);
+    let command = CommandRequest {
+        rollback_to: target,
+        force_conflicts: request.args.force_conflicts,
+        take_over: request.args.take_ownership,
+        ..CommandRequest::new(generation, jiff::Timestamp::now())
+    };
+    annotations.insert(COMMAND.to_owned(), command.to_annotation());
     output::tell("\nrolling back");
-    let written =
-        ask(session, session.cluster.replace_spec(live, &applied.unwrap_or(live)["spec"], &annotations)).await?;
+    let written = ask(session, session.cluster.replace_spec(live, spec, &annotations)).await?;
     if let Some(revision) = target {
-        Box::pin(rollback::wait_until_ready(session, &scope, &earlier.id, revision, request.timeout())).await?;
+        Box::pin(rollback::wait_until_ready(session, &scope, &written, revision, request.timeout())).await?;
     }
     if applied.is_some() {
         Box::pin(operator::follow(session, earlier, &written, None, None, request.timeout())).await?;

@@ -172,7 +172,7 @@ fn restored(release: &Release, live: &Value, rollback: &Record) -> Result<Settin
 
 fn not_reusable(why: &str) -> Report {
     Report::new(Code::RolledBack.as_str(), format!("the values that the rollback has restored cannot be reused: {why}"))
-        .hint("pass all values with -f or --set, and without --reuse-values")
+        .hint("pass all values with -f or --set, and without --reuse-values; if there are none, pass --reset-values")
 }
 
 fn map_of(value: &Value) -> Map<String, Value> {

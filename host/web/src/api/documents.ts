@@ -417,6 +417,8 @@ export interface ReviewedPlan {
 
 export interface Revision {
   description: string;
+  /** Whether it only repairs the revision before it, or has newer values of hooks. */
+  followUp?: boolean;
   objects: number;
   package: string;
   revision: number;
@@ -431,6 +433,8 @@ export interface RevisionChanges {
   changes: ObjectChange[];
   comparedWith: number | null;
   description: string;
+  /** Whether it only repairs the revision before it, or has newer values of hooks. */
+  followUp?: boolean;
   objects: number;
   package: string;
   revision: number;

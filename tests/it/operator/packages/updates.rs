@@ -176,7 +176,8 @@ async fn attachments_for_the_failed_version_do_not_block_an_automatic_rollback()
 
     env.wait_for_application("a", "rolled back", |it| condition(it, "RequestsAccepted") == "False/UpgradeRolledBack")
         .await;
-    runs(&env, "1.0.0").await;
+    env.rolled_back("a").await;
+    env.shows("a", "version", json!("1.0.0")).await;
     assert_eq!(env.config_map("a-config").await["data"]["edited"], "yes");
 }
 
@@ -260,9 +261,12 @@ async fn a_manual_rollback_pauses_updates_also_after_a_restart_without_the_packa
     })
     .await;
     let operator = env.operator(&[]).await;
-    env.fails_with("a", "VersionNotFound").await;
+    // The restored version is repaired without the package of the one that it has replaced.
+    env.send("DELETE", "api/v1", "configmaps/a-config", &json!({})).await.unwrap();
+    env.cluster.annotate_application(&env.id("a"), barbless_domain::request::RETRY, Some("1")).await.unwrap();
+    env.shows("a", "version", json!("1.0.0")).await;
     std::fs::rename(away, folder).unwrap();
-    assert_eq!(env.ready("a").await["status"]["update"]["reason"], "UpdatesPaused");
+    assert_eq!(env.rolled_back("a").await["status"]["update"]["reason"], "UpdatesPaused");
     assert_eq!(env.config_map("a-config").await["data"]["version"], "1.0.0");
     env.change("a", json!({"settings": {"word": "again"}})).await;
     runs(&env, "1.0.2").await;

@@ -88,6 +88,10 @@ async fn removing_an_attachment_ends_its_hold_on_a_rollback() {
     annotate(env, ROLLBACK_TO, Some("1")).await;
     says(env, "no Rollback").await;
     env.change("web", json!({"hooks": null})).await;
+    // That edit is the newer request.
+    env.wait_for_application("web", "without the request", |it| it["metadata"]["annotations"][ROLLBACK_TO].is_null())
+        .await;
+    annotate(env, ROLLBACK_TO, Some("1")).await;
     eventually("the rollback", async || {
         let history = env.cluster.release_history(&env.id("web")).await.unwrap();
         history.iter().find_map(|it| it.rollback_of).ok_or_else(String::new)

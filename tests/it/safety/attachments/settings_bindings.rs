@@ -35,7 +35,7 @@ async fn new_settings_replace_the_bindings_unless_those_are_refused() {
     env.change("web", watching("ConfigMap", "second")).await;
     wait_for_mark(&env, "of second").await;
     put("first", "no longer watched").await;
-    let _operator = restart(&env, operator).await;
+    let mut operator = restart(&env, operator).await;
 
     for (spec, shown) in [
         (watching("Secret", "db"), "on Secret"),
@@ -46,6 +46,11 @@ async fn new_settings_replace_the_bindings_unless_those_are_refused() {
         says(&env, shown).await;
         put("second", shown).await;
         wait_for_mark(&env, shown).await;
+        operator.stop().await;
+        operator = env.operator(&[]).await;
+        let text = format!("{shown}, after a restart");
+        put("second", &text).await;
+        wait_for_mark(&env, &text).await;
     }
     env.change("web", scheduled("* * * * * *")).await;
     assert!(!wait_for_mark(&env, "tick").await.contains(&"no longer watched".to_owned()));

@@ -55,7 +55,7 @@ fn find_edit(world: &mut World) {
     world.send(Event::Tick);
     let fields = vec![".data.a".to_owned()];
     let edit = ObjectEdit { target: target("Secret"), fields, fingerprint: 1, state: EditState::Correctable };
-    reply(world, Answer::Drifted(DriftReport { missing: 0, edits: vec![edit] }));
+    reply(world, Answer::Drifted(DriftReport { is_repairable: false, missing: 0, edits: vec![edit] }));
 }
 
 #[test]
@@ -171,4 +171,17 @@ fn new_outputs_are_written_even_if_the_conditions_stay_the_same() {
     let (app, repeated) = writes(app, published("db"));
     assert_eq!((first, repeated), (1, 0));
     assert_eq!(app.application_status(&app.status(), StatusHistory::default()).outputs["host"], "db");
+}
+
+#[test]
+fn a_rotation_that_arrives_after_the_render_gets_one_more() {
+    let mut world = installed();
+    let request = |item: &str| input(desired("1.0.0"), |it| it.requests.rotations = [item.to_owned()].into());
+    world.send(request("db@1"));
+    while !world.take_log().contains(&"Render".to_owned()) {
+        assert!(world.answer());
+    }
+    world.send(request("db@2"));
+    world.settle();
+    assert_eq!(world.take_log().iter().filter(|it| *it == "Render").count(), 1);
 }

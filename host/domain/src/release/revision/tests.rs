@@ -56,7 +56,7 @@ fn a_record_keeps_the_values_that_made_its_objects() {
     let kept = |standing, recorded| {
         let mut planned = ReleaseIdentity::new("web".to_owned());
         planned.chart_values = values("planned");
-        kept_identity(standing, planned, recorded, || None).map(|it| it.chart_values)
+        kept_identity(standing, planned, recorded, None, &Intent::default()).map(|it| it.chart_values)
     };
     assert_eq!(kept(Standing::Unchanged, values("recorded")), Some(values("recorded")));
     assert_eq!(kept(Standing::Unchanged, Map::new()), Some(values("planned")));
@@ -72,6 +72,12 @@ fn a_rollback_that_holds_keeps_the_request_of_its_own_version() {
         identity
     };
     let recorded = requesting(json!([{"apiGroups": [""], "kinds": ["Secret"], "verbs": ["watch"]}]));
-    let kept = kept_identity(Standing::HeldBack, requesting(json!([])), Map::new(), || Some(recorded.clone()));
+    let kept = kept_identity(
+        Standing::HeldBack,
+        requesting(json!([])),
+        Map::new(),
+        Some(recorded.clone()),
+        &Intent::default(),
+    );
     assert_eq!(kept.unwrap().requested_permissions, recorded.requested_permissions);
 }

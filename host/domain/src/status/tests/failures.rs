@@ -48,12 +48,12 @@ fn a_failure_stays_until_a_retry_succeeds() {
 }
 
 #[test]
-fn a_failure_stays_when_the_platform_restarts_the_attempt() {
+fn a_failure_stays_when_the_platform_changes_before_the_next_attempt() {
     let failed = Scene::installing().until(is_apply).fails("Broken");
     let expected = shown(&failed);
     let restarted = failed.then(Event::PlatformChanged);
     assert_eq!(shown(&restarted), expected);
-    assert_eq!(shown(&restarted.until(is_apply)), expected);
+    assert_eq!(shown(&restarted.later().until(is_apply)), expected);
 }
 
 #[test]

@@ -331,6 +331,8 @@ impl DryRunPerformer {
                 Box::pin(revision_hooks::keep_rendered(release, &intent, planned)).await?
             }
             Effect::MarkFailure { .. } => Answer::Done,
+            // The rejection of the settings is the result.
+            Effect::ConfigureAccepted { .. } => return Ok(None),
             Effect::Apply { .. }
                 if goal == Goal::Plan
                     && self.result.planned.as_ref().is_some_and(|it| it.plan.action == ReleaseAction::Install) =>

@@ -18,8 +18,8 @@ use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::gate::clear_approval;
 use crate::reconciler::hooks::ValueStorage;
 use crate::reconciler::package::requirements::check_enabled;
-use crate::reconciler::package::values::configure;
-use crate::reconciler::package::{load, settings_bindings, unrecorded};
+use crate::reconciler::package::values::{configure, configure_accepted};
+use crate::reconciler::package::{hold, load, settings_bindings, unrecorded};
 use crate::reconciler::release::{
     apply, comparison, crds, drift, remaining, removal, repair, revision_hooks, rollback, terminating, unavailable,
 };
@@ -46,11 +46,12 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
     let (Parts { env, packages, bindings, runner, release, .. }, token) = (parts, &stop.token);
     match effect {
         Effect::Deploy { version, .. } => Box::pin(async move {
-            unavailable::report(env, intent, &version, done(load::deploy(packages, &version).await)).await
+            let answer = done(load::deploy(packages, &version).await);
+            unavailable::report(env, intent, &version, hold::unless_restored(env, intent, answer).await).await
         }),
         Effect::Load { version, .. } => Box::pin(async move {
             let answer = load::load(packages, intent, &version).await.map_or_else(identity, Answer::Loaded);
-            unavailable::report(env, intent, &version, answer).await
+            unavailable::report(env, intent, &version, hold::unless_restored(env, intent, answer).await).await
         }),
         Effect::Adopt { .. } => {
             release.cache().planned = None;
@@ -58,6 +59,10 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         }
         Effect::Configure { settings, .. } => Box::pin(
             configure(packages, intent, settings)
+                .map_ok_or_else(Answer::Failed, |()| settings_bindings::answer(packages)),
+        ),
+        Effect::ConfigureAccepted { .. } => Box::pin(
+            configure_accepted(packages, intent)
                 .map_ok_or_else(Answer::Failed, |()| settings_bindings::answer(packages)),
         ),
         Effect::StartBindings { .. } => Box::pin(bindings::start(bindings, token)),
@@ -89,14 +94,13 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             Box::pin(revision_hooks::find_failure(release, intent, reason).unwrap_or_else(Answer::Failed))
         }
         Effect::MarkFailure { revision, .. } => Box::pin(revision_hooks::mark_failure(env, revision).map(done)),
-        Effect::Apply { .. } => {
-            packages.data().written_by_hooks.clear();
-            Box::pin(apply::apply(release, intent, token).map(done))
-        }
+        Effect::Apply { .. } => Box::pin(
+            apply::apply(release, intent, token).map_ok(|()| packages.data().written_by_hooks.clear()).map(done),
+        ),
         Effect::CheckDrift { .. } if intent.is_change_waiting => {
             Box::pin(repair::check(release, intent).map_ok_or_else(identity, Answer::Drifted))
         }
-        Effect::CorrectDrift { edits, .. } if intent.is_change_waiting => {
+        Effect::CorrectDrift { edits, .. } if intent.is_change_waiting || intent.is_repair => {
             Box::pin(
                 async move { repair::correct(release, intent, &edits).await.map_or_else(identity, Answer::Corrected) },
             )
@@ -115,7 +119,9 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         }),
         Effect::PinRollback { .. } => Box::pin(rollback::pin_rollback(env).unwrap_or_else(Answer::Failed)),
         Effect::Rollback { revision, .. } => Box::pin(rollback::roll_back(release, intent, revision, token)),
-        Effect::SettleRollback { revision, .. } => Box::pin(rollback::settle::remove_request(env, revision).map(done)),
+        Effect::SettleRollback { revision, .. } => {
+            Box::pin(rollback::settle::remove_request(env, intent, revision).map(done))
+        }
         Effect::Uninstall { skip_hooks, .. } => {
             let discard = move |()| unrecorded::discard(packages, intent).map_err(Answer::from);
             Box::pin(removal::uninstall(release, intent, skip_hooks, token).and_then(discard).map(done))
@@ -172,6 +178,7 @@ pub(super) fn words(effect: &Effect) -> String {
         Effect::Adopt { .. } => "activate the loaded package".to_owned(),
         Effect::CheckRequirements { .. } => "check requirements".to_owned(),
         Effect::Configure { .. } => "check settings".to_owned(),
+        Effect::ConfigureAccepted { .. } => "keep the accepted settings".to_owned(),
         Effect::StartBindings { .. } => "start schedules and watches".to_owned(),
         Effect::StopBindings { .. } => "stop schedules and watches".to_owned(),
         Effect::RunHook { hook, trigger, .. } => crate::progress::describe_hook_run(hook, trigger),

@@ -97,9 +97,13 @@ impl Inspection {
     }
 
     /// The plan of a rollback, by the code that a rollback uses. Nothing is written. The failure is not redacted.
-    pub async fn plan_rollback(&self, request: &RollbackRequest<'_>) -> Result<RollbackPrediction, Failure> {
+    pub async fn plan_rollback(
+        &self,
+        request: &RollbackRequest<'_>,
+        forces_conflicts: bool,
+    ) -> Result<RollbackPrediction, Failure> {
         self.app.no_rollback().map_or(Ok(()), Err)?;
-        Box::pin(rollback::predict(&self.parts, &self.app, request)).await
+        Box::pin(rollback::predict(&self.parts, &self.app, request, forces_conflicts)).await
     }
 
     /// What is secret in its objects, snapshots, values and runs.

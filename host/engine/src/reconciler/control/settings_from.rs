@@ -33,8 +33,18 @@ pub async fn resolve_settings(
     sources: &[SettingsSource],
     inline: &Value,
 ) -> Result<Value, Failure> {
+    Ok(resolve_with_uids(cluster, instance, sources, inline).await?.0)
+}
+
+/// The settings, and the UIDs of the objects that they come from.
+async fn resolve_with_uids(
+    cluster: &Cluster,
+    instance: &Instance,
+    sources: &[SettingsSource],
+    inline: &Value,
+) -> Result<(Value, Vec<String>), Failure> {
     if sources.is_empty() {
-        return Ok(inline.clone());
+        return Ok((inline.clone(), Vec::new()));
     }
     // One read for each object, so that a user name and its password are of the same version.
     let (mut objects, mut pairs) = (BTreeMap::new(), Vec::new());
@@ -51,7 +61,7 @@ pub async fn resolve_settings(
     let merged = merge_sources(&pairs, inline)?;
     instance.redactor.add_paths(&merged.secret_paths);
     instance.redactor.add_settings(&merged.settings, None);
-    Ok(merged.settings)
+    Ok((merged.settings, objects.values().flatten().map(|it| it["metadata"]["uid"].to_string()).collect()))
 }
 
 async fn read(cluster: &Cluster, source: &SettingsSource, namespace: &str) -> Result<Option<Value>, Failure> {
@@ -121,6 +131,7 @@ impl SpecObserver {
             self.undecided = Some(seen.clone());
         }
         input.observed.dependencies = std::mem::take(&mut previous.observed.dependencies);
+        input.observed.source_uids = std::mem::take(&mut previous.observed.source_uids);
         let scripts = input.attachments().script_sources();
         let has_other_scripts = scripts != previous.attachments().script_sources();
         if !has_other_scripts {
@@ -179,10 +190,13 @@ impl SpecObserver {
             }
         }
         let mut refused = None;
-        match Box::pin(resolve_settings(&parts.env.cluster, &parts.env.instance, &self.sources, self.input.settings()))
+        match Box::pin(resolve_with_uids(&parts.env.cluster, &parts.env.instance, &self.sources, self.input.settings()))
             .await
         {
-            Ok(settings) => self.merged = Some(settings),
+            Ok((settings, uids)) => {
+                self.merged = Some(settings);
+                self.input.observed.source_uids = uids;
+            }
             Err(failure) => {
                 self.retry_at = (failure.reason == UNREADABLE).then(|| Instant::now() + RETRY);
                 if failure.retry_after_ms.is_none() || self.merged.is_none() {

@@ -123,7 +123,7 @@ fn name(effect: &Effect) -> &'static str {
         Effect::CheckEnabled { .. } => "module.check_enabled",
         Effect::EnsureCrds { .. } => "module.ensure_crds",
         Effect::SetWebhooks { .. } => "module.webhooks",
-        Effect::Configure { .. } => "settings.check",
+        Effect::Configure { .. } | Effect::ConfigureAccepted { .. } => "settings.check",
         Effect::StartBindings { .. } => "bindings.start",
         Effect::StopBindings { .. } => "bindings.stop",
         Effect::RunHook { .. } => "hook.run",

@@ -120,7 +120,13 @@ pub(super) async fn load(
         && !intent.input.observed.is_deleting
         && intent.input.version() == package.manifest.version.to_string()
     {
-        return Ok(Attachments { spec: spec.clone(), ..load_all(packages, intent, package, spec.parse()?).await? });
+        let own = match intent.input.restored() {
+            Some(restored) => {
+                restored.attachments.iter().map(|it| it.attachment.clone()).filter(|it| !it.is_required()).collect()
+            }
+            None => spec.parse()?,
+        };
+        return Ok(Attachments { spec, ..load_all(packages, intent, package, own).await? });
     }
     let applied = history.iter().rfind(|it| it.is_authentic()).and_then(Record::identity).map(|it| it.attachments);
     let is_needed = !intent.input.observed.is_deleting || applied.as_ref().is_some_and(|it| it.have_delete_hooks);

@@ -58,6 +58,11 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let read_at = Instant::now();
     let cluster = packages.env.cluster.with_record_snapshot(&snapshot);
     let history = records::continued_history(&cluster, &packages.env, intent).await.map_err(transient)?;
+    if intent.looks_for_hold
+        && let Some(restored) = Box::pin(super::hold::restored(&packages.env, intent, &history)).await
+    {
+        return Err(restored);
+    }
     let mut suspended = records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?;
     let name = &loaded.package.manifest.name;
     let foreign = suspended.take_if(|it| it.is_left_behind && it.package.as_ref().is_some_and(|it| it != name));

@@ -43,6 +43,12 @@ pub(crate) async fn configure(packages: &Packages, intent: &Intent, settings: Va
     configure_with(packages, settings, &helm_values).await
 }
 
+/// Computes the values from the settings of the last revision.
+pub(crate) async fn configure_accepted(packages: &Packages, intent: &Intent) -> Result<(), Failure> {
+    let settings = packages.data().released_settings.clone();
+    configure(packages, intent, settings).await
+}
+
 /// Computes the values again if Helm's have changed since: Helm may upgrade or uninstall a release that awaits adoption.
 pub(crate) async fn follow_helm_values(
     packages: &Packages,

@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::planning::Planned;
 use super::progress::{MANAGER, reporting_options};
-use super::{Release, executor, lasting, revision_hooks};
+use super::{Release, attempt, executor, lasting, repair, revision_hooks};
 use crate::reconciler::package::{transition, unrecorded};
 use crate::reconciler::{gate, health, records};
 use crate::redaction::sources::copied_secrets;
@@ -27,6 +27,8 @@ use crate::redaction::sources::copied_secrets;
 /// What a new revision stores beside its objects, and how they are applied. See [`NewRevision`] for the fields.
 pub(super) struct RevisionContent<'a> {
     pub(super) action: history::Action,
+    /// See [`barbless_cluster::ChangeAttempt::work`].
+    pub(super) work: String,
     pub(super) package_version: &'a str,
     pub(super) settings: &'a Value,
     pub(super) notes: &'a str,
@@ -73,7 +75,13 @@ pub(crate) async fn admit(release: &Release, intent: &Intent, token: &Cancellati
 pub(crate) async fn apply(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
     let package = release.packages.current()?;
     let (planned, identity, admitted) = Box::pin(pass_gate(release, intent, token)).await?;
-    let computed = release.packages.computed();
+    if planned.is_repair()
+        && repair::needs_no_revision(release)
+        && Box::pin(repair::recreate(release, &admitted, &planned.missing)).await?
+    {
+        health::watch(&release.health, intent, &planned.plan.digest, &planned.plan.objects);
+        return Ok(());
+    }
     let settings = release.packages.documents().settings;
     let patches = release.packages.patches();
     let content = RevisionContent {
@@ -84,8 +92,9 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         package_version: &package.package.manifest.version.to_string(),
         settings: &settings,
         notes: &planned.notes,
+        work: intent.apply_work(&planned.package_digest),
         rollback_of: None,
-        set_aside: None,
+        set_aside: identity.hold.as_ref().map(|_| planned.plan.digest.as_str()),
         seed: planned.identity.seed.as_deref(),
         patches: &patches,
         take_over: intent.input.requests.take_over,
@@ -100,7 +109,10 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         // Release records take precedence over it, and it is garbage collected with the Application.
         tracing::warn!(application = %release.env.id, error = error.chain(), "cannot delete the Secret of the suspension");
     }
-    release.packages.data().applied = computed;
+    for target in planned.missing.iter().filter(|it| planned.plan.objects.iter().any(|object| object.target == **it)) {
+        release.env.warn(barbless_domain::drift::recreated(target)).await;
+    }
+    release.packages.data().applied.clone_from(&planned.computed);
     Ok(())
 }
 
@@ -158,7 +170,7 @@ pub(super) async fn deploy(
     let (is_rollback, holds) = (revision.rollback_of.is_some(), revision.set_aside.is_some());
     let state = transition::applied(redactor, revision.package_version, revision.settings);
     release.cache().lasting = None;
-    let deadline = timeout.unwrap_or(limits::APPLY_DEADLINE);
+    let deadline = intent.time_left.or(timeout).unwrap_or(limits::APPLY_DEADLINE);
     let (mut options, reported) = reporting_options(release, deadline, token);
     options.rules = content.rules;
     let mut cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
@@ -170,7 +182,10 @@ pub(super) async fn deploy(
     let cluster = cluster.with_confirmed_plan(gate::confirmed_plan(&release.env, intent, plan.action).cloned());
     unrecorded::begin_release(&release.packages).await;
     Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;
-    let result = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options)).await;
+    let (attempt, forwarded) = attempt::begin(&release.env, intent, content.work, deadline);
+    let result =
+        Box::pin(executor::deploy(&cluster.with_attempt(attempt), admitted, revision, identity, options)).await;
+    forwarded.await;
     reported.await;
     if release.gate.fence.as_ref().is_some_and(|it| it.is_overtaken()) {
         return Err(scope::overtaken().into());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use barbless_cluster::Record;
 use barbless_domain::application::Intent;
 use barbless_domain::event::{Failure, Rendered};
+use barbless_domain::reason::Code;
 use barbless_domain::release::revision::{self, Standing};
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
 use jiff::Timestamp;
@@ -43,13 +44,27 @@ pub(crate) async fn render(
             health::watch(&release.health, intent, &last.digest, &last.objects);
         }
         let identity =
-            revision::kept_identity(standing, planned.whole_identity(), last.chart_values(), || last.identity());
+            revision::kept_identity(standing, planned.whole_identity(), last.chart_values(), last.identity(), intent);
         keep_state(release, last, identity.as_ref()).await;
     }
     if standing == Standing::Unchanged {
         count_as_applied(release, intent, &planned).await;
     }
     let is_held = rendered.released.as_ref().is_some_and(|last| last.holds_against(&rendered.digest));
+    if is_held
+        && last
+            .as_ref()
+            .and_then(Record::identity)
+            .is_some_and(|it| !intent.input.requests.rotations.is_subset(&it.rotations))
+    {
+        release
+            .env
+            .warn(
+                Code::RolledBack
+                    .failure("the objects of this rollback are frozen, so rotate-secrets waits until it ends"),
+            )
+            .await;
+    }
     let mut cache = release.cache();
     cache.lasting = last.map(|last| lasting(last.inventory()));
     cache.next_renewal = planned.next_renewal.filter(|_| !is_held && !maintenance);

@@ -16,7 +16,14 @@ use crate::reconciler::health;
 
 /// Compares the cluster with the release. It writes nothing.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Failure> {
-    let mut report = DriftReport { missing: missing(release).await?, edits: Vec::new() };
+    let absent = missing(release).await?;
+    // A certificate that is due for renewal needs a render, as a missing object of a package does.
+    let is_renewal_due = release.cache().next_renewal.is_some_and(|due| due <= release.env.instance.now());
+    let mut report = DriftReport {
+        missing: absent.saturating_add(is_renewal_due.into()),
+        is_repairable: absent > 0 && super::repair::needs_no_revision(release),
+        edits: Vec::new(),
+    };
     let planned = release.cache().planned.clone().filter(|_| intent.input.detects_drift());
     // While a rollback holds, the last plan is not what is deployed.
     let applied = planned.filter(|it| !it.facts().released.is_some_and(|last| last.holds_against(&it.plan.digest)));
@@ -81,7 +88,7 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
     Ok(Correction::Applied(corrected))
 }
 
-/// How many objects of the release are not in the cluster. A certificate that is due for renewal counts as one.
+/// How many objects of the release are not in the cluster.
 async fn missing(release: &Release) -> Result<u32, Failure> {
     let cluster = &release.env.cluster;
     let known = release.cache().lasting.clone();
@@ -93,6 +100,6 @@ async fn missing(release: &Release) -> Result<u32, Failure> {
         }
     };
     let missing = cluster.missing_items(&release.env.id, &targets).await.map_err(cluster_failure)?;
-    let is_due = release.cache().next_renewal.is_some_and(|due| due <= release.env.instance.now());
-    Ok(u32::try_from(missing.len() + usize::from(is_due)).unwrap_or(u32::MAX))
+
+    Ok(u32::try_from(missing.len()).unwrap_or(u32::MAX))
 }

@@ -23,7 +23,7 @@ use crate::reconciler::records;
 /// Names of Secrets, each with a key.
 pub(super) type SecretKeys = BTreeSet<(String, String)>;
 
-/// What the next render starts from. Requested rotations are carried out, and noted in `identity`.
+/// What the next render starts from. Requested rotations are left to it, and noted in `identity`.
 pub(super) async fn load(
     env: &Environment,
     intent: &Intent,
@@ -32,11 +32,12 @@ pub(super) async fn load(
     identity: &mut ReleaseIdentity,
 ) -> Result<ReleaseState, Failure> {
     let mut state = ReleaseState::default();
+    state.restores_deleted = true;
     state.clock_unix_ms = env.instance.now().0.try_into().ok();
     if let Some(record) = history.iter().rfind(|record| record.status == ReleaseStatus::Deployed) {
         state.deployed = expected_data(record);
-        // A new value would be an upgrade, which ends the rollback.
-        state.frozen = record.set_aside.is_some();
+        // The objects of a frozen rollback would not get a new value.
+        state.frozen = record.set_aside.is_some() && intent.input.restored().is_none();
     } else if let Some(suspended) = suspended {
         let mask = suspended.identity.render.and_then(|it| serde_json::from_value(it.lookup_mask).ok());
         (state.lookup_mask, state.frozen) = (mask.unwrap_or_default(), true);
@@ -57,18 +58,15 @@ pub(super) async fn load(
     }
     env.instance.redactor.add_texts(state.values.secrets());
     // An interrupted adoption has stored values too. A rotation would block it, and follows it instead.
-    if !state.values.is_empty() && Record::awaiting_adoption(history).is_none() {
+    let has_values = !state.values.is_empty() || (state.import_from.is_empty() && !state.deployed.is_empty());
+    if has_values && Record::awaiting_adoption(history).is_none() {
         let requests = intent.input.requests.rotations.clone();
+        for item in identity.rotations.difference(&requests) {
+            Box::pin(withdraw_rotation(env, history, item, &mut state.values)).await?;
+        }
         for item in requests.difference(&identity.rotations) {
             let (secret, key) = rendering::rotation_target(item);
-            if !state.values.rotate(secret, key) {
-                let text = format!(
-                    "{ROTATE_SECRETS}: '{item}' names no generated value; check the name, or delete the Secret if the \
-                     templates keep it with lookup"
-                );
-                tracing::warn!(application = %env.id, "{text}");
-                env.progress(text);
-            }
+            state.rotations.push((secret.to_owned(), key.map(str::to_owned)));
         }
         identity.rotations = requests;
     } else if state.values.is_empty() && state.import_from.is_empty() {
@@ -76,6 +74,28 @@ pub(super) async fn load(
         identity.rotations.clone_from(&intent.input.requests.rotations);
     }
     Ok(state)
+}
+
+/// Undoes a rotation that is no longer requested, if only failed revisions have it and none has written the Secret.
+async fn withdraw_rotation(
+    env: &Environment,
+    history: &[Record],
+    item: &str,
+    values: &mut GeneratedValues,
+) -> Result<(), Failure> {
+    let (secret, key) = rendering::rotation_target(item);
+    let Some(deployed) = super::stored::deployed(history) else { return Ok(()) };
+    let identity = deployed.identity().filter(|it| !it.rotations.contains(item));
+    let earlier = identity.and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok());
+    let recorded = Record::manifests_of(std::slice::from_ref(deployed))
+        .into_iter()
+        .find(|it| it.target.gvk.is_core("Secret") && it.target.name == secret);
+    let (Some(earlier), Some(recorded)) = (earlier, recorded) else { return Ok(()) };
+    let live = env.cluster.get(&recorded.target).await.map_err(cluster_failure)?;
+    if live.is_some_and(|it| rendering::overwritten_keys(&recorded.object, &it).is_empty()) {
+        values.undo_rotation(secret, key, &earlier);
+    }
+    Ok(())
 }
 
 /// The `SECRET/KEY` entries of a revision whose values were rotated since.
@@ -153,6 +173,7 @@ pub(super) async fn render_without_loss(
 
 async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState) -> Result<Manifests, Failure> {
     let manifests = Box::pin(renderer.manifests(&state)).await?;
+    warn_of_unknown_rotations(&renderer.release.env, &state, &manifests);
     let (mut lost, secrets) = lost_values(renderer, &state, &manifests).await?;
     if lost.is_empty() {
         return Ok(manifests);
@@ -168,6 +189,18 @@ async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState)
         }
     }
     Err(rendering::values_lost(&lost, keeps))
+}
+
+fn warn_of_unknown_rotations(env: &Environment, state: &ReleaseState, manifests: &Manifests) {
+    for (secret, key) in &state.rotations {
+        let mut rotated = manifests.generated.rotated_since(&state.values).filter_map(|it| it.split_once('/'));
+        if !rotated.any(|found| found.0 == secret && key.as_ref().is_none_or(|key| found.1 == key)) {
+            let item = key.as_ref().map_or_else(|| secret.clone(), |key| format!("{secret}/{key}"));
+            let text = format!("{ROTATE_SECRETS}: '{item}' names no generated value; check the name");
+            tracing::warn!(application = %env.id, "{text}");
+            env.progress(text);
+        }
+    }
 }
 
 /// Fails if an installation would give new generated values to PVCs that exist already.

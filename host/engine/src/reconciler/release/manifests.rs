@@ -172,7 +172,16 @@ impl ReleaseRenderer<'_> {
             self.action == ReleaseAction::Install && self.release.env.purpose() != Some(Purpose::SurveyUpgrade);
         let revision = self.history.last().map_or(1, |record| record.revision.saturating_add(1));
         let version = self.package.package.manifest.version.to_string();
-        RenderContext::new(revision, is_install, self.release.env.instance.now().0, &version, settings)
+        let next = RenderContext::new(revision, is_install, self.release.env.instance.now().0, &version, settings);
+        // Otherwise a restart would replace the Jobs and Pods that have the revision or the time in them.
+        let interrupted = self.history.last().filter(|it| it.is_interrupted() && it.rollback_of.is_none());
+        match interrupted
+            .and_then(|it| it.identity()?.render)
+            .filter(|it| it.inputs == next.inputs && it.is_install == is_install)
+        {
+            Some(earlier) => RenderContext::new(earlier.revision, is_install, earlier.now_unix_ms, &version, settings),
+            None => next,
+        }
     }
 
     fn deployed_context(&self, state: &ReleaseState) -> Option<(&Record, RenderContext)> {

@@ -14,6 +14,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
+use barbless_domain::release::revisions::ComparedRender;
 use barbless_domain::release::scope::{self, GuardedWrite};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::uninstall_work::UninstallWork;
@@ -28,7 +29,7 @@ use super::stored::{self, StoredRelease};
 use super::{Release, adoption, generated, lasting, rename};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal, permissions, propose};
-use crate::reconciler::package::{ChartValues, LoadedPackage, load};
+use crate::reconciler::package::{ChartValues, LoadedPackage, hold, load};
 
 /// A plan and what it starts from.
 #[derive(Debug)]
@@ -50,6 +51,8 @@ pub struct Planned {
     /// What every revision of the release is rendered with, except `chart_values`.
     pub(crate) identity: ReleaseIdentity,
     pub(super) chart_values: ChartValues,
+    /// The values that it was rendered with. Hooks may have set others since.
+    pub(super) computed: Option<barbless_domain::values::Computed>,
     /// The objects that the plan drops because the package looks incomplete.
     pub(super) without_template: Vec<ObjectRef>,
     /// When a generated certificate is due for renewal.
@@ -82,6 +85,11 @@ impl Planned {
     /// Whether the plan equals the deployed revision.
     pub(crate) fn is_deployed(&self) -> bool {
         self.released.as_ref().is_some_and(|last| last.deployed && last.digest == self.plan.digest)
+    }
+
+    /// Whether its apply would only bring back missing objects.
+    pub(super) fn is_repair(&self) -> bool {
+        self.is_deployed() && !self.missing.is_empty() && self.restoring_rules.is_empty()
     }
 
     /// Whether a rollback replaced exactly these objects, so that they are not applied.
@@ -206,6 +214,7 @@ pub(crate) async fn planned(
         is_upgrade_requested,
     };
     let options = renderer.plan_options();
+    let computed = release.packages.computed();
     let mut made = match &adoption {
         // Its own check reports Secrets that would change.
         Some(adoption) => {
@@ -225,7 +234,9 @@ pub(crate) async fn planned(
     let source = source_of(release, &package);
     let result =
         RenderResult { generated_values: json!(made.generated), context: made.context, changes: &made.changes };
-    let identity = revision::rendered_identity(identity, lineage, &source, result, intent);
+    let mut identity = revision::rendered_identity(identity, lineage, &source, result, intent);
+    let continued = stored::deployed(&history).filter(|_| !is_upgrade_requested).and_then(|it| it.identity()?.change);
+    identity.change = Some(revision::recorded_change(intent, &package.package.digest, continued));
     revision::mark_objects(&env.id, &identity, &mut made.objects);
     let chart_values = release.packages.chart_values(&package.package);
 
@@ -279,7 +290,10 @@ pub(crate) async fn planned(
         }
         _ => Vec::new(),
     };
-    let stored = Vec::from_iter(history.iter().map(Record::stored));
+    let is_frozen = intent.input.restored().is_none() && hold::held(intent, &history).is_some();
+    let render =
+        ComparedRender { identity: &identity, digest: &plan.digest, unlabelled: &unlabelled, maintenance, is_frozen };
+    let stored = Vec::from_iter(history.iter().map(|it| render.compared(it.stored(), || it.identity())));
     let mut released = revisions::released(&stored, &plan, &unlabelled, maintenance);
     if is_rename {
         released = released.map(release::rename::compared);
@@ -294,9 +308,11 @@ pub(crate) async fn planned(
     let without_template =
         last.map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
     let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
-    let pruned_revisions = history::pruned(&recorded, intent.input.release().kept_revisions, None);
+    let pruned_revisions =
+        history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
     Ok(Planned {
         without_template: without_template.into_iter().flatten().cloned().collect(),
+        computed,
         chart_values,
         restoring_rules: revisions::restoring_rules(&stored, &plan, maintenance),
         released,

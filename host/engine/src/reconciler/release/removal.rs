@@ -148,9 +148,16 @@ pub(crate) async fn uninstall(
     release.cache().lasting = None;
     release.packages.data().transition = Transition::default();
     release.cache().remaining = if is_deferred { admitted.plan().prune.clone() } else { Vec::new() };
-    let remover = cluster.with_verified_hooks(verified);
+    let (attempt, forwarded) = super::attempt::begin(&release.env, intent, intent.uninstall_work(), deadline);
+    let mut remover = cluster.with_verified_hooks(verified);
+    // Skipping the hooks is the way out of a deletion that hangs, so it waits for none either.
+    if let Some(attempt) = (!skip_hooks).then_some(attempt) {
+        remover = remover.with_attempt(attempt);
+    }
     let result =
         Box::pin(executor::remove(&remover, &admitted, (&mut record, &release.env.services.owner), options)).await;
+    drop(remover);
+    forwarded.await;
     reported.await;
     result.map_err(deploy_failure)?;
     // The garbage collector would do this too, but later.

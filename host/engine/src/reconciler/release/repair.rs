@@ -1,14 +1,14 @@
-//! Checks and repairs the deployed revision while a change waits for a hook. The active package and settings are those of the
-//! change, so the objects come from the release record. It makes no revision and runs no hook.
+//! Checks and repairs the deployed revision from its release record. It makes no revision and runs no hook.
+//!
+//! That is how a plain chart gets its missing objects back, and any release while a change waits or fails: the active package
+//! and settings are then those of the change.
 
-use std::collections::BTreeSet;
-
+use barbless_cluster::Record;
 use barbless_domain::application::Intent;
 use barbless_domain::drift::{Correction, DriftReport, ObjectEdit};
 use barbless_domain::event::Answer;
-use barbless_domain::gate::{DataAtRisk, DeletionRule};
+use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::reason::Code;
 
 use super::{Release, drift, executor, lasting, rollback, stored};
 use crate::reconciler::environment::cluster_failure;
@@ -18,7 +18,9 @@ use crate::reconciler::{health, records};
 /// The revision to repair.
 struct DeployedRevision {
     proposal: Proposal,
-    missing: BTreeSet<ObjectRef>,
+    missing: Vec<ObjectRef>,
+    /// Whether a failed revision has other objects, so that a difference need not be an edit.
+    is_being_replaced: bool,
 }
 
 /// `None` if nothing is deployed, or a failed revision may have replaced some of its objects.
@@ -28,14 +30,19 @@ async fn deployed_revision(release: &Release, intent: &Intent) -> Result<Option<
     let Some(deployed) = stored::deployed(&history).filter(|it| it.is_authentic() && !it.written_by_helm) else {
         return Ok(None);
     };
-    if history.iter().any(|it| it.revision > deployed.revision && it.digest != deployed.digest) {
+    let attempts = history.iter().filter(|it| it.revision > deployed.revision && it.digest != deployed.digest);
+    let journals = Vec::from_iter(attempts.map(Record::hook_journal));
+    let mut items = deployed.inventory();
+    items.retain(|item| journals.iter().all(|it| it.allows_repair(&item.target)));
+    if items.is_empty() {
         return Ok(None);
     }
     health::watch(&release.health, intent, &deployed.digest, &deployed.objects);
-    let missing = env.cluster.missing_items(&env.id, &lasting(deployed.inventory())).await.map_err(cluster_failure)?;
-    let missing = missing.into_iter().filter(|it| !is_written_by_hook(release, it)).collect();
+    let missing = env.cluster.missing_items(&env.id, &lasting(items)).await.map_err(cluster_failure)?;
+    let missing =
+        missing.into_iter().filter(|it| !(intent.is_change_waiting && is_written_by_hook(release, it))).collect();
     let proposal = Box::pin(rollback::proposal_of(release, intent, &history, deployed.revision)).await?;
-    Ok(Some(DeployedRevision { proposal, missing }))
+    Ok(Some(DeployedRevision { proposal, missing, is_being_replaced: !journals.is_empty() }))
 }
 
 /// A hook may prepare the change by deleting or scaling down an object, and wait for the result.
@@ -45,10 +52,10 @@ fn is_written_by_hook(release: &Release, target: &ObjectRef) -> bool {
 
 /// Compares the cluster with the deployed revision. It writes nothing.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Answer> {
-    let mut report = DriftReport { missing: 0, edits: Vec::new() };
+    let mut report = DriftReport { missing: 0, is_repairable: true, edits: Vec::new() };
     let Some(deployed) = deployed_revision(release, intent).await? else { return Ok(report) };
     report.missing = u32::try_from(deployed.missing.len()).unwrap_or(u32::MAX);
-    if intent.input.detects_drift() {
+    if intent.input.detects_drift() && !deployed.is_being_replaced {
         report.edits = drift::edits(release, intent, &deployed.proposal.plan).await?;
         report.edits.retain(|it| !is_written_by_hook(release, &it.target));
     }
@@ -59,8 +66,8 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
 pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectEdit]) -> Result<Correction, Answer> {
     let env = &release.env;
     let mut corrected = Vec::new();
-    let Some(DeployedRevision { proposal, missing }) = deployed_revision(release, intent).await? else {
-        return Ok(Correction::Applied(corrected));
+    let Some(DeployedRevision { proposal, missing, .. }) = deployed_revision(release, intent).await? else {
+        return Ok(Correction::RenderChanged);
     };
     let data = if missing.is_empty() {
         // The executor skips an edit whose correction would scale PVCs away.
@@ -69,11 +76,8 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
         Box::pin(gate::data_at_risk(env, intent, &proposal.plan, &[], DataAtRisk::default())).await?
     };
     let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
-    // In the order of the plan, which has a Namespace or a CRD before the objects that need it.
-    for target in admitted.plan().objects.iter().map(|it| &it.target).filter(|it| missing.contains(*it)) {
-        if Box::pin(executor::recreate(&env.cluster, &admitted, target)).await.map_err(cluster_failure)? {
-            env.warn(Code::DriftCorrected.failure(format!("{target} was missing, and is recreated"))).await;
-        }
+    if !Box::pin(recreate(release, &admitted, &missing)).await? && !intent.is_change_waiting {
+        return Ok(Correction::RenderChanged);
     }
     let rules = intent.drift_rules(admitted.plan())?;
     for edit in edits {
@@ -82,4 +86,25 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
         }
     }
     Ok(Correction::Applied(corrected))
+}
+
+/// Whether missing objects are only recreated. Deckhouse's packages expect an upgrade, with their hooks.
+pub(super) fn needs_no_revision(release: &Release) -> bool {
+    release.packages.current().is_ok_and(|it| it.package.source.is_bare_chart()) && !release.env.id.is_module()
+}
+
+/// Creates the missing objects. False if another object has the name of one, which only an apply can judge.
+pub(super) async fn recreate(
+    release: &Release,
+    admitted: &AdmittedPlan,
+    missing: &[ObjectRef],
+) -> Result<bool, Answer> {
+    let env = &release.env;
+    // In the order of the plan, which has a Namespace or a CRD before the objects that need it.
+    for target in admitted.plan().objects.iter().map(|it| &it.target).filter(|it| missing.contains(it)) {
+        if Box::pin(executor::recreate(&env.cluster, admitted, target)).await.map_err(cluster_failure)? {
+            env.warn(barbless_domain::drift::recreated(target)).await;
+        }
+    }
+    Ok(env.cluster.missing(&env.id, missing).await.map_err(cluster_failure)?.is_empty())
 }

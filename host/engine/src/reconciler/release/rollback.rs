@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::application::hold::{self, RevisionInputs};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::event::{Answer, Failure};
@@ -12,7 +13,8 @@ use barbless_domain::release::revision::{RestoredRevision, restored_identity, re
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{
-    PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history, rendering, scope,
+    Hold, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history, rendering,
+    scope,
 };
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
@@ -23,6 +25,7 @@ use super::planning::Planned;
 use super::{Release, generated, revision_hooks, stored};
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::{self, PlanOrigin, Proposal, approvals, policy, propose};
+use crate::reconciler::package::hold::restored;
 use crate::reconciler::records;
 
 pub(crate) mod preview;
@@ -56,13 +59,32 @@ pub(crate) async fn roll_back(release: &Release, intent: &Intent, revision: u32,
             }
             Box::pin(apply_rollback(release, intent, &history, revision, token)).await.unwrap_or_else(|it| it)
         }
-        Ok(false) => done(history.last().is_some_and(|it| it.set_aside.is_some())),
+        Ok(false) => Box::pin(done(release, intent, &history)).await,
         Err(failure) => Answer::Refused(failure),
     }
 }
 
-fn done(holds: bool) -> Answer {
-    if holds { Answer::RollbackHolds } else { Answer::Done }
+/// The answer for a history that ends with the rollback.
+async fn done(release: &Release, intent: &Intent, history: &[Record]) -> Answer {
+    if history.last().is_none_or(|it| it.set_aside.is_none()) {
+        return Answer::Done;
+    }
+    restored(&release.env, intent, history).await.unwrap_or(Answer::RollbackHolds)
+}
+
+/// What a rollback to `target` holds against. Without a request, it applies a frozen rollback again.
+fn hold_of(intent: &Intent, history: &[Record], target: &Record) -> Option<Hold> {
+    fn inputs(record: &Record) -> RevisionInputs<'_> {
+        RevisionInputs {
+            stored: record.stored(),
+            inputs: record.identity().and_then(|it| it.change).map(|it| it.inputs),
+        }
+    }
+    if intent.input.rollback_to().is_none() {
+        return target.identity()?.hold.or_else(|| Some(Hold { spec: intent.input.spec_digest(), is_frozen: true }));
+    }
+    let from = history.iter().rfind(|it| it.rollback_of != Some(target.revision))?;
+    hold::of_rollback(intent, &inputs(from), &inputs(target))
 }
 
 /// Makes the checks of [`roll_back`] before the `beforeApply` hooks.
@@ -108,7 +130,13 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
     match revisions::check_rollback(&stored, revision, &rotated)? {
         RollbackVerdict::Proceed => Ok(true),
         // No earlier process can have carried out the request of a command.
-        RollbackVerdict::AlreadyDone => Ok(intent.mode == ReconcileMode::Once),
+        RollbackVerdict::AlreadyDone if intent.mode == ReconcileMode::Once => Ok(true),
+        // An earlier rollback to the same revision does not hold against a newer spec or upgrade.
+        RollbackVerdict::AlreadyDone => {
+            let last = history.last().and_then(Record::identity).filter(|it| it.change.is_some() || it.hold.is_some());
+            let has_to_hold = target.is_some_and(|it| hold_of(intent, history, it).is_some());
+            Ok(has_to_hold && last.is_some_and(|it| !hold::is_in_force(&it, intent)))
+        }
         RollbackVerdict::NotAuthentic => Err(records::not_authentic(&release.env, &format!("v{revision}"))),
     }
 }
@@ -270,14 +298,17 @@ async fn apply_rollback(
         &restoring_rules,
         last.status == ReleaseStatus::Deployed && last.digest == plan.digest,
     )?;
+    let hold = hold_of(intent, history, target);
+    let holds = hold.is_some();
     let restored = RestoredRevision {
+        hold,
         identity: target.identity(),
         settings: &target.settings,
         chart_values: target.chart_values(),
         requested: proposal.origin.requested.clone(),
     };
     let mut identity = inherited_identity(history).map(|it| restored_identity(it, restored, intent));
-    if let Some(identity) = identity.as_mut().filter(|_| restores_inputs(intent)) {
+    if let Some(identity) = identity.as_mut().filter(|it| restores_inputs(intent) || it.change.is_some()) {
         generated::restore_pod_annotations(identity, target);
     }
     // The record of a rollback has the hooks' values of its own time.
@@ -291,8 +322,8 @@ async fn apply_rollback(
         settings: &target.settings,
         notes: &target.notes,
         rollback_of: Some(revision),
-        set_aside: revisions::set_aside(&last.stored(), &target.stored(), intent.input.version())
-            .filter(|_| !restores_inputs(intent)),
+        work: format!("rollback {revision}"),
+        set_aside: holds.then(|| last.set_aside.as_deref().unwrap_or(&last.digest)),
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.
         patches: &patches,
@@ -301,7 +332,10 @@ async fn apply_rollback(
         identity,
         rules,
     };
-    let holds = content.set_aside.is_some();
+
     deploy(release, intent, &admitted, content, token).await?;
-    Ok(done(holds))
+    if !holds {
+        return Ok(Answer::Done);
+    }
+    Ok(Box::pin(done(release, intent, &records::history(&release.env, intent).await?)).await)
 }

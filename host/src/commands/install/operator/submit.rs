@@ -1,12 +1,13 @@
 //! Writes the approvals and the Application, so that a refused Application leaves neither.
 
 use barbless_cluster::{Cluster, crd, harmless};
+use barbless_domain::application::CommandRequest;
 use barbless_domain::attachment;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope;
-use barbless_domain::request::{CONFIRMED_PLAN, RETRY};
+use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, RETRY};
 use barbless_engine::report::Report;
 use serde_json::Value;
 
@@ -41,6 +42,12 @@ pub(super) async fn write(
                 draft.annotate(CONFIRMED_PLAN, annotation);
             }
         }
+        let command = CommandRequest {
+            force_conflicts: request.args.force_conflicts,
+            take_over: request.args.take_ownership,
+            ..CommandRequest::new(parse(&stored)?.generation(), jiff::Timestamp::now())
+        };
+        draft.annotate(COMMAND, command.to_annotation());
         approvals.create(session, &mut created).await?;
         send(session, &session.cluster, release, &draft).await
     };

@@ -47,11 +47,16 @@ pub(in crate::reconciler::control) async fn predict(
     parts: &Parts,
     app: &App,
     request: &RollbackRequest<'_>,
+    forces_conflicts: bool,
 ) -> Result<RollbackPrediction, Failure> {
     let RollbackRequest { history, target, .. } = *request;
     let mut intent = app.intent();
     // A request that is in the Application now is replaced by this one.
-    intent.input = Arc::new(ApplicationInput::clone(&intent.input).for_preview());
+    let mut input = intent.input.requested().clone().for_preview();
+    input.requests.rollback_to = Some(target.revision);
+    input.requests.undo = None;
+    input.requests.forces_conflicts = forces_conflicts;
+    intent.input = Arc::new(input);
     let preview = Box::pin(preview::foresee(&parts.release, &intent, history, target.revision)).await;
     let preview = preview.map_err(|answer| into_failure(&answer))?;
     let hooks = Box::pin(hooks_only::of_rollback(&parts.env, app, target, history.last())).await?;

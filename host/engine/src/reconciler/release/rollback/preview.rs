@@ -61,7 +61,8 @@ pub(crate) async fn foresee(
     let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false)).await.map_err(cluster_failure)?;
     writes.extend(live_secret_changes(&foreseen));
     let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
-    let pruned = history::pruned(&recorded, intent.input.release().kept_revisions, Some(revision));
+    let protected = intent.input.observed.healthy_revision.into_iter().chain([revision]);
+    let pruned = history::pruned(&recorded, intent.input.release().kept_revisions, protected);
     writes.extend(pruned.into_iter().map(|revision| GuardedWrite::PruneRevision { revision }));
     Ok(RollbackPreview { plan, is_needed, foreseen, writes, pending_deletion })
 }

@@ -1,0 +1,83 @@
+//! Connects a revision with the earlier attempts of its change, through the [`HookJournal`] in their records.
+
+use std::sync::Arc;
+
+use barbless_domain::application::AttemptProgress;
+use barbless_domain::queue::Time;
+use barbless_domain::release::hook_journal::{HookJournal, JournalEntry};
+use barbless_domain::release::{Plan, ReleaseStatus};
+use serde_json::json;
+use tokio::sync::watch;
+
+use super::{HookPhase, Record, RecordedHook, chart_files};
+use crate::Cluster;
+
+/// A file of the chart, so that the signature covers it.
+const FILE: &str = "barbless-hooks.json";
+
+/// Internal. One attempt at a change.
+#[derive(Debug)]
+pub struct ChangeAttempt {
+    /// See [`JournalEntry::work`].
+    pub work: String,
+    /// The ID of its change. Empty for a module.
+    pub change: String,
+    /// Whether nobody has asked for it, so that it never gives up on a running hook.
+    pub is_follow_up: bool,
+    /// When it times out.
+    pub deadline: Time,
+    /// A revision that it must not prune.
+    pub protected_revision: Option<u32>,
+    /// Gets its revision, and what it waits for.
+    pub progress: watch::Sender<AttemptProgress>,
+}
+
+impl Cluster {
+    /// Internal. The same connection, on which Helm hooks that are running or have succeeded do not start again.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_attempt(&self, attempt: ChangeAttempt) -> Self {
+        Self { attempt: Some(Arc::new(attempt)), ..self.clone() }
+    }
+}
+
+impl Record {
+    /// Internal. The Helm hooks that this revision and the attempts before it have started.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn hook_journal(&self) -> HookJournal {
+        chart_files::read(&self.document, FILE).unwrap_or_default()
+    }
+
+    pub(crate) fn set_hook_journal(&mut self, journal: &HookJournal) {
+        chart_files::write(&mut self.document, FILE, (!journal.runs.is_empty()).then(|| json!(journal)).as_ref());
+    }
+
+    /// The journal with which an attempt at `plan` continues from this revision.
+    pub(crate) fn journal_for(&self, attempt: &ChangeAttempt, plan: &Plan) -> HookJournal {
+        if !self.is_authentic() || self.written_by_helm {
+            return HookJournal::default();
+        }
+        let journal =
+            chart_files::read(&self.document, FILE).unwrap_or_else(|| self.journal_of_last_runs(attempt, plan));
+        journal.continued(&attempt.work, attempt.deadline)
+    }
+
+    /// The journal of a revision that 0.1.3 or an earlier version has not finished.
+    fn journal_of_last_runs(&self, attempt: &ChangeAttempt, plan: &Plan) -> HookJournal {
+        if !self.status.is_pending() && self.status != ReleaseStatus::Failed {
+            return HookJournal::default();
+        }
+        let work = if self.digest == plan.digest { attempt.work.as_str() } else { "" };
+        let entry = |RecordedHook { hook, last_run, .. }: &RecordedHook| {
+            let run = last_run.filter(|it| hook.runs_once() && it.phase != HookPhase::Failed)?;
+            let (event, _) = plan.running_hooks().find(|(_, it)| it.target == hook.target)?;
+            Some(JournalEntry {
+                has_succeeded: run.phase == HookPhase::Succeeded,
+                started_unix_s: Some(run.started_at?.as_second()),
+                ..JournalEntry::new(work, event, hook, attempt.deadline)
+            })
+        };
+        HookJournal { runs: self.hooks.iter().filter_map(entry).collect() }
+    }
+}

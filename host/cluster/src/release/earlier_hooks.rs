@@ -1,0 +1,178 @@
+//! Waits for the Helm hooks that an earlier attempt has left running, and skips those that have succeeded.
+
+use std::time::Duration;
+
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::operation::Propagation;
+use barbless_domain::queue::Time;
+use barbless_domain::release::hook_journal::JournalEntry;
+use barbless_domain::release::{DeletePolicy, HelmHook, HookEvent};
+use jiff::Timestamp;
+use serde_json::Value;
+use tokio::time::Instant;
+
+use super::deploy::Moment;
+use super::pods::troubles;
+use super::waiter::{Verdict, outcome};
+use super::{Ended, Progress, ReleaseError, Run, foreign_owner};
+use crate::ChangeAttempt;
+use crate::request::metadata;
+
+const POLL_FIRST: Duration = Duration::from_millis(250);
+const POLL_MAX: Duration = Duration::from_secs(4);
+/// How long a Job may be without any Pod, as when its ServiceAccount is missing or a quota is used up.
+const WITHOUT_PODS_MAX: Duration = Duration::from_secs(10);
+
+/// What the object of an unfinished run shows.
+enum RunState {
+    Running,
+    Succeeded,
+    Failed { uid: String, why: String },
+    CannotStart { uid: String },
+    Gone,
+}
+
+fn now() -> Time {
+    Time(Timestamp::now().as_millisecond().unsigned_abs())
+}
+
+impl Run<'_> {
+    /// Waits for the end of a run. Only a newer change goes on without it, at the deadline of the run.
+    pub(super) async fn await_earlier_hook(
+        &self,
+        attempt: &ChangeAttempt,
+        run: &JournalEntry,
+    ) -> Result<(), ReleaseError> {
+        let target = &run.target;
+        let is_own = run.work == attempt.work;
+        let begun = Instant::now();
+        let has_to_end = is_own || attempt.is_follow_up || (!run.change.is_empty() && run.change == attempt.change);
+        let deadline = if has_to_end { attempt.deadline } else { run.deadline };
+        let until =
+            if has_to_end { self.until } else { begun + Duration::from_millis(run.deadline.0.saturating_sub(now().0)) };
+
+        let mut state = self.state_of(run, Duration::ZERO).await?;
+        let was_running = matches!(state, RunState::Running);
+        if was_running && begun < until {
+            let whose = if is_own { "attempt" } else { "change" };
+            self.tell(Progress::Waiting { target: target.clone(), why: format!("an earlier {whose} has started it") });
+            attempt.progress.send_modify(|it| it.earlier_hook = (!is_own).then(|| (target.clone(), deadline)));
+            if is_own {
+                self.chronicle.journal().set_overtaken(target, false);
+            }
+        }
+        while matches!(state, RunState::Running) && Instant::now() < until {
+            tokio::time::sleep_until(until.min(Instant::now() + begun.elapsed().clamp(POLL_FIRST, POLL_MAX))).await;
+            state = self.state_of(run, begun.elapsed()).await?;
+        }
+        attempt.progress.send_modify(|it| it.earlier_hook = None);
+
+        match state {
+            RunState::Running if has_to_end => {
+                return Err(self.timed_out(vec![(target.clone(), "it has not finished".to_owned())]));
+            }
+            RunState::Running => {
+                self.chronicle.journal().set_overtaken(target, true);
+                return Ok(());
+            }
+            RunState::Succeeded if is_own && (was_running || !run.is_overtaken) => {
+                self.chronicle.journal().succeed(target);
+            }
+            RunState::Failed { uid, mut why } if is_own && was_running => {
+                if let Some((_, hook)) = self.plan.running_hooks().find(|(_, it)| it.target == *target) {
+                    why += &self.output_of(&hook.object, target, &uid).await;
+                }
+                return Err(ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why });
+            }
+            // It must not start later, beside the hook that replaces it.
+            RunState::CannotStart { uid } => {
+                self.tell(Progress::Deleting { target: target.clone() });
+                self.delete_applied(target, Some(uid), Propagation::Background).await?;
+            }
+            RunState::Succeeded | RunState::Failed { .. } | RunState::Gone => {}
+        }
+        self.chronicle.journal().forget(target);
+        Ok(())
+    }
+
+    async fn state_of(&self, run: &JournalEntry, waited: Duration) -> Result<RunState, ReleaseError> {
+        let is_of_run = |live: &Value| {
+            let created = metadata(live, "creationTimestamp").and_then(|it| it.parse::<Timestamp>().ok());
+            foreign_owner(self.application(), &run.target, live, false).is_none()
+                && matches!(run.target.gvk.kind.as_str(), "Job" | "Pod")
+                && created.map(Timestamp::as_second) >= run.started_unix_s
+        };
+        let Some(live) = self.cluster.get(&run.target).await?.filter(is_of_run) else { return Ok(RunState::Gone) };
+        let uid = metadata(&live, "uid").unwrap_or_default().to_owned();
+        Ok(match outcome(&live) {
+            Verdict::Done => RunState::Succeeded,
+            Verdict::Failed(why) => RunState::Failed { uid, why },
+            // Pods that cannot be read may be at work.
+            _ if self
+                .pods_of(&run.target, &uid)
+                .await
+                .is_ok_and(|pods| cannot_start(&run.target, &live, &pods, waited)) =>
+            {
+                RunState::CannotStart { uid }
+            }
+            _ => RunState::Running,
+        })
+    }
+
+    pub(super) fn add_to_journal(&self, attempt: &ChangeAttempt, event: HookEvent, hook: &HelmHook) {
+        let deadline = now().after(self.until.saturating_duration_since(Instant::now()));
+        let mut journal = self.chronicle.journal();
+        journal.forget(&hook.target);
+        journal.runs.push(JournalEntry {
+            change: attempt.change.clone(),
+            ..JournalEntry::new(&attempt.work, event, hook, deadline)
+        });
+    }
+
+    /// The object with which a hook of the plan has succeeded in an earlier attempt.
+    pub(super) fn earlier_success(&self, event: HookEvent, index: usize) -> Option<ObjectRef> {
+        self.chronicle.journal().success_of(event, self.plan.hooks.get(&event)?, index).map(|it| it.target.clone())
+    }
+
+    /// Whether a later hook of the same event has succeeded in an earlier attempt.
+    pub(super) fn precedes_earlier_success(&self, event: HookEvent, hook: &HelmHook) -> bool {
+        let mut later = self.plan.hooks.get(&event).into_iter().flatten().enumerate().skip_while(|(_, it)| *it != hook);
+        later.any(|(index, _)| self.earlier_success(event, index).is_some())
+    }
+
+    /// The plan applies the delete policy only to the name that the hook has now.
+    pub(super) async fn skip_hook(&self, hook: &HelmHook, earlier: ObjectRef) -> Result<Ended, ReleaseError> {
+        if earlier != hook.target && hook.is_deleted_by(DeletePolicy::HookSucceeded) {
+            self.delete_applied(&earlier, None, Propagation::Background).await?;
+        }
+        Ok(Ended::left("it has succeeded in an earlier attempt with the same inputs"))
+    }
+
+    /// Deletes an object that has succeeded, once the record says that it has.
+    pub(super) async fn delete_finished(
+        &self,
+        target: &ObjectRef,
+        uid: Option<String>,
+        propagation: Propagation,
+    ) -> Result<Ended, ReleaseError> {
+        self.chronicle.write(Moment::JournalChanged).await;
+        if self.options.cancel.is_cancelled() {
+            return Err(ReleaseError::Cancelled);
+        }
+        self.delete_applied(target, uid, propagation).await
+    }
+}
+
+/// Whether no container of an unfinished hook runs, and none is about to.
+fn cannot_start(target: &ObjectRef, hook: &Value, pods: &[Value], waited: Duration) -> bool {
+    if pods.is_empty() {
+        let has_had_pods = ["active", "succeeded", "failed"].iter().any(|it| hook["status"][it].as_u64() > Some(0));
+        return !has_had_pods && waited >= WITHOUT_PODS_MAX;
+    }
+    let runs_container = |pod: &Value| {
+        let statuses =
+            ["initContainerStatuses", "containerStatuses"].iter().filter_map(|it| pod["status"][it].as_array());
+        statuses.flatten().any(|it| it["state"]["running"].is_object())
+    };
+    pods.iter().all(|pod| !runs_container(pod) && !troubles(target, pod).is_empty())
+}

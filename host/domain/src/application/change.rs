@@ -1,0 +1,240 @@
+//! The life of a change: what starts one, which one-off requests belong to it, and how it ends.
+//!
+//! Only the Application, its sources and its update policy start a change. Values of hooks, the platform and repairs never do.
+//! See docs/internals/decisions/0033.
+
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use barbless_api::crd::{ApplicationStatus, ChangeKind, ChangeOrigin, ChangePhase, ChangeStatus};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::requests::{rollback_id, upgrade_id};
+use super::status::whole_seconds;
+use super::{ApplicationInput, CommandRequest};
+use crate::identity::ObjectRef;
+use crate::queue::Time;
+use crate::request::{FORCE_CONFLICTS, TAKE_OVER};
+
+/// The least time that an interrupted attempt gets, so that it can see what has finished while no operator ran.
+const RESUMED_MIN: Duration = Duration::from_secs(30);
+
+/// The last two changes of an application.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ChangeLog {
+    pub(crate) current: Option<Box<ChangeStatus>>,
+    pub(crate) previous: Option<Box<ChangeStatus>>,
+}
+
+/// What the running attempt of a change reports.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AttemptProgress {
+    /// The revision that it has begun.
+    pub revision: Option<u32>,
+    /// The Helm hook of an earlier change that it waits for, and the deadline of that change.
+    pub earlier_hook: Option<(ObjectRef, Time)>,
+}
+
+/// The one-off requests of an input, by their IDs.
+struct Requests {
+    /// All that the annotations have.
+    present: Vec<String>,
+    /// Those that no change has had yet, or that a new request has repeated.
+    new: Vec<String>,
+    /// Whether one of the new ones asks for a change, and not only for an option.
+    starts_change: bool,
+    command: Option<String>,
+}
+
+impl Requests {
+    fn of(input: &ApplicationInput, current: Option<&ChangeStatus>) -> Self {
+        let requests = &input.requests;
+        let is_known =
+            |id: &String| current.is_some_and(|it| it.requests.contains(id) || it.expired_requests.contains(id));
+        let command = requests.command.as_ref().filter(|it| !is_known(&it.request_id()));
+        // A copy of an Application has the command of the original, whose options say nothing about its annotations.
+        let of_command = match command {
+            Some(it) if it.generation > input.observed.generation => vec![it.request_id()],
+            _ => command.map(ids_of).unwrap_or_default(),
+        };
+        let upgrade = requests.upgrade.as_deref().map(upgrade_id);
+
+        let starters = [
+            requests.command.as_ref().map(CommandRequest::request_id),
+            upgrade.clone(),
+            input.rollback_to().map(rollback_id),
+        ];
+        let starters = Vec::from_iter(starters.into_iter().flatten());
+        let mut present = starters.clone();
+        present.extend(requests.forces_conflicts.then(|| FORCE_CONFLICTS.to_owned()));
+        // One that no command has set stays until a user removes it.
+        present.extend(
+            requests.take_over.then(|| TAKE_OVER.to_owned()).filter(|it| is_known(it) || of_command.contains(it)),
+        );
+
+        // The spec was edited again before any operator saw the command.
+        let is_outdated = command.is_some_and(|it| it.generation != input.observed.generation);
+        // Commands of 0.1.3 write no request of their own, but always say whether they force conflicts.
+        let repeats_force = upgrade.is_some_and(|it| !is_known(&it));
+        let is_new = |id: &&String| match of_command.contains(id) {
+            true => !is_outdated,
+            false => !is_known(id) || (repeats_force && *id == FORCE_CONFLICTS),
+        };
+        let new = Vec::from_iter(present.iter().filter(is_new).cloned());
+        Self {
+            starts_change: starters.iter().any(|it| new.contains(it)),
+            command: command.filter(|_| !is_outdated).map(|it| it.id.clone()),
+            present,
+            new,
+        }
+    }
+}
+
+fn ids_of(command: &CommandRequest) -> Vec<String> {
+    let CommandRequest { id: _, generation: _, rollback_to, force_conflicts, take_over } = command;
+    let options = [
+        rollback_to.map(rollback_id),
+        force_conflicts.then(|| FORCE_CONFLICTS.to_owned()),
+        take_over.then(|| TAKE_OVER.to_owned()),
+    ];
+    options.into_iter().flatten().chain([command.request_id()]).collect()
+}
+
+impl ChangeLog {
+    pub(super) fn of(status: &ApplicationStatus) -> Self {
+        Self { current: status.change.clone(), previous: status.previous_change.clone() }
+    }
+
+    /// Continues the current change or replaces it. Returns whether a new one has started.
+    pub(crate) fn follow(&mut self, input: &ApplicationInput, is_installed: bool, now: Time) -> bool {
+        let Requests { present, new, starts_change, command } = Requests::of(input, self.current.as_deref());
+        let spec_digest = short_digest(&input.spec_digest().into());
+        let is_readable = !input.settings().is_null();
+        let sources_digest =
+            is_readable.then(|| short_digest(&json!([input.observed.source_uids, input.inputs_digest()])));
+        let is_rollback = input.rollback_to().is_some_and(|it| new.contains(&rollback_id(it)));
+
+        let origin = match self.current.as_deref() {
+            current if input.observed.is_deleting => {
+                current.is_none_or(|it| it.kind != ChangeKind::Uninstall).then_some(ChangeOrigin::Spec)
+            }
+            _ if is_rollback && input.requests.rollback_to.is_none() => Some(ChangeOrigin::AutoRollback),
+            _ if starts_change => Some(ChangeOrigin::Request),
+            None => Some(ChangeOrigin::Spec),
+            Some(current) if current.spec_digest != spec_digest => Some(origin_of_spec(current, input)),
+            Some(current) if current.kind == ChangeKind::Rollback && !current.phase.is_result() => None,
+            Some(current) => {
+                let digests = current.sources_digest.as_ref().zip(sources_digest.as_ref());
+                digests.is_some_and(|(old, new)| old != new).then_some(ChangeOrigin::Source)
+            }
+        };
+        if let Some(origin) = origin {
+            let kind = match origin {
+                _ if input.observed.is_deleting => ChangeKind::Uninstall,
+                ChangeOrigin::AutoRollback => ChangeKind::Rollback,
+                _ if is_rollback => ChangeKind::Rollback,
+                _ if is_installed => ChangeKind::Upgrade,
+                _ => ChangeKind::Install,
+            };
+            self.end(ChangePhase::Superseded);
+            self.previous = self.current.take();
+            let previous = self.previous.as_ref().map(|it| &it.id);
+            // A process that ends before it has written the status leaves the next one with the same ID.
+            let owner = if input.observed.uid.is_empty() { json!(now) } else { json!(input.observed.uid) };
+            self.current = Some(Box::new(ChangeStatus {
+                id: short_digest(&json!([owner, previous, input.observed.generation, sources_digest, new])),
+                kind,
+                origin,
+                phase: ChangePhase::Progressing,
+                reason: None,
+                command: command.filter(|_| kind != ChangeKind::Uninstall),
+                generation: input.observed.generation,
+                start_time: format_time(now),
+                deadline: None,
+                failures: 0,
+                revision: None,
+                spec_digest,
+                sources_digest: None,
+                requests: Vec::new(),
+                expired_requests: Vec::new(),
+            }));
+        }
+        if let Some(current) = &mut self.current {
+            current.generation = input.observed.generation;
+            current.sources_digest = sources_digest.or(current.sources_digest.take());
+            (current.requests, current.expired_requests) =
+                present.into_iter().partition(|it| new.contains(it) || current.requests.contains(it));
+        }
+        origin.is_some()
+    }
+
+    /// The IDs of the annotations that must have no more effect, because their change was replaced.
+    pub(crate) fn expired(&self, input: &ApplicationInput) -> Vec<String> {
+        let Some(current) = self.current.as_ref().filter(|_| !input.observed.is_deleting) else { return Vec::new() };
+        let ids = [FORCE_CONFLICTS, TAKE_OVER]
+            .map(str::to_owned)
+            .into_iter()
+            .chain(input.requests.rollback_to.map(rollback_id));
+        ids.filter(|it| current.expired_requests.contains(it)).collect()
+    }
+
+    /// The input without those annotations, if it has any.
+    pub(crate) fn without_expired(&self, input: &ApplicationInput) -> Option<ApplicationInput> {
+        let expired = Some(self.expired(input)).filter(|it| !it.is_empty())?;
+        let is_expired = |id: &str| expired.iter().any(|it| it == id);
+        let mut input = input.clone();
+        input.requests.forces_conflicts &= !is_expired(FORCE_CONFLICTS);
+        input.requests.take_over &= !is_expired(TAKE_OVER);
+        input.requests.rollback_to.take_if(|it| is_expired(&rollback_id(*it)));
+        Some(input)
+    }
+
+    /// The current change, unless it has a result.
+    pub(crate) fn unfinished(&self) -> Option<&ChangeStatus> {
+        self.current.as_deref().filter(|it| !it.phase.is_result())
+    }
+
+    /// Edits the current change. One that has a result stays as it is.
+    pub(crate) fn update(&mut self, edit: impl FnOnce(&mut ChangeStatus)) {
+        if let Some(change) = self.current.as_deref_mut().filter(|it| !it.phase.is_result()) {
+            edit(change);
+        }
+    }
+
+    pub(crate) fn end(&mut self, result: ChangePhase) {
+        self.update(|change| {
+            change.phase = result;
+            change.deadline = None;
+            change.reason.take_if(|_| result == ChangePhase::Succeeded);
+        });
+    }
+
+    /// Sets the deadline of an attempt. If an interrupted one has left a deadline, returns the time until then.
+    pub(crate) fn begin_attempt(&mut self, timeout: Duration, now: Time) -> Option<Duration> {
+        let deadline = self.unfinished()?.deadline.as_ref().and_then(|it| it.parse::<Timestamp>().ok());
+        let left = deadline.map(|it| Duration::from_millis(it.as_millisecond().unsigned_abs().saturating_sub(now.0)));
+        let left = left.map(|it| it.max(RESUMED_MIN).min(timeout));
+        self.update(|change| change.deadline = Some(format_time(now.after(left.unwrap_or(timeout)))));
+        left
+    }
+}
+
+/// Why the version, settings or attachments differ from those of the current change.
+fn origin_of_spec(current: &ChangeStatus, input: &ApplicationInput) -> ChangeOrigin {
+    match current.generation == input.observed.generation {
+        true if input.is_version_rolled_back() => ChangeOrigin::AutoRollback,
+        true => ChangeOrigin::UpdatePolicy,
+        false => ChangeOrigin::Spec,
+    }
+}
+
+fn short_digest(value: &Value) -> String {
+    crate::values::digest(value).trim_start_matches("sha256:").chars().take(16).collect()
+}
+
+pub(crate) fn format_time(time: Time) -> String {
+    whole_seconds(Timestamp::from_millisecond(time.0.cast_signed()).unwrap_or_default())
+}

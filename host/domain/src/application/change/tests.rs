@@ -1,0 +1,90 @@
+use super::*;
+
+const NOW: Time = Time(1_000_000);
+
+fn input(generation: i64, word: &str) -> ApplicationInput {
+    let mut input = ApplicationInput::of_version("1.0.0", json!({"word": word}));
+    input.observed.uid = "uid".to_owned();
+    input.observed.generation = generation;
+    input
+}
+
+/// With the annotations of a command that ran at generation 2 and gave every option.
+fn commanded(id: &str, mut input: ApplicationInput) -> ApplicationInput {
+    let command = CommandRequest {
+        id: id.to_owned(),
+        generation: 2,
+        rollback_to: Some(1),
+        force_conflicts: true,
+        take_over: true,
+    };
+    input.requests.command = Some(command);
+    input.requests.rollback_to = Some(1);
+    input.requests.forces_conflicts = true;
+    input.requests.take_over = true;
+    input
+}
+
+fn after(inputs: &[&ApplicationInput]) -> ChangeLog {
+    let mut log = ChangeLog::default();
+    for input in inputs {
+        log.follow(input, true, NOW);
+    }
+    log
+}
+
+#[test]
+fn the_options_of_a_command_end_with_its_change_whether_or_not_an_operator_saw_it() {
+    let first = input(1, "a");
+    let command = commanded("one", input(2, "b"));
+    let edited = commanded("one", input(3, "c"));
+    assert_eq!(after(&[&first, &command, &command]).without_expired(&command), None);
+
+    for log in [after(&[&first, &command, &edited, &edited]), after(&[&first, &edited, &edited])] {
+        let requests = log.without_expired(&edited).unwrap().requests;
+        assert!(!requests.forces_conflicts && !requests.take_over && requests.rollback_to.is_none());
+        assert_eq!(log.previous.unwrap().phase, ChangePhase::Superseded);
+        assert_eq!(log.current.unwrap().command, None);
+    }
+}
+
+#[test]
+fn a_second_command_has_its_own_change_with_the_options_that_it_repeats() {
+    let second = commanded("two", input(2, "b"));
+    let log = after(&[&commanded("one", input(2, "b")), &second]);
+    assert_eq!(log.without_expired(&second), None);
+    assert_eq!(log.current.unwrap().command.as_deref(), Some("two"));
+}
+
+#[test]
+fn a_take_over_from_a_manifest_does_not_expire() {
+    let [mut first, mut second] = [input(1, "a"), input(2, "b")];
+    first.requests.take_over = true;
+    second.requests.take_over = true;
+    assert_eq!(after(&[&first, &second]).without_expired(&second), None);
+}
+
+#[test]
+fn a_source_that_returns_to_earlier_values_gets_a_new_id_and_an_unreadable_one_does_not() {
+    let sourced = |settings| {
+        let mut input = input(1, "");
+        input.observed.inline_settings = Some(String::new());
+        input.spec.settings = Some(settings);
+        input
+    };
+    let [a, b, unreadable] = [json!({"word": "a"}), json!({"word": "b"}), Value::Null].map(sourced);
+    let first = after(&[&a]).current.unwrap();
+    let third = after(&[&a, &b, &a]).current.unwrap();
+    assert_ne!(third.id, first.id);
+    assert_eq!(third.origin, ChangeOrigin::Source);
+    assert_eq!(after(&[&a, &unreadable, &a]).current.unwrap(), first);
+}
+
+#[test]
+fn an_interrupted_attempt_keeps_its_deadline() {
+    let minutes = |count: u64| Duration::from_secs(60 * count);
+    let mut log = after(&[&input(1, "a")]);
+    assert_eq!(log.begin_attempt(minutes(10), NOW), None);
+    assert_eq!(log.begin_attempt(minutes(10), NOW.after(minutes(7))), Some(minutes(3)));
+    assert_eq!(log.begin_attempt(minutes(10), NOW.after(minutes(60))), Some(RESUMED_MIN));
+}

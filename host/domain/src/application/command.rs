@@ -1,0 +1,50 @@
+//! The request of a command, which it writes together with the spec and the annotations of its options.
+
+use barbless_api::crd::{ApplicationStatus, ChangeStatus};
+use serde::{Deserialize, Serialize};
+
+/// The value of [`COMMAND`](crate::request::COMMAND). The operator never removes it, so any process can still answer it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CommandRequest {
+    /// Differs for each command.
+    pub id: String,
+    /// The generation of the Application as the command wrote it.
+    pub generation: i64,
+    /// The revision that it rolls back to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollback_to: Option<u32>,
+    /// `--force-conflicts`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub force_conflicts: bool,
+    /// `--take-ownership`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub take_over: bool,
+}
+
+impl CommandRequest {
+    /// A request without options, for the Application as it is about to be stored.
+    #[must_use]
+    pub fn new(generation: i64, now: jiff::Timestamp) -> Self {
+        Self { id: now.to_string(), generation, ..Self::default() }
+    }
+
+    /// The value of the annotation.
+    #[must_use]
+    pub fn to_annotation(&self) -> String {
+        serde_json::json!(self).to_string()
+    }
+
+    /// The change that this request has started, if the status has it.
+    #[must_use]
+    pub fn change_in<'a>(&self, status: &'a ApplicationStatus) -> Option<&'a ChangeStatus> {
+        let changes = [status.change.as_deref(), status.previous_change.as_deref()];
+        changes.into_iter().flatten().find(|it| it.command.as_ref() == Some(&self.id))
+    }
+
+    /// Its entry in the requests of a change.
+    #[must_use]
+    pub fn request_id(&self) -> String {
+        format!("{}={}", crate::request::COMMAND, self.id)
+    }
+}

@@ -1,0 +1,200 @@
+//! Keeps the stored change in step with the lifecycle: its attempts, what it waits for, and its result.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
+
+use super::rollout::TRANSIENT;
+use super::{App, RollbackAt, RunAt, Task};
+use crate::application::change::format_time;
+use crate::application::{ApplicationInput, AttemptProgress, ChangeLog};
+use crate::approval::APPROVAL_REQUIRED;
+use crate::effect::Effect;
+use crate::event::{Answer, Failure};
+use crate::limits::APPLY_DEADLINE;
+use crate::queue::Time;
+use crate::reason::Code;
+use crate::status::Condition;
+
+/// The changes of an application, and what only this process knows of them.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct ChangeState {
+    log: ChangeLog,
+    /// The log as the last status has it.
+    shown: ChangeLog,
+    /// Whether a wait for a Helm hook has begun or ended since the last status. A follow-up has no change that would tell.
+    is_wait_new: bool,
+    /// The newest input, before anything is removed from it or replaced.
+    pub(super) received: Option<Arc<ApplicationInput>>,
+    /// The IDs of the expired requests whose annotations are removed next.
+    pub(super) to_remove: Vec<String>,
+    /// See [`crate::application::Intent::time_left`].
+    pub(super) time_left: Option<Duration>,
+    /// The last revision that is known to have succeeded.
+    pub(super) deployed_revision: Option<u32>,
+    attempt: AttemptProgress,
+}
+
+impl ChangeState {
+    /// Whether the log or the wait has changed since the last call.
+    pub(super) fn take_news(&mut self) -> bool {
+        let has_news = std::mem::take(&mut self.is_wait_new) || self.shown != self.log;
+        if has_news {
+            self.shown.clone_from(&self.log);
+        }
+        has_news
+    }
+}
+
+impl App {
+    pub(crate) fn changes(&self) -> &ChangeLog {
+        &self.change.log
+    }
+
+    /// Internal. The newest input as it was sent.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn received_input(&self) -> Option<&ApplicationInput> {
+        self.change.received.as_deref()
+    }
+
+    /// Takes a new input. The scheduler drives a module, and a released program that calls `step` stores no change.
+    pub(super) fn receive(&mut self, mut input: ApplicationInput, now: Time, out: &mut Vec<Effect>) {
+        let stored = std::mem::take(&mut input.observed.changes);
+        let log = &mut self.change.log;
+        let mut is_new_command = false;
+        if !self.id.is_module() && !input.observed.is_partial {
+            match &self.change.received {
+                None => *log = stored,
+                Some(old) if old.release().timeout != input.release().timeout => log.update(|it| it.deadline = None),
+                Some(_) => {}
+            }
+            let is_new = log.follow(&input, self.facts.installed || input.observed.recorded.version.is_some(), now);
+            is_new_command = is_new && log.unfinished().is_some_and(|it| it.command.is_some());
+            self.change.to_remove = log.expired(&input);
+        }
+        let unfinished = self.rollback.filter(|_| self.facts.refused_rollback.is_some() || self.rollback_under_way());
+        self.change.received = Some(Arc::new(input));
+        self.select_input(now, out);
+
+        // A command has repeated a rollback, so that annotation is the same.
+        if let Some(revision) = unfinished.filter(|_| is_new_command && !self.removing && self.rollback == unfinished) {
+            self.begin_rollback(revision, now, out);
+        }
+    }
+
+    /// An apply or a rollback starts, or has stopped waiting for an earlier change.
+    pub(super) fn begin_attempt(&mut self, now: Time) {
+        let timeout = self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE);
+        self.change.time_left = self.change.log.begin_attempt(timeout, now);
+    }
+
+    pub(super) fn attempt_progressed(&mut self, progress: AttemptProgress, now: Time) {
+        if self.lifecycle.head().is_none_or(|head| head.running.is_none() || head.cancelled) {
+            return;
+        }
+        self.change.log.update(|it| it.revision = progress.revision.map(i64::from));
+        if progress.earlier_hook.is_some() {
+            self.change.log.update(|it| it.deadline = None);
+        } else if self.change.attempt.earlier_hook.is_some() && !self.removing {
+            self.begin_attempt(now);
+        }
+        self.change.is_wait_new |= self.change.attempt.earlier_hook != progress.earlier_hook;
+        self.change.attempt = progress;
+    }
+
+    /// Takes what the answer to a lifecycle task says about the change.
+    pub(super) fn attempt_answered(&mut self, task: &Task, answer: &Answer, is_cancelled: bool) {
+        let attempt = std::mem::take(&mut self.change.attempt);
+        let is_done = matches!(answer, Answer::Done | Answer::RollbackHolds | Answer::Restored(_)) && !is_cancelled;
+        match (task, answer) {
+            (_, Answer::Rendered(rendered)) => {
+                let deployed = rendered.released.as_ref().filter(|it| it.deployed).map(|it| it.revision);
+                self.change.deployed_revision = deployed;
+            }
+            (Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }, _) if is_done => {
+                self.change.deployed_revision = attempt.revision.or(self.change.deployed_revision);
+                self.change.log.update(|it| it.deadline = None);
+            }
+            (Task::Rollback(RollbackAt::Apply(_)), _) if is_done => {
+                self.change.deployed_revision = attempt.revision;
+                if self.changes().unfinished().is_some_and(|it| it.kind == ChangeKind::Rollback) {
+                    self.change.log.end(ChangePhase::Succeeded);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn attempt_failed(&mut self, task: &Task, failure: &Failure) {
+        let is_attempt = matches!(task, Task::Configure | Task::Run { .. } | Task::Rollback(_) | Task::Remove { .. });
+        if is_attempt && failure.reason != APPROVAL_REQUIRED && !TRANSIENT.contains(&failure.reason.as_str()) {
+            self.change.log.update(|change| {
+                change.failures = change.failures.saturating_add(1);
+                change.deadline = None;
+            });
+        }
+    }
+
+    /// Nothing is left to do for the input. That is a success only if the input is what runs.
+    pub(super) fn change_reconciled(&mut self) {
+        let Some(change) = self.changes().unfinished() else { return };
+        let needs_rollback = change.kind == ChangeKind::Rollback && change.origin != ChangeOrigin::AutoRollback;
+        let is_postponed = self.maintenance() && self.input().is_some_and(|it| it.requests.upgrade.is_some());
+        let is_applied = self.facts.configured == Condition::True && self.facts.manifests == Condition::True;
+        if is_applied && !needs_rollback && !is_postponed && !self.removing && self.unmet().is_empty() {
+            self.change.log.end(ChangePhase::Succeeded);
+        }
+    }
+
+    /// Sets the phase of the change at the end of a step.
+    pub(super) fn follow_change(&mut self) {
+        if self.current_operation().is_none() {
+            self.change_reconciled();
+        }
+        let Some(change) = self.changes().unfinished() else { return };
+        let is_rollback = change.kind == ChangeKind::Rollback;
+        let is_withdrawn =
+            change.origin == ChangeOrigin::Request && self.input().is_some_and(|it| it.rollback_to().is_none());
+        let failure = self.lifecycle.iter().filter(|it| !it.cancelled).find_map(|it| it.failure.as_ref());
+        let (phase, reason) = match (&self.facts.refused_rollback, self.awaited(), failure) {
+            (Some(refusal), ..) if is_rollback => (ChangePhase::Refused, Some(refusal.reason.clone())),
+            _ if is_rollback && is_withdrawn => (ChangePhase::Withdrawn, None),
+            (_, Some(reason), _) => (ChangePhase::Waiting, Some(reason.to_owned())),
+            (_, None, Some(failure)) => (ChangePhase::Retrying, Some(failure.reason.clone())),
+            (_, None, None) => (ChangePhase::Progressing, None),
+        };
+        self.change.log.update(|change| {
+            change.phase = phase;
+            change.reason = reason;
+            change.deadline.take_if(|_| phase.is_result());
+        });
+    }
+
+    /// The reason code of what the change waits for.
+    fn awaited(&self) -> Option<&str> {
+        if let Some(failure) = self.frozen().or(self.facts.unapproved.as_ref()).or_else(|| self.awaited_approval()) {
+            return Some(&failure.reason);
+        }
+        let is_idle = self.current_operation().is_none();
+        let waits = [
+            (self.change.attempt.earlier_hook.is_some(), Code::WaitingForHelmHook.as_str()),
+            (!self.unmet().is_empty() && !self.removing, Code::RequirementsUnmet.as_str()),
+            (self.is_waiting_for_dependencies(), Code::DependencyNotReady.as_str()),
+            (self.waiting_hook().is_some(), Code::HookNotYet.as_str()),
+            (is_idle && self.facts.held.is_some(), Code::RolledBack.as_str()),
+            (is_idle && self.maintenance(), Code::InMaintenance.as_str()),
+        ];
+        waits.into_iter().find(|(applies, _)| *applies).map(|(_, code)| code)
+    }
+
+    /// The wait for a Helm hook of an earlier change, in words.
+    pub(crate) fn earlier_hook(&self) -> Option<String> {
+        let (hook, deadline) = self.change.attempt.earlier_hook.as_ref()?;
+        let deadline = format_time(*deadline);
+        Some(format!(
+            "waiting until {deadline} for the Helm hook {hook} of an earlier change; delete it to continue now"
+        ))
+    }
+}

@@ -1,0 +1,37 @@
+//! Tells the cluster which change an apply, a rollback or an uninstall is an attempt at, and the loop how far it is.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use barbless_cluster::ChangeAttempt;
+use barbless_domain::application::{AttemptProgress, Intent};
+use barbless_domain::event::Event;
+use tokio::sync::watch;
+
+use crate::reconciler::environment::Environment;
+
+/// The attempt, and a future that ends when the attempt is dropped and the loop has heard all of its progress.
+pub(super) fn begin(
+    env: &Arc<Environment>,
+    intent: &Intent,
+    work: String,
+    timeout: Duration,
+) -> (ChangeAttempt, impl Future<Output = ()> + use<>) {
+    let (progress, mut news) = watch::channel(AttemptProgress::default());
+    let attempt = ChangeAttempt {
+        work,
+        change: intent.change.clone(),
+        is_follow_up: intent.is_follow_up,
+        deadline: env.instance.now().after(timeout),
+        protected_revision: intent.input.observed.healthy_revision,
+        progress,
+    };
+    let env = Arc::clone(env);
+    let forwarding = tokio::spawn(async move {
+        while news.changed().await.is_ok() {
+            let progress = Box::new(news.borrow_and_update().clone());
+            let _ = env.events.send(Event::Attempt(progress)).await;
+        }
+    });
+    (attempt, async { drop(forwarding.await) })
+}

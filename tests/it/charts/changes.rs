@@ -1,0 +1,187 @@
+//! Commands and edits that meet an unfinished change.
+
+use barbless_domain::request::{FORCE_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS, TAKE_OVER};
+use serde_json::{Value, json};
+
+use super::standalone::run;
+use super::upgrade::{Mode, ReleaseFixture, in_both_modes};
+use crate::support::{OperatorEnv, condition, eventually};
+
+/// Its name has the revision, so it differs in each attempt.
+const MIGRATION: (&str, &str) = (
+    "templates/migration.yaml",
+    "{{ if .Values.migration }}{apiVersion: batch/v1, kind: Job, metadata: {name: 'migrate-{{ .Release.Revision }}', annotations: \
+     {helm.sh/hook: pre-upgrade, helm.sh/hook-delete-policy: hook-failed, devcluster.barbless.dev/run: '{{ .Values.migration }}'}}, \
+     spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: example.com/c}]}}}}{{ end }}",
+);
+const CLAIM: (&str, &str) = (
+    "templates/claim.yaml",
+    "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}",
+);
+
+in_both_modes!(a_migration_that_outlasts_its_command_runs_once);
+
+async fn installed(mode: Mode, files: &[(&str, &str)]) -> ReleaseFixture {
+    let fixture = ReleaseFixture::start(mode, files).await;
+    fixture.upgrade("--set word=first", 0).await;
+    fixture
+}
+
+async fn jobs(env: &OperatorEnv) -> Vec<String> {
+    let list = env.send("GET", "apis/batch/v1", "jobs", &json!({})).await.unwrap();
+    list["items"].as_array().unwrap().iter().map(|it| it["metadata"]["name"].as_str().unwrap().to_owned()).collect()
+}
+
+async fn started_job(env: &OperatorEnv) -> String {
+    eventually("a Job", async || jobs(env).await.pop().ok_or_else(String::new)).await
+}
+
+async fn finish_job(env: &OperatorEnv, name: &str) {
+    let patch = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "succeed"}}});
+    env.send("PATCH", "apis/batch/v1", &format!("jobs/{name}"), &patch).await.unwrap();
+}
+
+async fn change_has(env: &OperatorEnv, field: &str, value: &str) -> Value {
+    env.wait_for_application("web", value, |it| it["status"]["change"][field] == value).await["status"].take()
+}
+
+async fn edit_values(env: &OperatorEnv) {
+    let patch = json!({"data": {"values": "\"hotfix\""}});
+    env.send("PATCH", "api/v1", "configmaps/web-config?fieldManager=kubectl-edit", &patch).await.unwrap();
+}
+
+async fn a_migration_that_outlasts_its_command_runs_once(mode: Mode) {
+    let fixture = installed(mode, &[MIGRATION]).await;
+    let env = &fixture.env;
+    let code = if mode == Mode::Operator { 4 } else { 1 };
+    fixture.upgrade("--set migration=hang --timeout 15s", code).await;
+    let job = started_job(env).await;
+    fixture.upgrade("--set migration=hang --timeout 5s", code).await;
+    assert_eq!(fixture.values().await, json!({"word": "first"}));
+
+    finish_job(env, &job).await;
+    if mode == Mode::Standalone {
+        fixture.upgrade("--set migration=hang", 0).await;
+    } else {
+        change_has(env, "phase", "Succeeded").await;
+    }
+    assert_eq!(fixture.values().await, json!({"migration": "hang"}));
+    assert_eq!(jobs(env).await, [job]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_newer_change_waits_for_a_running_migration_and_says_so() {
+    let fixture = installed(Mode::Operator, &[MIGRATION]).await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"migration": "hang"}})).await;
+    let job = started_job(env).await;
+    env.change("web", json!({"settings": {"migration": "succeed"}})).await;
+    let says_so = |it: &Value| it["status"]["summary"]["message"].as_str().is_some_and(|it| it.contains(&job));
+    env.wait_for_application("web", "waiting for the Job", says_so).await;
+    let status = change_has(env, "reason", "WaitingForHelmHook").await;
+    assert_eq!(status["previousChange"]["phase"], "Superseded");
+    assert_eq!(jobs(env).await, [job.as_str()]);
+
+    finish_job(env, &job).await;
+    let finished = change_has(env, "phase", "Succeeded").await;
+    assert_eq!(finished["change"]["id"], status["change"]["id"]);
+    assert_eq!(finished["change"]["revision"], fixture.deployed_revision().await);
+    assert_eq!(jobs(env).await.len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_migration_whose_pod_cannot_start_is_replaced_at_once() {
+    let fixture = installed(Mode::Operator, &[MIGRATION]).await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"migration": "image-pull"}})).await;
+    let stuck = started_job(env).await;
+    env.change("web", json!({"settings": {"migration": "succeed"}})).await;
+    change_has(env, "phase", "Succeeded").await;
+    assert!(!jobs(env).await.contains(&stuck));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_options_of_a_failed_command_do_not_apply_to_the_next_change() {
+    let fixture = installed(Mode::Operator, &[MIGRATION]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set migration=image-pull --timeout 5s --force-conflicts --take-ownership", 4).await;
+    edit_values(env).await;
+    env.change("web", json!({"settings": {"migration": null, "word": "git"}})).await;
+    change_has(env, "reason", "FieldConflict").await;
+    assert_eq!(fixture.values().await, "hotfix");
+    let are_removed =
+        |it: &Value| [FORCE_CONFLICTS, TAKE_OVER].iter().all(|name| it["metadata"]["annotations"][name].is_null());
+    env.wait_for_application("web", "without the options", are_removed).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_that_is_withdrawn_or_replaced_fails_its_command() {
+    let fixture = installed(Mode::Operator, &[]).await;
+    let env = &fixture.env;
+    let command = format!("rollback web {} --wait", fixture.deployed_revision().await);
+    fixture.upgrade("--set word=second", 0).await;
+    edit_values(env).await;
+    for (patch, said) in [
+        (json!({"metadata": {"annotations": {ROLLBACK_TO: null}}}), "withdrawn"),
+        (json!({"spec": {"settings": {"word": "third"}}}), "newer change"),
+    ] {
+        let (output, ()) = tokio::join!(run(env, &command, 1), async {
+            change_has(env, "phase", "Retrying").await;
+            env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &patch).await.unwrap();
+        });
+        assert!(output.contains("RequestChanged") && output.contains(said), "{output}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_that_was_rolled_back_and_reverted_can_land_again() {
+    let fixture = installed(Mode::Operator, &[]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set word=second", 0).await;
+    run(env, "rollback web --wait", 0).await;
+    assert_eq!(condition(&env.rolled_back("web").await, "Ready"), "False/RolledBack");
+    for word in ["first", "second"] {
+        env.change("web", json!({"settings": {"word": word}})).await;
+        env.ready("web").await;
+        assert_eq!(fixture.values().await, json!({"word": word}));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_repair_of_a_chart_makes_no_revision_and_warns_of_an_empty_volume() {
+    let fixture = installed(Mode::Operator, &[MIGRATION, CLAIM]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set migration=succeed", 0).await;
+    let revision = fixture.deployed_revision().await;
+    env.send("DELETE", "api/v1", "persistentvolumeclaims/data", &json!({})).await.unwrap();
+    env.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
+    eventually("the PVC and its Event", async || {
+        let events = Value::from(env.list("Event", "").await).to_string();
+        let claim = env.object("v1", "PersistentVolumeClaim", "data").await;
+        let is_back = claim.is_object() && claim["metadata"]["deletionTimestamp"].is_null();
+        // An Event that meets a fault is not written again.
+        if is_back && (events.contains("VolumeRecreated") || env.api.has_faults()) { Ok(()) } else { Err(events) }
+    })
+    .await;
+    assert_eq!(fixture.deployed_revision().await, revision);
+    assert_eq!(jobs(env).await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_migration_that_outlasts_a_rollback_is_not_cut_off_by_a_rotation() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: '{{ randAlpha 16 }}'}}";
+    let fixture = installed(Mode::Operator, &[MIGRATION, ("templates/db.yaml", secret)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set migration=hang --timeout 15s", 4).await;
+    let job = started_job(env).await;
+    run(env, "rollback web --wait", 0).await;
+    env.change("web", json!({"release": {"timeout": "5m"}})).await;
+
+    env.cluster.annotate_application(&env.id("web"), ROTATE_SECRETS, Some("db/a@1")).await.unwrap();
+    let says_so = |it: &Value| it["status"]["summary"]["message"].as_str().is_some_and(|it| it.contains(&job));
+    env.wait_for_application("web", "waiting for the Job", says_so).await;
+    assert_eq!(jobs(env).await, [job.as_str()]);
+    finish_job(env, &job).await;
+    env.rolled_back("web").await;
+}
