@@ -164,7 +164,7 @@ impl History {
                         it["metadata"]["annotations"][ROLLBACK_TO].is_null()
                     })
                     .await;
-                self.env.ready("app").await;
+                self.env.rolled_back("app").await;
                 let after = std::mem::replace(&mut self.enabled, before);
                 self.check().await;
                 self.enabled = after;

@@ -190,8 +190,7 @@ impl Model {
                 return Err(Violation::new("generated values", format!("{name} changed from {old} to {value}")));
             }
         }
-        // Deleting the token permits a new value only until the Secret is back.
-        self.token.may_change &= !step.after.objects.contains_key("token");
+
         Ok(())
     }
 

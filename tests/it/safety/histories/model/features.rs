@@ -25,6 +25,8 @@ pub(super) const OPERATOR_HISTORIES: &[&str] = &[
     "spec.update.versions",
 ];
 
+pub(super) const LAW_HISTORIES: &[&str] = &["spec.autoRollback.includeSettings"];
+
 pub(super) const USER_HISTORIES: &[&str] = &[
     "barbless approve",
     "barbless eject",
@@ -148,7 +150,7 @@ fn extensions() -> Vec<String> {
 fn each_field_extension_and_writing_command_has_a_step() {
     let existing = [spec_fields(), writing_commands(), extensions()].concat();
     let existing = BTreeSet::from_iter(existing.iter().map(String::as_str));
-    let played = OPERATOR_HISTORIES.iter().chain(USER_HISTORIES).copied();
+    let played = OPERATOR_HISTORIES.iter().chain(USER_HISTORIES).chain(LAW_HISTORIES).copied();
     let listed = BTreeSet::from_iter(played.chain(WITHOUT_EFFECT.iter().copied()));
     let missing = Vec::from_iter(existing.difference(&listed));
     assert!(missing.is_empty(), "add a step for each of {missing:?} to the model, and list it in this file");

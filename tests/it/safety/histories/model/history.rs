@@ -259,6 +259,7 @@ impl<'a> History<'a> {
         let may_allow_patches =
             self.model.authority.rule != GrantRule::AsApproved || matches!(action, Action::Grant(_));
         revisions.check_dependency(&self.now, &after, &mut self.log.coverage)?;
+        revisions.check_hold()?;
         revisions.check_number(&after, &mut self.log.coverage)?;
         revisions.check_patches(&after, may_allow_patches, &mut self.log.coverage)?;
         let rolled_back = revisions.has_rollback();
@@ -356,7 +357,6 @@ impl<'a> History<'a> {
                 self.cluster.send("PATCH", &path_of(&self.now.objects[name]), &patch).await;
             }
             Action::Delete(name) => {
-                self.model.token.may_change |= name == "token";
                 self.cluster.send("DELETE", &path_of(&self.now.objects[name]), &json!({})).await;
             }
             Action::Scale => {

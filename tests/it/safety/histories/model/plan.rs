@@ -24,8 +24,9 @@ use super::runner::Violation;
 pub(super) struct Version(pub(super) u8);
 
 impl Bundles for Version {
-    fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
-        Box::pin(async { Ok(package::source(self.0)) })
+    fn fetch<'a>(&'a self, version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
+        // A rollback that holds asks for its own version.
+        Box::pin(async move { Ok(package::source(package::version_number(&version.into()).unwrap_or(self.0))) })
     }
 }
 
@@ -122,7 +123,8 @@ impl Prediction {
     }
 
     fn compare(&self, after: &Snapshot, coverage: &mut Vec<&'static str>) -> Result<(), String> {
-        let stalled = after.stalled();
+        // A rollback that holds is no failure of the plan.
+        let stalled = after.stalled().filter(|it| !it.ends_with("RolledBack"));
         if let Some(problem) = self.problem() {
             coverage.push("plan with a problem");
             return stalled.map(drop).ok_or(format!("the operator succeeded, but the plan reported {problem}"));

@@ -68,18 +68,22 @@ struct Running {
 struct Recorder {
     writes: Arc<Mutex<Vec<Write>>>,
     write_lock: Arc<RwLock<()>>,
+    /// Each write of the running operator holds a read lock until it has its response.
+    unanswered: Arc<RwLock<()>>,
 }
 
 impl Recorder {
     fn recording(&self, api: axum::Router) -> axum::Router {
         let writes = Arc::clone(&self.writes);
         let lock = Arc::clone(&self.write_lock);
+        let unanswered = Arc::clone(&self.unanswered);
         axum::Router::new().fallback(move |request: Request| async move {
             let is_dry_run = request.uri().query().is_some_and(|query| query.contains("dryRun"));
             if request.method() == Method::GET || is_dry_run || request.uri().path().contains("/leases") {
                 return api.oneshot(request).await.unwrap();
             }
             drop(lock.read().await);
+            let _unanswered = unanswered.read().await;
             let (parts, body) = request.into_parts();
             let bytes = to_bytes(body, usize::MAX).await.unwrap();
             let object: Value = serde_json::from_slice(&bytes).unwrap_or_default();
@@ -120,6 +124,7 @@ impl ModelOperator {
         let Command::Operator(args) = Cli::try_parse_from(arguments).unwrap().command else {
             panic!("not an operator")
         };
+        self.recorder.unanswered = Arc::default();
         let gate = cluster.gate();
         let client = barbless::app::client_by(self.recorder.recording(gate.router()), "kube-system");
         let config = Config::new(&args, "kube-system").unwrap();
@@ -170,6 +175,11 @@ impl ModelOperator {
             }
             sleep_until(quiet_at).await;
         }
+    }
+
+    /// Whether a write gets no response.
+    pub(super) async fn hangs(&self) -> bool {
+        tokio::time::timeout(Duration::from_millis(10), self.recorder.unanswered.write()).await.is_err()
     }
 
     pub(super) fn take_writes(&self) -> Vec<Write> {

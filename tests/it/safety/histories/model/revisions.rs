@@ -2,6 +2,7 @@
 
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::release::ReleaseStatus;
 
 use super::cluster::{ModelCluster, Snapshot};
 use super::runner::Violation;
@@ -45,6 +46,21 @@ impl NewRevisions {
         })
     }
 
+    /// While a rollback holds, a revision has the version, settings and attachments of the one before it.
+    pub(super) fn check_hold(&self) -> Result<(), Violation> {
+        let inputs =
+            |it: &Record| serde_json::json!([it.package.1, it.settings, it.identity().map(|it| it.attachments.all)]);
+        let is_held = |it: &Record| self.is_new(it) && it.set_aside.is_some() && it.rollback_of.is_none();
+        match self
+            .records
+            .windows(2)
+            .find(|it| is_held(&it[1]) && it[0].status != ReleaseStatus::Failed && inputs(&it[0]) != inputs(&it[1]))
+        {
+            Some(pair) => Err(Violation::new("rollback", format!("revision {} has other inputs", pair[1].revision))),
+            None => Ok(()),
+        }
+    }
+
     /// Nothing is rendered while a dependency is missing, and nothing waits for one that is not.
     pub(super) fn check_dependency(
         &self,
@@ -71,9 +87,12 @@ impl NewRevisions {
         coverage: &mut Vec<&'static str>,
     ) -> Result<(), Violation> {
         let Some(patches) = after.application["spec"]["patches"].as_array() else { return Ok(()) };
-        let may_run = may_be_allowed && patches.iter().all(|it| it["target"]["kind"] != "Nothing");
+        // A patch may be meant for a version that was rolled back, and need not match in the earlier one.
+        let is_rolled_back =
+            crate::support::condition(&after.application, "RequestsAccepted") == "False/UpgradeRolledBack";
+        let may_run = may_be_allowed && (is_rolled_back || patches.iter().all(|it| it["target"]["kind"] != "Nothing"));
         // The oldest record may repeat one that was pruned.
-        for record in self.rendered().filter(|it| it.revision != self.records[0].revision) {
+        for record in self.rendered().filter(|it| it.revision != self.records[0].revision && it.set_aside.is_none()) {
             if !may_run || record.objects.iter().any(|it| it.object["metadata"]["annotations"][PATCHED].is_null()) {
                 return Err(Violation::new("attachments", format!("revision {} bypassed a patch", record.revision)));
             }
@@ -89,7 +108,7 @@ impl NewRevisions {
         if self.records.len() > HISTORY_LIMIT {
             return Err(Violation::new("history", format!("{} revisions are kept", self.records.len())));
         }
-        if last.rollback_of.is_some() {
+        if last.rollback_of.is_some() || last.set_aside.is_some() {
             return Ok(());
         }
         let is_integer = spec["integerSettings"].is_array();

@@ -1,0 +1,89 @@
+//! Checks the four laws of a change, on a release with a slow migration, a broken version and a password.
+//!
+//! 1. Noise changes nothing: a history ends with the same objects and Jobs whether or not the operator is disturbed.
+//! 2. History leaves no trace: a settled release has the objects of a new installation of what was asked for last.
+//! 3. Every change ends: it succeeds or reports a failure in time.
+//! 4. Success is true: kstatus reads Current only while the spec is what runs.
+
+mod migrations;
+mod package;
+mod player;
+mod steps;
+
+use std::path::Path;
+
+use self::package::Flavor;
+use self::player::{Outcome, Player};
+use self::steps::{Action, AutoRollback, Noise, Script, Step};
+use super::runner::{Log, Suite, Violation};
+use super::{features, with_paused_clock};
+
+const NOISE: &str = "noise changes nothing";
+const NO_TRACE: &str = "history leaves no trace";
+const ENDS: &str = "every change ends";
+const TRUE_SUCCESS: &str = "success is true";
+
+const SUITE: Suite = Suite {
+    default_count: 12,
+    rare_seeds: &[],
+    threads_per_core: 1,
+    required_coverage: &["step during a migration", "step while a rollback holds", "automatic rollback", "kill"],
+    required_features: features::LAW_HISTORIES,
+};
+
+fn play(script: &Script, packages: &Path, log: &mut Log) -> Result<Outcome, Violation> {
+    with_paused_clock(Player::play(script, packages, log))
+}
+
+fn require_equal<T: PartialEq + std::fmt::Debug>(law: &'static str, found: &T, expected: &T) -> Result<(), Violation> {
+    if found == expected { Ok(()) } else { Err(Violation::new(law, format!("{found:?} instead of {expected:?}"))) }
+}
+
+#[test]
+fn the_four_laws_hold_after_any_history() {
+    let packages = package::publish();
+    SUITE.run(move |seed, log| {
+        let script = Script::draw(seed);
+        let quiet = play(&script.without_noise(), packages.path(), log)?;
+        let installation = Script::of(script.flavor, &[Action::Install(quiet.expected)], Noise::None);
+        require_equal(NO_TRACE, &quiet.objects.last(), &play(&installation, packages.path(), log)?.objects.last())?;
+        require_equal(NOISE, &play(&script, packages.path(), log)?, &quiet)
+    });
+}
+
+#[test]
+fn a_restart_after_any_single_write_changes_nothing() {
+    let packages = package::publish();
+    let life = [Action::Install(Default::default()), Action::Version(2), Action::Rollback, Action::Uninstall];
+    let run = |noise| {
+        let mut log = Log::default();
+        let outcome = play(&Script::of(Flavor::Chart, &life, noise), packages.path(), &mut log);
+        (outcome.unwrap_or_else(|it| panic!("{it:?}\n{}", log.lines.join("\n"))), log)
+    };
+    let (expected, _) = run(Noise::None);
+    assert_eq!(expected.jobs, ["1 0 0", "2 0 0", "1 0 0", "1 0 0"]);
+
+    for write in 0.. {
+        let (outcome, log) = run(Noise::KillAtWrite(write));
+        assert_eq!(outcome, expected, "{}", log.lines.join("\n"));
+        if !log.coverage.contains(&"kill") {
+            assert!(write > 10, "the longest operation has only {write} writes");
+            break;
+        }
+    }
+}
+
+#[test]
+fn an_automatic_rollback_can_undo_a_setting() {
+    let packages = package::publish();
+    let actions = [Action::Install(Default::default()), Action::Word(1), Action::Word(package::BROKEN_WORD)];
+    let mut script = Script::of(Flavor::Chart, &actions, Noise::Restart);
+    script.auto_rollback = AutoRollback::Everything;
+    script.steps.push(Step { action: Action::DeleteSecret, noise: Noise::Restart, is_overtaken: false });
+
+    let mut log = Log::default();
+    let outcome = play(&script, packages.path(), &mut log);
+    let outcome = outcome.unwrap_or_else(|it| panic!("{it:?}\n{}", log.lines.join("\n")));
+    assert_eq!(outcome.objects[3], outcome.objects[1]);
+    assert_eq!(outcome.jobs, ["1 0 0", "1 1 0", "1 99 0", "1 1 0"]);
+}

@@ -1,0 +1,45 @@
+//! Lets each migration Job run for a while, and notices one that is deleted before its end.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::super::cluster::ModelCluster;
+use super::super::runner::Violation;
+
+const JOB: &str = "/apis/batch/v1/namespaces/default/jobs/migrate";
+const DURATION: Duration = Duration::from_secs(12);
+
+#[derive(Default)]
+pub(super) struct Migrations {
+    /// The version, word and tenant of each Job that has started.
+    pub(super) started: Vec<String>,
+    uid: Value,
+    ends_at: Option<Instant>,
+}
+
+impl Migrations {
+    pub(super) fn is_running(&self) -> bool {
+        self.ends_at.is_some()
+    }
+
+    pub(super) async fn advance(&mut self, cluster: &ModelCluster) -> Result<(), Violation> {
+        let metadata = cluster.send("GET", JOB, &json!({})).await["metadata"].clone();
+        if metadata["uid"] != self.uid {
+            if self.is_running() {
+                return Err(Violation::new(super::NOISE, format!("the last of {:?} was cut off", self.started)));
+            }
+            self.uid = metadata["uid"].clone();
+            if let Some(state) = metadata["annotations"]["state"].as_str() {
+                self.started.push(state.to_owned());
+                self.ends_at = Some(Instant::now() + DURATION);
+            }
+        }
+        if self.ends_at.take_if(|at| *at <= Instant::now()).is_some() {
+            let patch = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": null}}});
+            cluster.send("PATCH", JOB, &patch).await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,104 @@
+//! A database with a migration Job, as a plain chart and as a package with hooks.
+
+use barbless_domain::package::PackageSource;
+use serde_json::json;
+
+use super::super::package::version_name;
+
+/// The Pods of this version never become ready.
+pub(super) const BROKEN_VERSION: u8 = 3;
+/// With this setting, the Pods of no version become ready.
+pub(super) const BROKEN_WORD: u8 = 99;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Flavor {
+    Chart,
+    /// A schedule stores the time, which no template reads. A watch copies the tenant, which they do read.
+    WithHooks,
+}
+
+impl Flavor {
+    pub(super) fn package_name(self) -> &'static str {
+        match self {
+            Self::Chart => "chart",
+            Self::WithHooks => "hooked",
+        }
+    }
+}
+
+const TEMPLATE: &str = r#"
+{{- $state := printf "%s %v %v" (substr 0 1 .Chart.Version) .Values.word ((.Values.internal).tenant | default "0") }}
+{{- $run := ternary "hang" "succeed" (or (eq .Chart.Version "3.0.0") (eq .Values.word "99")) }}
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: config}
+data: {state: "{{ $state }}"}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: login}
+data:
+  password: {{ with lookup "v1" "Secret" .Release.Namespace "login" }}{{ .data.password }}{{ else }}{{ randAlphaNum 16 | b64enc }}{{ end }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}, annotations: {devcluster.barbless.dev/run: {{ $run }} }}
+    spec: {containers: [{name: main, image: "web:{{ .Chart.Version }}"}]}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: migrate
+  annotations:
+    state: "{{ $state }}"
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback,pre-delete
+    helm.sh/hook-delete-policy: before-hook-creation{{ if ne .Chart.Version "1.0.0" }},hook-succeeded,hook-failed{{ end }}
+    devcluster.barbless.dev/run: hang
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: migrate}]}}}
+"#;
+
+const HOOKS: &str = r#"
+import { hook } from "barbless";
+hook("tick", { schedule: [{ name: "often", crontab: "@every 1s" }] }, (ctx) => ctx.values.set("/internal/time", Date.now()));
+const source = { name: "tenant", apiVersion: "v1", kind: "ConfigMap", nameSelector: { matchNames: ["tenant"] } };
+hook("copy", { kubernetes: [source] }, (ctx) => {
+  const data = ctx.snapshot("tenant")[0].data;
+  ctx.values.set("/internal/tenant", data.number);
+  ctx.values.set("/internal/unused", data.unused ?? "");
+});
+"#;
+
+pub(super) fn permissions() -> serde_json::Value {
+    json!([{"apiGroups": [""], "kinds": ["Secret", "ConfigMap"], "verbs": ["watch"]}])
+}
+
+pub(super) fn publish() -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    for flavor in [Flavor::Chart, Flavor::WithHooks] {
+        for version in 1..=BROKEN_VERSION {
+            let name = flavor.package_name();
+            let chart = json!({"apiVersion": "v2", "name": name, "version": version_name(version)});
+            let mut source =
+                PackageSource::new().with("Chart.yaml", &chart.to_string()).with("templates/all.yaml", TEMPLATE);
+            if flavor == Flavor::WithHooks {
+                let manifest = json!({"permissions": permissions()});
+                source = source.with("package.yaml", &manifest.to_string()).with("hooks/values.js", HOOKS);
+            }
+            for (path, bytes) in source.iter() {
+                let path = folder.path().join(name).join(version_name(version)).join(path);
+                std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+                std::fs::write(path, bytes).unwrap();
+            }
+        }
+    }
+    folder
+}

@@ -1,0 +1,282 @@
+//! Plays a script on a new cluster. It checks the laws that need no second history.
+
+use std::path::Path;
+use std::time::Duration;
+
+use barbless_devcluster::{Effect, Fault, Scope};
+use barbless_domain::request::ROLLBACK_TO;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::super::SANDBOX;
+use super::super::cluster::{APPLICATIONS, ModelCluster, collection};
+use super::super::package::version_name;
+use super::super::process::ModelOperator;
+use super::super::runner::{Log, Violation};
+use super::migrations::Migrations;
+use super::package::{self, Flavor};
+use super::steps::{Action, AutoRollback, Inputs, Noise, Script, Step};
+use super::{ENDS, NO_TRACE, TRUE_SUCCESS};
+use crate::support::condition;
+
+const POLL: Duration = Duration::from_secs(1);
+const TIMEOUT: &str = "40s";
+/// Several attempts, an automatic rollback, and the backoff between them.
+const STEP_MAX: Duration = Duration::from_secs(400);
+/// How long the result of a step has to stand.
+const STABLE_FOR: Duration = Duration::from_secs(10);
+/// When a restart or an unused value happens. A migration is running by then.
+const NOISE_AFTER: Duration = Duration::from_secs(3);
+
+/// What two histories are compared by.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Outcome {
+    /// The objects after each step that was not overtaken.
+    pub(super) objects: Vec<String>,
+    pub(super) jobs: Vec<String>,
+    /// What the last decision has asked for.
+    pub(super) expected: Inputs,
+}
+
+pub(super) struct Player<'a> {
+    script: &'a Script,
+    cluster: ModelCluster,
+    operator: ModelOperator,
+    migrations: Migrations,
+    spec: Inputs,
+    last_healthy: Inputs,
+    password: Option<Value>,
+    outcome: Outcome,
+    log: &'a mut Log,
+}
+
+/// Hooks run on other threads and schedules follow the wall clock, so the paused clock must not run away from them.
+async fn limit_clock_speed() {
+    loop {
+        let _ = tokio::task::spawn_blocking(|| std::thread::sleep(Duration::from_millis(5))).await;
+        sleep(Duration::from_millis(150)).await;
+    }
+}
+
+fn is_current(application: &Value) -> bool {
+    let is_true = |kind| condition(application, kind).starts_with("True/");
+    is_observed(application) && is_true("Ready") && !is_true("Stalled") && !is_true("Reconciling")
+}
+
+fn is_observed(application: &Value) -> bool {
+    application["status"]["observedGeneration"] == application["metadata"]["generation"]
+}
+
+impl<'a> Player<'a> {
+    pub(super) async fn play(script: &'a Script, packages: &Path, log: &'a mut Log) -> Result<Outcome, Violation> {
+        let has_hooks = script.flavor == Flavor::WithHooks;
+        let _limit = has_hooks.then(|| AbortOnDropHandle::new(tokio::spawn(limit_clock_speed())));
+        log.lines.push(format!("{:?}, automatic rollback: {:?}", script.flavor, script.auto_rollback));
+        let mut player = Self {
+            script,
+            cluster: ModelCluster::new().await,
+            operator: ModelOperator::new(packages, SANDBOX.with(Clone::clone)),
+            migrations: Migrations::default(),
+            spec: Inputs::default(),
+            last_healthy: Inputs::default(),
+            password: None,
+            outcome: Outcome::default(),
+            log,
+        };
+        let grant = json!({"packages": ["*"], "permissions": package::permissions()});
+        player
+            .cluster
+            .configure(&json!({"kind": "OperatorConfiguration", "enforcement": "enforce", "grants": [grant]}));
+        player.operator.start(&player.cluster).await;
+        sleep(STABLE_FOR).await;
+        for step in &script.steps {
+            Box::pin(player.take(step)).await?;
+        }
+        player.operator.stop().await;
+        player.log.features.extend(player.cluster.features());
+        Ok(Outcome { jobs: player.migrations.started, ..player.outcome })
+    }
+
+    async fn take(&mut self, step: &Step) -> Result<(), Violation> {
+        self.log.lines.push(format!("  {step:?}"));
+        self.log.coverage.extend(self.migrations.is_running().then_some("step during a migration"));
+        self.log.coverage.extend((self.spec != self.outcome.expected).then_some("step while a rollback holds"));
+
+        self.operator.set_fault(match step.noise {
+            Noise::KillAtWrite(passed) => Some(Fault::killed_after(Scope::Writes, passed, true)),
+            Noise::LostResponse(passed) => {
+                Some(Fault { scope: Scope::Writes, passed, times: Some(1), effect: Effect::Drop, performed: true })
+            }
+            Noise::None | Noise::Restart | Noise::UnusedValue => None,
+        });
+        Box::pin(self.perform(step.action)).await;
+        let waited = Box::pin(self.wait(step)).await;
+        self.operator.set_fault(None);
+        if matches!(step.noise, Noise::KillAtWrite(_)) {
+            Box::pin(self.disturb(&mut { step.noise }, Duration::ZERO)).await;
+        }
+
+        let now = self.cluster.snapshot().await;
+        self.log.lines.push(format!("    {} {:?} {:?}", now.describe(), now.revisions(), self.migrations.started));
+        waited?;
+        if !self.migrations.is_running() {
+            let content = |name| {
+                now.objects.get(name).map(|it| json!([it["data"], it["spec"]["template"], it["spec"]["resources"]]))
+            };
+            self.outcome.objects.push(json!(["config", "web", "data"].map(content)).to_string());
+            if !self.outcome.expected.is_broken() {
+                self.last_healthy = self.outcome.expected;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the step has a stable result, or until its migration runs if it is to be overtaken.
+    async fn wait(&mut self, step: &Step) -> Result<(), Violation> {
+        let begun = Instant::now();
+        let jobs_before = self.migrations.started.len();
+        let mut unsettled_at = begun;
+        let mut noise = step.noise;
+        loop {
+            sleep(POLL).await;
+            Box::pin(self.disturb(&mut noise, begun.elapsed())).await;
+            self.migrations.advance(&self.cluster).await?;
+            if step.is_overtaken && self.migrations.started.len() > jobs_before {
+                return Ok(());
+            }
+            match self.unfinished(step.action).await? {
+                Some(violation) if begun.elapsed() > STEP_MAX => return Err(violation),
+                Some(_) => unsettled_at = Instant::now(),
+                None if unsettled_at.elapsed() >= STABLE_FOR => return Ok(()),
+                None => {}
+            }
+        }
+    }
+
+    /// Makes the noise if it is due, and then clears it.
+    async fn disturb(&mut self, noise: &mut Noise, elapsed: Duration) {
+        match noise {
+            Noise::KillAtWrite(_) if self.operator.hangs().await => {
+                self.log.coverage.push("kill");
+                self.operator.kill(&self.cluster).await;
+                self.operator.start(&self.cluster).await;
+            }
+            Noise::Restart if elapsed >= NOISE_AFTER => {
+                self.operator.stop().await;
+                self.operator.start(&self.cluster).await;
+            }
+            Noise::UnusedValue if elapsed >= NOISE_AFTER => {
+                self.edit_tenant(json!({"unused": self.log.lines.len().to_string()})).await;
+            }
+            _ => return,
+        }
+        *noise = Noise::None;
+    }
+
+    /// The law that is violated if the release stays as it is now. The error is one that is violated already.
+    async fn unfinished(&mut self, action: Action) -> Result<Option<Violation>, Violation> {
+        let state = self.get(&collection("ConfigMap"), "config").await["data"]["state"].clone();
+        let state = state.as_str().unwrap_or_default();
+        let application = self.get(APPLICATIONS, "app").await;
+        let password = self.get(&collection("Secret"), "login").await["data"].clone();
+        if !password.is_null() && *self.password.get_or_insert_with(|| password.clone()) != password {
+            return Err(Violation::new("generated values", "the password has changed"));
+        }
+        if action == Action::Uninstall {
+            return Ok((!application.is_null()).then(|| Violation::new(ENDS, "the Application still exists")));
+        }
+
+        let runs_spec = state.starts_with(&format!("{} {} ", self.spec.version, self.spec.word));
+        if is_current(&application) && !runs_spec {
+            return Err(Violation::new(TRUE_SUCCESS, format!("{state:?} runs, and is Current for {:?}", self.spec)));
+        }
+
+        let expected = self.outcome.expected;
+        let has_result = if expected == self.spec && !expected.is_broken() {
+            is_current(&application)
+        } else {
+            is_observed(&application) && condition(&application, "Stalled").starts_with("True/")
+        };
+        let is_requested = application["metadata"]["annotations"][ROLLBACK_TO].is_string();
+        let is_expected = state == format!("{} {} {}", expected.version, expected.word, expected.tenant);
+        Ok(if !has_result || is_requested || self.migrations.is_running() {
+            Some(Violation::new(ENDS, application["status"].to_string()))
+        } else if !is_expected || password.is_null() {
+            Some(Violation::new(NO_TRACE, format!("{state:?} runs instead of {expected:?}, or lacks its Secret")))
+        } else {
+            None
+        })
+    }
+
+    async fn perform(&mut self, action: Action) {
+        match action {
+            Action::Install(inputs) => self.install(inputs).await,
+            Action::Version(version) => self.change(Inputs { version, ..self.spec }).await,
+            Action::Word(word) => self.change(Inputs { word, ..self.spec }).await,
+            Action::Tenant(tenant) => {
+                for inputs in [&mut self.spec, &mut self.outcome.expected, &mut self.last_healthy] {
+                    inputs.tenant = tenant;
+                }
+                self.edit_tenant(json!({"number": tenant.to_string()})).await;
+            }
+            Action::Rollback => {
+                let now = self.cluster.snapshot().await;
+                let (first, _) = now.revisions().into_iter().find(|(_, status)| *status != "failed").unwrap();
+                self.outcome.expected = Inputs { tenant: self.spec.tenant, ..Inputs::default() };
+                self.patch(json!({"metadata": {"annotations": {ROLLBACK_TO: first.to_string()}}})).await;
+            }
+            Action::DeleteSecret => {
+                self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;
+            }
+            Action::Uninstall => {
+                self.cluster.send("DELETE", &format!("{APPLICATIONS}/app"), &json!({})).await;
+            }
+        }
+    }
+
+    async fn install(&mut self, inputs: Inputs) {
+        self.spec = inputs;
+        self.outcome.expected = inputs;
+        let tenant = json!({"metadata": {"name": "tenant"}, "data": {"number": inputs.tenant.to_string()}});
+        self.cluster.send("POST", &collection("ConfigMap"), &tenant).await;
+        let spec = json!({
+            "packageName": self.script.flavor.package_name(),
+            "packageVersion": version_name(inputs.version),
+            "settings": {"word": inputs.word.to_string()},
+            "release": {"timeout": TIMEOUT, "historyLimit": 50},
+            // The period runs on the wall clock, so it must not end during a history.
+            "autoRollback": {
+                "enabled": self.script.auto_rollback != AutoRollback::Off,
+                "includeSettings": self.script.auto_rollback == AutoRollback::Everything,
+                "observationPeriod": "1h",
+            },
+        });
+        let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "app"}, "spec": spec});
+        self.cluster.send("POST", APPLICATIONS, &application).await;
+    }
+
+    async fn change(&mut self, spec: Inputs) {
+        self.spec = spec;
+        self.outcome.expected = match self.script.auto_rollback {
+            AutoRollback::Versions if spec.is_broken() => Inputs { version: self.last_healthy.version, ..spec },
+            AutoRollback::Everything if spec.is_broken() => self.last_healthy,
+            _ => spec,
+        };
+        self.log.coverage.extend((self.outcome.expected != spec).then_some("automatic rollback"));
+        let settings = json!({"word": spec.word.to_string()});
+        self.patch(json!({"spec": {"packageVersion": version_name(spec.version), "settings": settings}})).await;
+    }
+
+    async fn get(&self, collection: &str, name: &str) -> Value {
+        self.cluster.send("GET", &format!("{collection}/{name}"), &json!({})).await
+    }
+
+    async fn patch(&self, patch: Value) {
+        self.cluster.send("PATCH", &format!("{APPLICATIONS}/app"), &patch).await;
+    }
+
+    async fn edit_tenant(&self, data: Value) {
+        self.cluster.send("PATCH", &format!("{}/tenant", collection("ConfigMap")), &json!({"data": data})).await;
+    }
+}

@@ -1,0 +1,125 @@
+//! The steps of a history. They are drawn before it is played, so that it can be played twice.
+
+use fastrand::Rng;
+
+use super::package::{BROKEN_VERSION, BROKEN_WORD, Flavor};
+
+const STEPS: u8 = 5;
+
+/// Everything that the objects of a release follow from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Inputs {
+    pub(super) version: u8,
+    pub(super) word: u8,
+    pub(super) tenant: u8,
+}
+
+impl Default for Inputs {
+    fn default() -> Self {
+        Self { version: 1, word: 0, tenant: 0 }
+    }
+}
+
+impl Inputs {
+    pub(super) fn is_broken(self) -> bool {
+        self.version == BROKEN_VERSION || self.word == BROKEN_WORD
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Install(Inputs),
+    Version(u8),
+    Word(u8),
+    /// Edits the ConfigMap that a hook watches.
+    Tenant(u8),
+    /// Returns to the first successful revision.
+    Rollback,
+    DeleteSecret,
+    Uninstall,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Noise {
+    None,
+    /// The operator shuts down a few seconds into the step, and another takes over.
+    Restart,
+    /// The operator is killed once this write of the step has taken effect.
+    KillAtWrite(u64),
+    LostResponse(u64),
+    /// A hook changes a value that no template reads.
+    UnusedValue,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Step {
+    pub(super) action: Action,
+    pub(super) noise: Noise,
+    /// Whether the next step happens while the migration of this one runs.
+    pub(super) is_overtaken: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AutoRollback {
+    Off,
+    Versions,
+    Everything,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Script {
+    pub(super) flavor: Flavor,
+    pub(super) auto_rollback: AutoRollback,
+    pub(super) steps: Vec<Step>,
+}
+
+impl Script {
+    pub(super) fn of(flavor: Flavor, actions: &[Action], noise: Noise) -> Self {
+        let steps = actions.iter().map(|&action| Step { action, noise, is_overtaken: false }).collect();
+        Self { flavor, auto_rollback: AutoRollback::Off, steps }
+    }
+
+    pub(super) fn draw(seed: u64) -> Self {
+        let rng = &mut Rng::with_seed(seed);
+        let flavor = if seed.is_multiple_of(4) { Flavor::WithHooks } else { Flavor::Chart };
+        let mut script = Self::of(flavor, &[Action::Install(Inputs::default())], noise(rng));
+        script.auto_rollback = [AutoRollback::Off, AutoRollback::Versions, AutoRollback::Everything][seed as usize % 3];
+        let mut version = 1;
+        let mut has_word = false;
+        for number in 1..=STEPS {
+            let previous = script.steps.last_mut().unwrap();
+            let action = match rng.u8(..8) {
+                0 | 1 => Action::Word(number),
+                2 | 3 if (has_word || version == 2) && previous.action != Action::Rollback => Action::Rollback,
+                4 | 5 if flavor == Flavor::WithHooks => Action::Tenant(number),
+                4 | 6 => Action::DeleteSecret,
+                _ => {
+                    version = (version + rng.u8(..2)) % BROKEN_VERSION + 1;
+                    Action::Version(version)
+                }
+            };
+            has_word |= matches!(action, Action::Word(_));
+            // A retry renders the newest values of hooks and recreates missing objects, and so saves the upgrade that would
+            // follow it. docs/limitations.md names this difference.
+            let is_decision = matches!(action, Action::Word(_) | Action::Version(_) | Action::Rollback);
+            previous.is_overtaken =
+                is_decision && matches!(previous.action, Action::Word(_) | Action::Version(_)) && rng.bool();
+            script.steps.push(Step { action, noise: noise(rng), is_overtaken: false });
+        }
+        script
+    }
+
+    pub(super) fn without_noise(&self) -> Self {
+        let steps = self.steps.iter().map(|it| Step { noise: Noise::None, ..*it }).collect();
+        Self { steps, ..*self }
+    }
+}
+
+fn noise(rng: &mut Rng) -> Noise {
+    match rng.u8(..6) {
+        0 => Noise::Restart,
+        1 => Noise::LostResponse(rng.u64(..12)),
+        2 => Noise::UnusedValue,
+        _ => Noise::KillAtWrite(rng.u64(..16)),
+    }
+}
