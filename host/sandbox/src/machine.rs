@@ -167,7 +167,8 @@ impl Machine {
         });
         loop {
             let deadline = clock.deadline();
-            match tokio::time::timeout_at(deadline.into(), &mut metered).await {
+            // The deadline is in real time, which differs from that of a runtime with a paused clock.
+            match tokio::time::timeout(deadline.saturating_duration_since(Instant::now()), &mut metered).await {
                 Ok(result) => return result,
                 Err(_elapsed) if clock.deadline() > deadline => {}
                 Err(_elapsed) => return Err(Stop::Wall.into()),
