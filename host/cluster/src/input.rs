@@ -9,7 +9,9 @@ use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::release::{RemovalInput, plan_removal};
+use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use k8s_openapi::jiff::Timestamp;
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use crate::application::{MANAGER, reference};
@@ -34,6 +36,20 @@ fn is_refusal(error: &Error) -> bool {
     matches!(error.code(), Some(400 | 403 | 422))
 }
 
+impl SeenApplication {
+    /// Internal. The input as the operator has it: with the version that an automatic update or rollback has selected.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn selected_input(&self) -> ApplicationInput {
+        let mut input = self.input();
+        let stored = self.application.status.as_ref().and_then(|it| it.update.as_deref());
+        if let Some(status) = stored.and_then(|it| UpdateStatus::deserialize(it).ok()) {
+            status.select(&UpdateSpec::from(&self.application.spec), &mut input);
+        }
+        input
+    }
+}
+
 #[doc(hidden)]
 impl Cluster {
     /// Internal. The input of the live Application or Module, with its retention; the default if there is none.
@@ -50,7 +66,7 @@ impl Cluster {
             return Ok(SeenModule::input_of(&object));
         }
         let seen = crate::application::seen(id, &object)?;
-        let mut input = seen.input();
+        let mut input = seen.selected_input();
         if seen.is_deleting() {
             input.observed.retention = self.retention(&seen).await?;
         }

@@ -2,9 +2,7 @@
 
 use barbless_domain::application::{ApplicationInput, Confirmation};
 use barbless_domain::release::scope::{PlanScope, outdated};
-use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use barbless_engine::report::Report;
-use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::preview::Preview;
@@ -18,12 +16,7 @@ pub(super) fn check_saved(request: &Request<'_>, release: &release::Release, pre
 
 /// The Application as the operator reads it: with the version that an automatic update or rollback has selected.
 fn operator_input(application: &Value) -> Result<ApplicationInput, Report> {
-    let seen = release::parse(application)?;
-    let mut input = seen.input();
-    if let Ok(status) = UpdateStatus::deserialize(&application["status"]["update"]) {
-        status.select(&UpdateSpec::from(&seen.application.spec), &mut input);
-    }
-    Ok(input)
+    Ok(release::parse(application)?.selected_input())
 }
 
 /// Fails if the operator would apply another version than a plan has. A local plan always has that of the given chart.

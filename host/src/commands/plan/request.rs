@@ -7,6 +7,7 @@ use barbless_cluster::{Cluster, harmless};
 use barbless_domain::application::Observed;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::queue::Time;
+use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::{DevRole, Grants, Instance, Role};
@@ -76,6 +77,10 @@ pub async fn foresee_review(client: kube::Client, sandbox: Sandbox, wish: &PlanR
     let local = LocalPlatform::complete(None, true, &[], &cluster.version().await?);
     // The live Application has the fields that a request lacks.
     let mut input = Box::pin(cluster.live_input(&wish.id)).await?;
+    if input.version() != wish.version || *input.settings() != wish.settings {
+        // Such a request would end an automatic rollback.
+        input.refused.retain(|it| it.failure.reason != Code::UpgradeRolledBack);
+    }
     input.observed = Observed { generation: 1, ..Observed::default() };
     input.spec.package_name.clone_from(&wish.package);
     input.spec.package_version.clone_from(&wish.version);

@@ -62,7 +62,9 @@ impl Prediction {
     /// `None` if the operator is not about to reconcile the spec, for a reason that is outside a plan.
     pub(super) async fn make(cluster: &ModelCluster, sandbox: &Sandbox, model: &Model) -> Option<Self> {
         let start = cluster.snapshot().await;
-        let version = wanted_version(&start)?;
+        // The status still has a selection that this step has ended.
+        let input = barbless_cluster::SeenApplication::parse(&start.application).ok()?.selected_input();
+        let version = package::version_number(&input.version().into())?;
         let automatic_rollback = &start.application["status"]["update"]["selected"]["rollback"]["revision"];
         let is_busy =
             start.is_terminating() || start.annotation(ROLLBACK_TO).is_some() || automatic_rollback.is_number();
