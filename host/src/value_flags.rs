@@ -5,8 +5,8 @@ use std::io::Read as _;
 use std::path::Path;
 
 use barbless_domain::reason::Code;
+use barbless_domain::release::integers::{self, Integers};
 use barbless_domain::sensitive::REDACTED;
-use barbless_domain::values::integers::{self, Integers};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, process};
 use barbless_template::{self as template, Assigned};

@@ -563,7 +563,7 @@ impl Cluster {
         now: Timestamp,
     ) -> Result<bool, Error> {
         self.change_status(target, |before, _| {
-            let status = status::refusal(status, pending_deletion.clone(), before, now);
+            let status = barbless_domain::status::object::refusal(status, pending_deletion.clone(), before, now);
             (status != *before).then_some(status)
         })
         .await

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::attachment::{owner, qualified};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::hook::HookDeclaration;
 use crate::package::Problem;
 use crate::reason::Code;

@@ -11,7 +11,7 @@ use crate::approval::APPROVE_DELETION;
 use crate::attachment::AttachmentSpec;
 use crate::catalogue::{Meta, Published, SCAN_ANNOTATION, VersionId, text};
 use crate::configuration::Trust;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::ApplicationId;
 use crate::json::merge;
 use crate::package::{Package, PackageType, Problem};

@@ -1,7 +1,6 @@
 //! Internal. An Application as the input of [`crate::pipeline::step`], and its status as the output.
 
 pub(crate) mod change;
-pub(crate) mod changes;
 mod command;
 mod confirmation;
 pub mod hold;
@@ -10,6 +9,7 @@ mod intent;
 mod requests;
 mod retention;
 pub mod status;
+pub(crate) mod update_policy;
 
 pub use change::{AttemptProgress, ChangeLog};
 pub use command::CommandRequest;

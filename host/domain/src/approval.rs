@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::event::{Answer, Failure};
+use crate::failure::Failure;
 use crate::grant::Permission;
 use crate::identity::{ApplicationId, ObjectRef};
 use crate::reason::Code;
@@ -84,12 +84,6 @@ impl PendingDecision {
         let objects = request.objects().take(PENDING_OBJECTS_MAX).map(ToString::to_string).collect();
         let subject = PendingSubject::Deletion(PendingDeletion { id: hash(&request.token_list()), objects });
         Self { failure: request.failure(application), subject }
-    }
-}
-
-impl From<PendingDecision> for Answer {
-    fn from(pending: PendingDecision) -> Self {
-        Self::NeedsApproval(Box::new(pending))
     }
 }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use self::patch::Patch;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::grant::Permission;
 use crate::grant::difference::describe;
 use crate::hook::{Binding, HookDeclaration};

@@ -7,7 +7,7 @@ use std::fmt;
 use semver::Version;
 use serde_json::Value;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::dns_label;
 use crate::reason::Code;
 

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::grant::matches_glob;
 use crate::reason::Code;
 

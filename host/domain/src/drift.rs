@@ -98,7 +98,7 @@ pub struct DriftReport {
 /// Internal. The Event for an object that somebody has deleted, and that exists again.
 #[doc(hidden)]
 #[must_use]
-pub fn recreated(target: &ObjectRef) -> crate::event::Failure {
+pub fn recreated(target: &ObjectRef) -> crate::failure::Failure {
     if target.gvk.is_core("PersistentVolumeClaim") {
         Code::VolumeRecreated
             .failure(format!("{target} was missing, and is recreated without its data; restore it from a backup"))

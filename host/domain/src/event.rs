@@ -19,49 +19,12 @@ use crate::hook::{Change, HookDeclaration, Stage};
 #[doc(inline)]
 pub use crate::legacy::desired::Desired;
 use crate::pipeline::{DeletionStep, Turn};
+pub use crate::progress::Recorded;
 use crate::queue::Ticket;
+pub use crate::release::comparison::{Released, Rendered};
 use crate::release::tracking::Tracking;
+pub use crate::request::refused::RefusedRequest;
 use crate::status::StatusCondition;
-
-/// What an earlier process left in the status of an `Application`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Recorded {
-    /// Generation that the status is about.
-    pub generation: i64,
-    /// Version whose objects were applied last.
-    pub version: Option<String>,
-    /// The condition `Installed` holds.
-    pub installed: bool,
-    /// The version took the place of another one.
-    pub updated: bool,
-    /// Step of a suspension that has not ended.
-    pub suspension_step: Option<DeletionStep>,
-}
-
-impl Recorded {
-    /// The version with which it meets the requirements of others.
-    #[must_use]
-    pub fn provides(&self) -> Option<&str> {
-        self.version.as_deref().filter(|_| self.installed)
-    }
-
-    /// Whether something was installed, and is not wholly removed.
-    #[must_use]
-    pub fn has_begun(&self) -> bool {
-        self.version.is_some() || self.suspension_step.is_some()
-    }
-}
-
-/// A request of an operator that comes to nothing.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct RefusedRequest {
-    /// Where it was made: the name of an annotation, or a field such as `spec.update`.
-    pub place: String,
-    /// Why: stable reason, message, hint.
-    pub failure: Failure,
-}
 
 /// One thing that happened.
 #[derive(Debug, Clone, PartialEq)]
@@ -217,6 +180,12 @@ impl From<Failure> for Answer {
     }
 }
 
+impl From<PendingDecision> for Answer {
+    fn from(pending: PendingDecision) -> Self {
+        Self::NeedsApproval(Box::new(pending))
+    }
+}
+
 impl Answer {
     /// Internal. Why the effect was not done, unless it was done or cancelled.
     #[doc(hidden)]
@@ -265,43 +234,5 @@ impl Loaded {
             all.extend(found.into_iter().map(|(_, name)| name.clone()));
         }
         all
-    }
-}
-
-/// What is known after rendering.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Rendered {
-    /// Digest of the rendered objects.
-    pub digest: String,
-    /// The last release, if there is one.
-    pub released: Option<Released>,
-    /// Objects of that release that are not in the cluster.
-    pub missing: u32,
-}
-
-/// The last revision of the release.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Released {
-    /// Its number.
-    pub revision: u32,
-    /// Version of the package that its objects are of.
-    pub version: String,
-    /// Digest of its objects.
-    pub digest: String,
-    /// It ended well.
-    pub deployed: bool,
-    /// It was applied for maintenance.
-    pub maintenance: bool,
-    /// Digest of the objects that a rollback put aside for these. As long as just those are rendered, the rollback holds.
-    pub set_aside: Option<String>,
-}
-
-impl Released {
-    /// Whether a rollback led here that still holds: what is rendered is what it put aside.
-    #[must_use]
-    pub fn holds_against(&self, digest: &str) -> bool {
-        self.deployed && self.set_aside.as_deref() == Some(digest)
     }
 }

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{ActionBinding, ActionCall};
+#[doc(inline)]
+pub use crate::json::label_operator::LabelOperator;
+use crate::json::{SelectorOperator, SelectorRequirement};
 use crate::run::SnapshotItem;
 use crate::webhook::{AdmissionBinding, ConversionBinding, Review, WebhookKind};
 
@@ -238,17 +241,14 @@ pub struct LabelRequirement {
     pub values: Vec<String>,
 }
 
-/// What must hold of a label.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum LabelOperator {
-    /// One of the values.
-    In,
-    /// Absent, or none of the values.
-    NotIn,
-    /// There.
-    Exists,
-    /// Absent.
-    DoesNotExist,
+impl From<&LabelRequirement> for SelectorRequirement {
+    fn from(LabelRequirement { key, operator, values }: &LabelRequirement) -> Self {
+        Self {
+            key: key.clone(),
+            operator: SelectorOperator::Known(*operator),
+            values: values.iter().cloned().collect(),
+        }
+    }
 }
 
 /// One condition on a field.

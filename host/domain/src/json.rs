@@ -3,6 +3,7 @@
 //! To apply a JSON merge patch (RFC 7396), in which a null removes a key, call `json_patch::merge`.
 
 mod diff;
+pub(crate) mod label_operator;
 mod merge;
 pub(crate) mod pointer;
 mod selector;

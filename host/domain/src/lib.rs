@@ -47,12 +47,14 @@ pub mod json;
 pub mod leftovers;
 mod legacy;
 pub mod limits;
+mod manifest;
 pub mod metrics;
 pub mod module;
 pub mod operation;
 pub mod pace;
 pub mod package;
 pub mod pipeline;
+mod progress;
 pub mod queue;
 #[doc(hidden)]
 pub mod rbac;
@@ -69,10 +71,12 @@ pub mod settings_from;
 pub mod shard;
 pub mod share;
 pub mod snapshot;
+mod spelling;
 pub mod status;
 pub mod update;
 pub mod values;
 pub mod webhook;
 
+use barbless_api::failure;
 #[doc(inline)]
 pub use barbless_api::{identity, reason};

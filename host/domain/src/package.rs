@@ -24,7 +24,7 @@ use self::document::Document;
 pub use self::manifest::{Disable, Edition, Manifest, PackageType};
 pub use self::reader::{kind, nearest};
 use crate::declaration::v1;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::grant::Permission;
 use crate::reason::Code;
 use crate::schema::{Schema, SchemaDocument};

@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::application::changes::{Changes, Reaction};
+use self::reaction::{Changes, Reaction};
 use crate::application::status::Publication;
 use crate::application::{ApplicationInput, Intent, ReconcileMode, Retention};
 use crate::approval::PendingSubject;
@@ -47,6 +47,7 @@ pub mod inspect;
 mod not_yet;
 mod operations;
 mod postponed_hook;
+mod reaction;
 mod readiness;
 mod rebinding;
 mod rejected;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::limits;
 
 mod moments;

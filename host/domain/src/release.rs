@@ -22,11 +22,11 @@ pub mod access;
 pub mod adoption;
 #[doc(hidden)]
 pub mod claims;
+pub(crate) mod comparison;
 pub mod conflict;
 pub mod data_loss;
 mod definition;
 mod digest;
-mod directives;
 #[doc(hidden)]
 pub mod earlier_failure;
 mod execution;
@@ -42,6 +42,8 @@ pub mod history;
 pub mod hook_journal;
 mod identity;
 #[doc(hidden)]
+pub mod integers;
+#[doc(hidden)]
 pub mod live_difference;
 #[doc(hidden)]
 pub mod lost_values;
@@ -51,6 +53,7 @@ mod nulls;
 pub mod object_names;
 mod order;
 mod output;
+mod plan_summary;
 mod removal;
 #[doc(hidden)]
 pub mod rename;
@@ -80,6 +83,13 @@ mod unquoted;
 pub mod volumes;
 mod workload;
 
+pub use crate::manifest::Rendered;
+pub use crate::manifest::directives::{
+    BadAnnotation, Dependency, DependencyState, Directives, External, Ownership, Phase, ResourcePolicy,
+    YIELD_ANNOTATION,
+};
+pub use crate::manifest::lifecycle::{DeletePolicy, HOOK_ANNOTATION, HookEvent, ReleaseAction};
+pub use crate::manifest::marks::{APPLICATION_ANNOTATION, CREATOR_ANNOTATION};
 #[doc(hidden)]
 pub use accept::assumed_scope;
 pub use accept::belongs_to_host;
@@ -87,14 +97,10 @@ pub use accept::belongs_to_host;
 pub use accept::defined_kinds;
 pub use definition::{UnsafeDefinition, check_definition, without_foreign_conversion};
 pub use digest::digest;
-pub use directives::{
-    BadAnnotation, Dependency, DependencyState, Directives, External, Ownership, Phase, ResourcePolicy,
-    YIELD_ANNOTATION,
-};
 pub use execution::{CleanUp, Execution, Outcome, StepState};
 pub use failures::{PodFailures, failures_allowed};
 pub use graph::{DeleteCause, Step, StepId, Work};
-pub use helm::{DeletePolicy, HOOK_ANNOTATION, HelmHook, HookEvent, is_kept, sort_hooks};
+pub use helm::{HelmHook, is_kept, sort_hooks};
 pub use identity::ReleaseIdentity;
 #[doc(hidden)]
 pub use identity::{AppliedAttachments, Hold, RecordedChange};
@@ -119,12 +125,6 @@ pub const HERITAGE: &str = "deckhouse";
 pub const MODULE_LABEL: &str = "module";
 /// Label of the objects of an application whose resources are left alone.
 pub const MAINTENANCE_LABEL: &str = "maintenance.deckhouse.io/no-resource-reconciliation";
-/// Annotation with `<namespace>.<name>` on cluster-scoped objects, where the name in the instance label
-/// ([`crate::grant::INSTANCE_LABEL`]) does not tell two applications of different namespaces apart. A label would be too
-/// short for it.
-pub const APPLICATION_ANNOTATION: &str = "packages.deckhouse.io/application";
-/// Annotation with `<namespace>/<instance label>` of the release that created an object of [`Ownership::Anyone`].
-pub const CREATOR_ANNOTATION: &str = "packages.deckhouse.io/created-by";
 /// Objects in one release: etcd holds the release record, and a package of more objects than this is a mistake.
 pub const OBJECTS_MAX: usize = 5_000;
 
@@ -139,15 +139,6 @@ pub enum Readiness {
     Failed(String),
 }
 
-/// One rendered object.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Rendered {
-    /// The object.
-    pub object: Value,
-    /// Template that rendered it, for messages.
-    pub source: String,
-}
-
 /// Internal. Replaces each valid `List` by its items.
 #[doc(hidden)]
 #[must_use]
@@ -158,42 +149,6 @@ pub fn without_lists(rendered: Vec<Rendered>) -> Vec<Rendered> {
         items.filter(|_| problems.is_empty()).unwrap_or_else(|| vec![one])
     });
     expanded.collect()
-}
-
-/// What is done to a release.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum ReleaseAction {
-    /// The first apply.
-    Install,
-    /// A later one.
-    Upgrade,
-    /// An earlier revision is applied again.
-    Rollback,
-    /// It is removed.
-    Uninstall,
-    /// Its tests are run.
-    Test,
-}
-
-impl ReleaseAction {
-    /// Whether it applies the objects of the release.
-    #[must_use]
-    pub fn applies(self) -> bool {
-        matches!(self, Self::Install | Self::Upgrade | Self::Rollback)
-    }
-
-    /// The word that users see.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Install => "install",
-            Self::Upgrade => "upgrade",
-            Self::Rollback => "rollback",
-            Self::Uninstall => "uninstall",
-            Self::Test => "test",
-        }
-    }
 }
 
 /// An object of the inventory of an earlier apply.

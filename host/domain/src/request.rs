@@ -6,6 +6,7 @@
 #[doc(inline)]
 pub use crate::legacy::requests::Requests;
 
+pub(crate) mod refused;
 #[cfg(test)]
 mod tests;
 

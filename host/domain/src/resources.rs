@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::json::merge;
 use crate::reason::Code;
 use crate::release::Rendered;

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::json::merge;
 use crate::package::document::{Document, join};
 use crate::reason::Code;

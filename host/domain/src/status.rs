@@ -18,6 +18,7 @@ use crate::pipeline::{
     App, DeletionStep, DisableAt, EnableAt, NOT_SYNCHRONISED, RemoveAt, RollbackAt, RunAt, Task, again_and_again,
     not_synchronised,
 };
+pub use crate::progress::StatusCondition;
 use crate::reason::{Code, ExitClass};
 use crate::release::tracking::Tracking;
 use crate::request::{ROLLBACK_TO, SKIP_HOOKS};
@@ -29,6 +30,8 @@ mod depends_on;
 mod disabled;
 mod facts;
 mod frozen;
+#[doc(hidden)]
+pub mod object;
 #[cfg(test)]
 mod tests;
 pub(crate) mod throttled;
@@ -153,20 +156,6 @@ pub struct Summary {
     pub message: String,
     /// What to do.
     pub tip: String,
-}
-
-/// One condition, without its time of transition: the writer knows that.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StatusCondition {
-    /// Installed, Ready, …
-    #[serde(rename = "type")]
-    pub kind: String,
-    /// True, False, Unknown.
-    pub status: String,
-    /// Stable reason.
-    pub reason: String,
-    /// For users.
-    pub message: String,
 }
 
 /// The status of an application that is not looked after, and why: its user waits for something that does not come.

@@ -12,16 +12,16 @@ use crate::requirement::Platform;
 use crate::status::Milestone;
 
 mod offer;
-mod policy;
 mod status;
 #[cfg(test)]
 mod tests;
 
+#[doc(inline)]
+pub use crate::application::update_policy::UpdateSpec;
 pub use offer::{Offer, Offers};
-pub use policy::UpdateSpec;
 pub use status::UpdateStatus;
 
-use policy::Policy;
+use crate::application::update_policy::Policy;
 use status::{FailedVersion, Rollback, Selection, Upgrade};
 
 pub(crate) const ROLLED_BACK: &str = Code::UpgradeRolledBack.as_str();

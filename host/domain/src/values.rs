@@ -14,8 +14,6 @@
 #[doc(hidden)]
 pub mod generated;
 mod helm;
-#[doc(hidden)]
-pub mod integers;
 mod outputs;
 mod overrides;
 mod restore;

@@ -7,16 +7,18 @@ use barbless_api::crd::{ApplicationSpec, ApplicationStatus, DriftMode, Maintenan
 use serde_json::{Value, json};
 
 use super::hold::Selection;
+use super::update_policy::UpdateSpec;
 use super::{AnnotationRequests, ChangeLog, Retention, status};
 use crate::attachment::{self, AttachmentSpec};
 use crate::depends_on::DependencyStatus;
 use crate::drift::DriftPolicy;
-use crate::event::{Failure, Recorded, RefusedRequest};
-use crate::pipeline::DeletionStep;
+use crate::failure::Failure;
+use crate::progress::DeletionStep;
+use crate::progress::Recorded;
 use crate::reason::Code;
 use crate::release::spec::ReleaseSpec;
+use crate::request::refused::RefusedRequest;
 use crate::resources::ResourceRequest;
-use crate::update::UpdateSpec;
 use crate::values::digest;
 
 #[cfg(test)]
@@ -202,7 +204,7 @@ impl ApplicationInput {
 
     /// What the status says about the failed version of the spec.
     pub(crate) fn version_rollback(&self) -> Option<&Failure> {
-        self.refused.iter().map(|it| &it.failure).find(|it| it.reason == crate::update::ROLLED_BACK)
+        self.refused.iter().map(|it| &it.failure).find(|it| it.reason == Code::UpgradeRolledBack)
     }
 
     /// Whether its objects are not reconciled.

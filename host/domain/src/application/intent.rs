@@ -6,7 +6,7 @@ use std::time::Duration;
 use barbless_api::crd::CrdPolicy;
 
 use super::{ApplicationInput, Retention};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::release::conflict::{self, Rule};
 use crate::release::scope::PlanScope;
 use crate::release::{Plan, ReleaseAction};

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ApplicationInput, CommandRequest, Confirmation};
 use crate::approval::{APPROVE_DELETION, approved_id};
-use crate::event::RefusedRequest;
 use crate::limits::FIELD_CONFLICTS_BYTES;
 use crate::reason::Code;
 use crate::release::{conflict, rendering};
+use crate::request::refused::RefusedRequest;
 use crate::request::{
     COMMAND, CONFIRMED_PLAN, FIELD_CONFLICTS, FORCE_CONFLICTS, KEEP_SECRETS, RESET_VALUES, RETRY, ROLLBACK_TO,
     SKIP_DELETE_HOOKS, SKIP_HOOKS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM, UNDO_UPGRADE, UPGRADE,

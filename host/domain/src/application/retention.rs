@@ -2,8 +2,8 @@
 
 use barbless_api::crd::{ApplicationSpec, ApplicationStatus, DeletionPolicy};
 
-use crate::event::Failure;
-use crate::pipeline::DeletionStep;
+use crate::failure::Failure;
+use crate::progress::DeletionStep;
 use crate::reason::Code;
 
 /// Why the release outlives its `Application`.

@@ -1,21 +1,17 @@
-//! Builds `status` of an Application or Module, and reads what an earlier process left in it.
+//! Updates the stored `status` of an Application or Module, and reads what an earlier process left in it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_api::crd::{
-    ApplicationStatus, Condition, CurrentVersion, PendingApproval, PendingDeletion, RecentRun, Summary, Url,
-};
+use barbless_api::crd::{ApplicationStatus, Condition, PendingDeletion, RecentRun};
 use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::approval;
 use crate::endpoint::Endpoint;
-use crate::event::Recorded;
-use crate::pipeline::{App, DeletionStep};
+use crate::progress::{DeletionStep, Recorded};
 use crate::reason::Code;
 use crate::run::RunRecord;
-use crate::status::Status;
 
 #[cfg(test)]
 mod tests;
@@ -47,37 +43,6 @@ pub struct StatusHistory {
     pub deletion_step: Option<DeletionStep>,
 }
 
-impl App {
-    /// Internal. The whole status for the conditions of an [`Effect::WriteStatus`](crate::effect::Effect::WriteStatus). The
-    /// settings, URLs and outputs in it are not redacted.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn application_status(&self, conditions: &Status, history: StatusHistory) -> ApplicationStatus {
-        let mut status = ApplicationStatus::from(conditions);
-        status.blocked_by = self.blocked_by();
-        status.change.clone_from(&self.changes().current);
-        status.previous_change.clone_from(&self.changes().previous);
-        status.pending_deletion = self.pending_deletion().map(Into::into);
-        status.pending_approval = self.pending_permissions().cloned().map(|it| PendingApproval {
-            id: it.id,
-            version: it.version,
-            permissions: it.permissions,
-            attachments: it.attachments,
-        });
-        if let Some(publication) = self.publication().filter(|_| conditions.current_version.is_some()) {
-            let urls = publication.endpoints.iter();
-            status.urls = urls.map(|it| Url { url: it.url.clone(), description: it.description.clone() }).collect();
-            status.last_applied_configuration = Some(Value::clone(&publication.settings));
-            status.outputs.clone_from(&publication.outputs);
-        }
-        status.recent_runs = history.recent_runs;
-        if let Some(step) = history.deletion_step {
-            status.deletion_step = Some(step.as_str().to_owned());
-        }
-        status
-    }
-}
-
 /// The status to write over the stored one, with the fields that other writers and earlier processes own.
 #[must_use]
 pub fn merged(
@@ -100,19 +65,6 @@ pub fn merged(
         status.deletion_step.clone_from(&stored.deletion_step);
     }
     status
-}
-
-/// The status of an object that nobody reconciles. What an earlier process wrote about its release stays.
-#[must_use]
-pub fn refusal(
-    why: &Status,
-    pending_deletion: Option<PendingDeletion>,
-    stored: &ApplicationStatus,
-    now: Timestamp,
-) -> ApplicationStatus {
-    let ApplicationStatus { observed_generation, mut conditions, summary, .. } = why.into();
-    keep_transition_times(&mut conditions, stored, now);
-    ApplicationStatus { observed_generation, conditions, summary, pending_deletion, ..stored.clone() }
 }
 
 /// What an earlier process left in a status.
@@ -152,46 +104,13 @@ pub fn whole_seconds(time: Timestamp) -> String {
 }
 
 /// A condition keeps its stored time for as long as its status is the same.
-fn keep_transition_times(conditions: &mut [Condition], stored: &ApplicationStatus, now: Timestamp) {
+pub(crate) fn keep_transition_times(conditions: &mut [Condition], stored: &ApplicationStatus, now: Timestamp) {
     for condition in conditions {
         let same = stored.conditions.iter().find(|it| it.kind == condition.kind && it.status == condition.status);
         condition.last_transition_time = match same {
             Some(same) if !same.last_transition_time.is_empty() => same.last_transition_time.clone(),
             _ => whole_seconds(now),
         };
-    }
-}
-
-impl From<&Status> for ApplicationStatus {
-    fn from(status: &Status) -> Self {
-        Self {
-            observed_generation: Some(status.observed_generation),
-            conditions: status
-                .published_conditions()
-                .iter()
-                .map(|condition| Condition {
-                    kind: condition.kind.clone(),
-                    status: condition.status.clone(),
-                    reason: condition.reason.clone(),
-                    message: condition.message.clone(),
-                    last_transition_time: String::new(),
-                    observed_generation: Some(status.observed_generation),
-                })
-                .collect(),
-            current_version: status
-                .current_version
-                .as_ref()
-                .map(|version| CurrentVersion { version: version.clone(), channel: String::new() }),
-            summary: Some(Summary {
-                state: status.summary.state.clone(),
-                message: status.summary.message.clone(),
-                tip: status.summary.tip.clone(),
-            }),
-            deletion_step: status.deletion_step.map(|step| step.as_str().to_owned()),
-            health: status.health.as_deref().cloned(),
-            tracking: status.tracking.as_ref().and_then(|tracking| serde_json::to_value(tracking).ok()),
-            ..Self::default()
-        }
     }
 }
 

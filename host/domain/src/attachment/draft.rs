@@ -10,11 +10,12 @@ use serde_json::Value;
 use super::references::Rename;
 use super::selector::Identity;
 use super::strategic_merge;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::json::{KeyOrder, TreeDiff};
+use crate::manifest::Rendered;
+use crate::manifest::lifecycle::HOOK_ANNOTATION;
 use crate::operation::{Action, Operation, OperationResult};
 use crate::reason::Code;
-use crate::release::{HOOK_ANNOTATION, Rendered};
 
 /// Bytes of one object: the limit of the API server for a request.
 const OBJECT_BYTES: usize = 3 * 1024 * 1024;

@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::package::document::join;
 use crate::reason::Code;
 use crate::sensitive::REDACTED;

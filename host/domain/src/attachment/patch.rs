@@ -7,7 +7,7 @@ use super::draft::Draft;
 pub use super::selector::Target;
 use super::selector::{Identity, Selector};
 use super::strategic_merge;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::package::Problem;
 use crate::package::document::Document;
 use crate::reason::Code;

@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use super::grant::AttachmentGrant;
 use super::{Attachment, Content, Extension, Resolved};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::grant::approval::{AWAITING_APPROVAL, Approval};
 use crate::grant::difference::{added, is_reviewable};
 use crate::grant::needs::permission_list;

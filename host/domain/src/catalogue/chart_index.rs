@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use semver::Version;
 use serde_saphyr::granit_parser::{Event, Options, Parser};
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::package::chart::package_name;
 use crate::reason::Code;
 use crate::requirement::parse_version;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{VersionId, items};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::limits::PUBLISHED_BYTES;
 use crate::package::chart::CHART;
 use crate::package::document::Document;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::signature::Verification;
 use super::{Meta, SCAN_ANNOTATION, VersionId, items, text};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::grant::matches_glob;
 use crate::limits::{SCAN_INTERVAL, SCAN_INTERVAL_MIN};
 use crate::queue::Backoff;

@@ -2,7 +2,7 @@
 
 use semver::Version;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::reason::Code;
 use crate::requirement::{BadConstraint, Constraint};
 

@@ -5,7 +5,7 @@
 use serde_json::Value;
 
 use super::{items, text};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::grant::matches_glob;
 use crate::reason::Code;
 

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use crate::identity::ApplicationId;
 use crate::package::document::Document;
 use crate::package::{Package, PackageSource, PackageType, dotted};
+use crate::progress::StatusCondition;
 use crate::reason::Code;
 use crate::schema::Schema;
-use crate::status::StatusCondition;
 
 /// Lists the hooks left out of a bundle, one per line, so that their names survive `package build` and `package pull`.
 pub const IGNORED_HOOKS: &str = "hooks/IGNORED";

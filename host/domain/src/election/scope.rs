@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::catalogue::text;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::reason::Code;
 
 /// Name of the Lease with the claim, in the operator's namespace.

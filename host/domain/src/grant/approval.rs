@@ -6,7 +6,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::difference::{BYTES_MAX, COMBINATIONS_MAX, added, describe, is_reviewable, plural};
 use super::{Permission, matches_glob};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::ApplicationId;
 use crate::reason::Code;
 

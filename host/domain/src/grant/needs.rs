@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::reach::{Place, Wanted};
 use super::token::TokenSecret;
 use super::{Grant, Permission, Request, Scope, Verb, kinds, verbs_of};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::reason::Code;
 

@@ -8,9 +8,9 @@ use super::kinds::is_host_domain;
 use super::{Decision, Denial, INSTANCE_LABEL, PACKAGE_LABEL};
 use crate::identity::{ApplicationId, ObjectRef, can_hold_record, is_release_record};
 use crate::limits;
+use crate::manifest::marks::other_release;
 use crate::operation::{Action, Operation, Subresource};
 use crate::reason::Code;
-use crate::release::claims::other_release;
 
 /// Name and value of the label that the objects of the host itself carry.
 pub(super) const HOST_LABEL: (&str, &str) = ("app.kubernetes.io/name", "barbless");
@@ -148,7 +148,7 @@ pub(super) fn is_in_other_namespace(application: &ApplicationId, object: &Value)
 /// same name in different namespaces.
 #[must_use]
 pub fn other_owner<'a>(application: &ApplicationId, object: &'a Value) -> Option<&'a str> {
-    let owner = object["metadata"]["annotations"][crate::release::APPLICATION_ANNOTATION].as_str();
+    let owner = object["metadata"]["annotations"][crate::manifest::marks::APPLICATION_ANNOTATION].as_str();
     owner.filter(|id| *id != application.to_string())
 }
 

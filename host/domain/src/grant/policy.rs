@@ -16,10 +16,11 @@ use super::needs::{MissingPermission, consolidate, flow_mapping};
 use super::reach::{Place, Wanted};
 use super::token::TokenSecret;
 use super::{Grant, INSTANCE_LABEL, Permission, Verb, kinds, matches_glob, other_owner};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
+use crate::manifest::directives::{Directives, Ownership};
+use crate::manifest::marks::CREATOR_ANNOTATION;
 use crate::reason::Code;
-use crate::release::{CREATOR_ANNOTATION, Directives, Ownership};
 
 mod classes;
 mod exemptions;
@@ -505,7 +506,7 @@ fn is_own(application: &ApplicationId, target: &ObjectRef, live: &Value) -> bool
     match instance_of(live) {
         // Applications of the same name in different namespaces have the same label.
         Some(label) if !application.may_enter(&target.namespace) => {
-            let owner = &live["metadata"]["annotations"][crate::release::APPLICATION_ANNOTATION];
+            let owner = &live["metadata"]["annotations"][crate::manifest::marks::APPLICATION_ANNOTATION];
             label == application.label() && *owner == application.to_string()
         }
         Some(label) => label == application.label() && other_owner(application, live).is_none(),

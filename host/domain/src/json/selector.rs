@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde_json::Value;
 
-use crate::hook::{LabelOperator, LabelRequirement};
+use super::label_operator::LabelOperator;
 
 /// Label values by key.
 pub type Labels = BTreeMap<String, String>;
@@ -124,16 +124,6 @@ impl SelectorRequirement {
             SelectorOperator::Unknown(_) => return SelectorMatch::UnknownOperator,
         };
         if holds { SelectorMatch::Yes } else { SelectorMatch::No }
-    }
-}
-
-impl From<&LabelRequirement> for SelectorRequirement {
-    fn from(LabelRequirement { key, operator, values }: &LabelRequirement) -> Self {
-        Self {
-            key: key.clone(),
-            operator: SelectorOperator::Known(*operator),
-            values: values.iter().cloned().collect(),
-        }
     }
 }
 

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::GuestLimits;
-use crate::package::reader::nearest;
+use crate::spelling::nearest;
 
 const MIB: u64 = 1 << 20;
 const HOUR_MS: u64 = 3_600_000;

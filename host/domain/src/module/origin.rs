@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use semver::Version;
 use serde::Deserialize;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::ApplicationId;
 use crate::reason::Code;
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::document::Document;
 use super::reader::{At, Reader};
 use super::{PackageSource, Problem, keep};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::limits::SETTINGS_CONVERSIONS;
 use crate::reason::Code;
 

@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 use super::Problem;
 use super::document::{Document, join};
 use crate::reason::Code;
+pub use crate::spelling::nearest;
 
 /// Problems that are reported at once. More than that nobody reads.
 pub const PROBLEMS_MAX: usize = 100;
@@ -170,19 +171,4 @@ pub fn kind(value: &Value) -> &'static str {
         Value::Array(_) => "a list",
         Value::Object(_) => "an object",
     }
-}
-
-/// The known word that an unknown one resembles.
-#[must_use]
-pub fn nearest<'w>(word: &str, known: &[&'w str]) -> Option<&'w str> {
-    if word.len() > 64 {
-        return None;
-    }
-    let lower = word.to_lowercase();
-    known
-        .iter()
-        .map(|candidate| (strsim::levenshtein(&lower, &candidate.to_lowercase()), *candidate))
-        .filter(|(distance, candidate)| *distance <= 1 + candidate.len() / 5)
-        .min_by_key(|(distance, _)| *distance)
-        .map(|(_, candidate)| candidate)
 }

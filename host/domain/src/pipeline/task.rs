@@ -1,55 +1,7 @@
 //! What an application does, as data: the tasks of its queues, with how far each has come.
 
-use serde::{Deserialize, Serialize};
-
 use crate::hook::{Stage, Trigger};
-
-/// A step of a deletion. It is written down before it begins; each is safe to repeat.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum DeletionStep {
-    /// beforeDeleteHelm hooks.
-    BeforeHooks,
-    /// The release is removed, until it is observed gone.
-    Uninstall,
-    /// afterDeleteHelm hooks.
-    AfterHooks,
-    /// Schedules and watches stop.
-    StopHooks,
-    /// Orphan resources are deleted.
-    Purge,
-    /// The bundle and all that is kept is forgotten.
-    Undeploy,
-    /// The finalizer is removed.
-    Finalize,
-}
-
-impl DeletionStep {
-    pub(super) fn next(self) -> Option<Self> {
-        match self {
-            Self::BeforeHooks => Some(Self::Uninstall),
-            Self::Uninstall => Some(Self::AfterHooks),
-            Self::AfterHooks => Some(Self::StopHooks),
-            Self::StopHooks => Some(Self::Purge),
-            Self::Purge => Some(Self::Undeploy),
-            Self::Undeploy => Some(Self::Finalize),
-            Self::Finalize => None,
-        }
-    }
-
-    /// The word that users see.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::BeforeHooks => "BeforeHooks",
-            Self::Uninstall => "Uninstall",
-            Self::AfterHooks => "AfterHooks",
-            Self::StopHooks => "StopHooks",
-            Self::Purge => "Purge",
-            Self::Undeploy => "Undeploy",
-            Self::Finalize => "Finalize",
-        }
-    }
-}
+pub use crate::progress::DeletionStep;
 
 /// A task of the lifecycle queue, with how far it has come.
 #[derive(Debug, Clone, PartialEq)]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Permission;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::reason::Code;
 
 /// The verbs in the order in which roles usually list them.

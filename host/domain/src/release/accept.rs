@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use super::directives::{Directives, Ownership, Phase};
-use super::helm::{HOOK_ANNOTATION, HookMark, hook_mark, sort_hooks};
+use super::helm::{HookMark, hook_mark, sort_hooks};
 use super::nulls::{drop_nulls, fill_empty_values};
 use super::order::install_rank;
 use super::spec::{CRD_POLICY_ANNOTATION, CrdPolicy, PlanOptions};
@@ -17,6 +16,8 @@ use crate::grant::{
     INSTANCE_LABEL, PACKAGE_LABEL, Scope, has_host_label, is_host_kind, is_host_plural, passes_for_record,
 };
 use crate::identity::{ApplicationId, Gvk, ObjectRef, dns_label};
+use crate::manifest::directives::{Directives, Ownership, Phase};
+use crate::manifest::lifecycle::HOOK_ANNOTATION;
 use crate::reason::Code;
 
 /// Rendered objects, sorted by what becomes of them.

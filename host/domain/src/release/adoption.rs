@@ -1,6 +1,6 @@
 //! Adoption of a Helm release: its values stay in effect, and nothing that runs is disturbed.
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::ObjectRef;
 use crate::reason::Code;
 use crate::request::{KEEP_SECRETS, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM};

@@ -4,26 +4,13 @@
 use serde_json::Value;
 
 use super::data_loss::claim_ordinal;
-use super::helm_marks::{RELEASE_NAME, RELEASE_NAMESPACE};
-use crate::grant::{INSTANCE_LABEL, other_owner};
+use super::helm_marks::RELEASE_NAME;
+use crate::grant::INSTANCE_LABEL;
 use crate::identity::ApplicationId;
+pub use crate::manifest::marks::other_release;
 
 /// The labels in which charts put `.Release.Name`. Operators copy them from a custom resource to its PVCs.
 const RELEASE_LABELS: [&str; 2] = ["app.kubernetes.io/instance", "release"];
-
-/// The application or Helm release, other than this one, whose marks an object has.
-#[must_use]
-pub fn other_release(application: &ApplicationId, object: &Value) -> Option<String> {
-    let metadata = &object["metadata"];
-    let label = metadata["labels"][INSTANCE_LABEL].as_str();
-    if let Some(other) = label.filter(|it| *it != application.label()).or_else(|| other_owner(application, object)) {
-        return Some(format!("application '{other}'"));
-    }
-    let name = metadata["annotations"][RELEASE_NAME].as_str()?;
-    let namespace = metadata["annotations"][RELEASE_NAMESPACE].as_str()?;
-    let is_own = label.is_some() || (name == application.release_name() && namespace == application.namespace());
-    (!is_own).then(|| format!("Helm release '{namespace}/{name}'"))
-}
 
 /// Whether the metadata of an object ties it to any release.
 #[must_use]
@@ -88,6 +75,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::manifest::marks::RELEASE_NAMESPACE;
 
     fn set(name: &str, template: &str) -> Value {
         json!({"metadata": {"name": name, "uid": "1"}, "spec": {

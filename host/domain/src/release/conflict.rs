@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Directives, ReleaseObject};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::ObjectRef;
 use crate::reason::Code;
 

@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 
 use super::Plan;
-use super::directives::Directives;
 use super::graph::{DeleteCause, Step, StepId, Work};
-use super::helm::DeletePolicy;
 use crate::identity::ObjectRef;
+use crate::manifest::directives::Directives;
+use crate::manifest::lifecycle::DeletePolicy;
 use crate::operation::Propagation;
 
 /// How a step ended well.

@@ -10,11 +10,12 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 use serde::{Deserialize, Serialize};
 
-use super::directives::{Dependency, DependencyState, Directives, External};
-use super::helm::{DeletePolicy, HelmHook, HookEvent};
+use super::helm::HelmHook;
 use super::order::{LateKinds, Part, install_rank, remove_rank};
 use super::{InventoryItem, ReleaseObject};
 use crate::identity::ObjectRef;
+use crate::manifest::directives::{Dependency, DependencyState, Directives, External};
+use crate::manifest::lifecycle::{DeletePolicy, HookEvent};
 use crate::operation::Propagation;
 
 /// A step of a plan: its place in [`super::Plan::steps`].

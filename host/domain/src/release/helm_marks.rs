@@ -3,14 +3,11 @@
 use serde_json::{Value, json};
 
 use super::Rendered;
-use super::directives::{Directives, Ownership};
 use super::helm::{HookMark, hook_mark};
 use crate::identity::ApplicationId;
+use crate::manifest::directives::{Directives, Ownership};
+pub use crate::manifest::marks::{RELEASE_NAME, RELEASE_NAMESPACE};
 
-/// The annotation with the name of the release.
-pub const RELEASE_NAME: &str = "meta.helm.sh/release-name";
-/// The annotation with its namespace.
-pub const RELEASE_NAMESPACE: &str = "meta.helm.sh/release-namespace";
 /// The label whose value is `Helm`.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 

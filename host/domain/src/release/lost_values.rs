@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::data_loss::{claim_ordinal, claim_templates};
 use super::rendering::{VALUES_LOST, rotation_target};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::grant::INSTANCE_LABEL;
 use crate::identity::ApplicationId;
 use crate::request::ROTATE_SECRETS;

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::workload::pod_template;
 use super::{Plan, ReleaseObject};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::Gvk;
 use crate::reason::Code;
 

@@ -9,10 +9,11 @@ use super::adoption::disruptive_changes;
 use super::data_loss::claim_templates;
 use super::scope::GuardedWrite;
 use super::{Plan, ReleaseObject, ReleaseStatus, identity_of};
-use crate::event::{Failure, Released};
+use crate::failure::Failure;
 use crate::grant::{Permission, Verb, matches_glob};
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::reason::Code;
+use crate::release::comparison::Released;
 use crate::request::{TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
 
 /// Pause before a refused Application looks at the release again, in milliseconds.

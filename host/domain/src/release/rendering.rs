@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Rendered;
-use crate::event::Failure;
+use crate::failure::Failure;
+pub use crate::manifest::secret_data;
 use crate::reason::Code;
 use crate::request::{KEEP_SECRETS, ROTATE_SECRETS};
 
@@ -55,17 +56,6 @@ pub fn rotation_requests(annotations: &BTreeMap<String, String>) -> BTreeSet<Str
 pub fn rotation_target(item: &str) -> (&str, Option<&str>) {
     let target = item.split_once('@').map_or(item, |(target, _)| target);
     target.split_once('/').map_or((target, None), |(name, key)| (name, Some(key)))
-}
-
-/// The decoded entries of a Secret or of its manifest.
-#[must_use]
-pub fn secret_data(secret: &Value) -> BTreeMap<&str, Vec<u8>> {
-    let entries = |field: &str| {
-        secret[field].as_object().into_iter().flatten().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
-    };
-    let data =
-        entries("data").map(|(key, text)| (key, STANDARD.decode(text.replace(['\r', '\n'], "")).unwrap_or_default()));
-    data.chain(entries("stringData").map(|(key, text)| (key, text.into()))).collect()
 }
 
 /// The keys whose live values applying the manifest would replace.

@@ -5,6 +5,7 @@
 use serde_json::{Map, Value};
 
 use super::adoption::{apply_pins, without_taken_back};
+use super::comparison::{self, Released};
 use super::history::{self, Revision};
 use super::identity::{Hold, RecordedChange};
 use super::object_names::ObjectNames;
@@ -14,7 +15,6 @@ use super::{AppliedAttachments, ReleaseAction, ReleaseIdentity, Rendered, data_l
 use crate::application::{Intent, ReconcileMode, UndoExtent};
 use crate::attachment::Resolved;
 use crate::attachment::draft::Change;
-use crate::event::{self, Released};
 use crate::grant::Permission;
 use crate::grant::policy::Exemptions;
 use crate::identity::ApplicationId;
@@ -271,7 +271,7 @@ pub enum Standing {
 impl Standing {
     /// Compares a render with the last revision.
     #[must_use]
-    pub fn of(rendered: &event::Rendered) -> Self {
+    pub fn of(rendered: &comparison::Rendered) -> Self {
         match &rendered.released {
             Some(last) if rendered.missing == 0 && last.deployed && last.digest == rendered.digest => Self::Unchanged,
             Some(last) if last.holds_against(&rendered.digest) => Self::HeldBack,

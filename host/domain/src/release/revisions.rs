@@ -3,7 +3,8 @@
 use super::conflict::{self, Rule};
 use super::history::{self, Revision};
 use super::{Plan, ReleaseIdentity, ReleaseStatus};
-use crate::event::{Failure, Released};
+use crate::failure::Failure;
+use crate::release::comparison::Released;
 
 /// A release record without its objects.
 #[derive(Debug, Clone, Copy)]

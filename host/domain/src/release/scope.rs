@@ -14,7 +14,7 @@ use super::history::RevisionObjects;
 use super::rendering::secret_data;
 use super::{DeletePolicy, Directives, Plan, ReleaseAction, ReleaseObject, ReleaseStatus, volumes};
 use crate::application::ApplicationInput;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::hook::{Stage, Trigger};
 use crate::identity::ObjectRef;
 use crate::reason::Code;

@@ -4,30 +4,15 @@ use std::time::Duration;
 
 pub use barbless_api::crd::CrdPolicy;
 use barbless_api::crd::ReleaseSettings;
-use serde::Deserialize as _;
-use serde_json::Value;
 
-use crate::event::{Failure, RefusedRequest};
+use crate::failure::Failure;
 use crate::identity::ApplicationId;
+pub use crate::manifest::marks::{CRD_POLICY_ANNOTATION, crd_policy, is_create_only};
 use crate::reason::Code;
+use crate::request::refused::RefusedRequest;
 
 /// The longest `spec.release.timeout`.
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// The annotation with which a plan marks the objects of `crds/` that have a [`CrdPolicy`]. A package cannot set it.
-pub const CRD_POLICY_ANNOTATION: &str = "packages.deckhouse.io/crd-policy";
-
-/// The policy that a plan has marked an object with.
-#[must_use]
-pub fn crd_policy(object: &Value) -> Option<CrdPolicy> {
-    CrdPolicy::deserialize(&object["metadata"]["annotations"][CRD_POLICY_ANNOTATION]).ok()
-}
-
-/// Whether an object of a plan is created if it is missing, and otherwise left alone.
-#[must_use]
-pub fn is_create_only(object: &Value) -> bool {
-    crd_policy(object) == Some(CrdPolicy::Create)
-}
 
 /// `spec.release`, with its defaults.
 #[derive(Debug, Clone, PartialEq, Eq)]

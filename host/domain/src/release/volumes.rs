@@ -224,8 +224,20 @@ pub(super) fn has_kept_replicas(live: &Value) -> bool {
     listed(live, KEPT_ANNOTATION).any(|it| it == KEPT_REPLICAS)
 }
 
+impl Directives {
+    /// Reads the annotations of an object.
+    ///
+    /// # Errors
+    /// Every annotation whose value is wrong.
+    pub fn read(object: &Value) -> Result<Self, Vec<BadAnnotation>> {
+        let (directives, mut bad) = Self::parse(object);
+        bad.extend(bad_annotation(object, &directives));
+        if bad.is_empty() { Ok(directives) } else { Err(bad) }
+    }
+}
+
 /// What is wrong with the [`RESIZE_ANNOTATION`] of a rendered object.
-pub(super) fn bad_annotation(object: &Value, directives: &Directives) -> Option<BadAnnotation> {
+fn bad_annotation(object: &Value, directives: &Directives) -> Option<BadAnnotation> {
     let bad =
         |why: String, hint: &str| BadAnnotation { name: RESIZE_ANNOTATION.to_owned(), why, hint: hint.to_owned() };
     if !asks_for_resize(object) {

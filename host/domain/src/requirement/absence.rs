@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{ModuleRequirement, Platform, Requirements};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::reason::Code;
 
 /// The reason in the conditions and Events of a frozen application or module.

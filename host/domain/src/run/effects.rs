@@ -1,7 +1,7 @@
 //! Decides what the outcome of a run leads to. The operator, `plan`, `test` and `replay` all use this one rule.
 
 use super::{Clock, Measurement, RunEnd, RunOutcome, Usage, ValuesChange};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::limits::Limit;
 use crate::operation::Operation;
 

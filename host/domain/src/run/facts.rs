@@ -1,6 +1,5 @@
 //! What a lifecycle run knows about its release. `RunInput` and stored runs keep each fact as a reserved snapshot.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
@@ -9,8 +8,6 @@ use serde_json::{Value, json};
 
 use super::{RunInput, Snapshot, SnapshotItem, SnapshotState};
 use crate::hook::RELEASE_SNAPSHOT;
-use crate::identity::ObjectRef;
-use crate::release::{Plan, ReleaseAction, ReleaseObject};
 
 /// A part of the input of a run.
 pub trait RunFact: Serialize + DeserializeOwned {
@@ -122,40 +119,4 @@ impl RunFact for RevisionPlan {
 
 impl RunFact for RevisionFailure {
     const SNAPSHOT: &'static str = "barbless:failure";
-}
-
-impl RevisionPlan {
-    /// `earlier` has the objects of the deployed revision and of the failed ones after it. The cluster may have those of
-    /// any of them, so an object is unchanged only if all agree.
-    #[must_use]
-    pub fn new(plan: &Plan, revision: u32, version: &str, earlier: &[&[ReleaseObject]]) -> Self {
-        let key = |it: &ObjectRef| (it.gvk.group.clone(), it.gvk.kind.clone(), it.namespace.clone(), it.name.clone());
-        let index = |objects: &&'_ [ReleaseObject]| {
-            BTreeMap::from_iter(objects.iter().enumerate().map(|(at, it)| (key(&it.target), at)))
-        };
-        let indexes = Vec::from_iter(earlier.iter().map(index));
-        let written = plan.objects.iter().filter_map(|new| {
-            let key = key(&new.target);
-            let mut versions =
-                earlier.iter().zip(&indexes).map(|(objects, index)| Some(&objects.get(*index.get(&key)?)?.object));
-            if plan.action == ReleaseAction::Install || indexes.first().is_none_or(|it| !it.contains_key(&key)) {
-                return Some((ChangeType::Create, &new.target));
-            }
-            versions.any(|it| it != Some(&new.object)).then_some((ChangeType::Update, &new.target))
-        });
-        let changes =
-            written.chain(plan.prune.iter().map(|it| (ChangeType::Delete, it))).map(|(change, target)| ObjectChange {
-                change,
-                api_version: target.gvk.api_version(),
-                kind: target.gvk.kind.clone(),
-                namespace: target.namespace.clone(),
-                name: target.name.clone(),
-            });
-        let action = match plan.action {
-            ReleaseAction::Install => RevisionAction::Install,
-            ReleaseAction::Rollback => RevisionAction::Rollback,
-            _ => RevisionAction::Upgrade,
-        };
-        Self { action, revision, version: version.to_owned(), changes: changes.collect() }
-    }
 }

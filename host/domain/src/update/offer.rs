@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use semver::Version;
 use serde_json::{Value, json};
 
-use super::policy::{Mode, Policy};
+use crate::application::update_policy::{Mode, Policy};
 use crate::catalogue::signature::VERIFIED;
 use crate::catalogue::{Published, VersionId, metadata};
 use crate::event::Failure;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use serde_json::{Value, json};
 
 use super::{Review, WebhookKind, bare, group_of};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::hook::HookDeclaration;
 use crate::limits::{CONVERSION_BATCH_BYTES, CONVERSION_BYTES};
 use crate::reason::Code;

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::Reply;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::json::{KeyOrder, TreeDiff};
 use crate::reason::Code;
 

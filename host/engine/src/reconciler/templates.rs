@@ -9,12 +9,10 @@ use barbless_domain::event::Failure;
 use barbless_domain::package::{Package, PackageType};
 use barbless_domain::queue::Time;
 use barbless_domain::release::Rendered;
+use barbless_domain::release::integers::{self, Integers};
 use barbless_domain::release::spec::{CrdPolicy, ReleaseSpec};
 use barbless_domain::requirement::Platform;
-use barbless_domain::values::{
-    self,
-    integers::{self, Integers},
-};
+use barbless_domain::values::{self};
 use barbless_template as template;
 use serde_json::{Map, Value, json};
 

@@ -5,7 +5,7 @@ use barbless_domain::install::Progress;
 use barbless_domain::install::rollback_status::reports_rollback;
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::settings_over;
-use barbless_domain::values::integers::{self, Integers};
+use barbless_domain::release::integers::{self, Integers};
 use barbless_engine::format::list;
 use barbless_engine::report::{Report, printable};
 use serde::Deserialize as _;

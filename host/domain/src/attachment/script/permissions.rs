@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::grant::Permission;
 use crate::reason::Code;
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use serde_saphyr::granit_parser::Event;
 
 use super::{Node, nesting, text};
-use crate::event::Failure;
+use crate::failure::Failure;
 
 /// Bytes of all events that are stored for anchors or repeated for aliases. After that, aliases stay as they are.
 const BUDGET_BYTES: usize = 8 * 1024 * 1024;

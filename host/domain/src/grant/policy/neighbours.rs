@@ -10,7 +10,7 @@ use super::selector::{has_labels, may_select};
 use super::{Rule, instance_of, is_own, items, text};
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::json::{Labels, Selector};
-use crate::release::HOOK_ANNOTATION;
+use crate::manifest::lifecycle::HOOK_ANNOTATION;
 
 /// Owner references that are followed from one object.
 const OWNER_DEPTH_MAX: usize = 8;

@@ -9,8 +9,9 @@ use super::pod_security::{Relaxation, relaxation};
 use super::references::References;
 use super::{Need, Requirement, Rule, classes, needs_of, needs_of_change};
 use crate::identity::{ApplicationId, ObjectRef};
-use crate::release::spec::is_create_only;
-use crate::release::{Directives, HOOK_ANNOTATION, HookEvent, Ownership, ReleaseAction, ResourcePolicy};
+use crate::manifest::directives::{Directives, Ownership, ResourcePolicy};
+use crate::manifest::lifecycle::{HOOK_ANNOTATION, HookEvent, ReleaseAction};
+use crate::manifest::marks::is_create_only;
 
 /// What a write needs, before the cluster is asked. Internal.
 #[doc(hidden)]

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::reason::Code;
+use crate::release::integers::Integers;
 use crate::release::rendering::secret_data;
 use crate::request::TAKE_OVER_ALLOW_CHANGES;
-use crate::values::integers::Integers;
 
 /// Limits the renders of one search. Only numbers whose type changes the output cost further renders.
 const TRIALS_MAX: usize = 256;

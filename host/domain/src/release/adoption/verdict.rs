@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::application::ApplicationInput;
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::package::Package;
 use crate::reason::Code;
 use crate::release::data_loss::holds_data;

@@ -6,8 +6,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
+use crate::manifest::secret_data;
 use crate::package::document::join;
-use crate::release::rendering::secret_data;
 
 /// A shorter text may equal an entry of a Secret by chance.
 const WHOLE_BYTES_MIN: usize = 4;

@@ -5,8 +5,8 @@ use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::release::adoption::{self, Adoption, IntegerSearch};
+use barbless_domain::release::integers::{self, Integers};
 use barbless_domain::release::{Plan, ReleaseStatus, conflict};
-use barbless_domain::values::integers::{self, Integers};
 use barbless_template::ReleaseState;
 
 use super::manifests::ReleaseRenderer;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
+use barbless_domain::release::integers;
 use barbless_domain::release::revision::{self, Lineage};
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
-use barbless_domain::values::integers;
 use barbless_template::ReleaseState;
 
 use super::{Release, adoption, after_render, generated};

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use semver::Version;
 use serde_json::json;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::reason::Code;
 use crate::requirement::Constraint;
 
@@ -20,28 +20,28 @@ const DAY_MINUTES: i64 = 24 * 60;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UpdateSpec {
     /// As written.
-    pub(super) package_version: String,
-    pub(super) settings_digest: String,
+    pub(crate) package_version: String,
+    pub(crate) settings_digest: String,
     /// Absent unless a channel or a range is given.
-    pub(super) policy: Option<Result<Policy, Failure>>,
+    pub(crate) policy: Option<Result<Policy, Failure>>,
     /// Present if failed upgrades are rolled back.
-    pub(super) observation: Option<Duration>,
+    pub(crate) observation: Option<Duration>,
     /// Whether changes of settings and attachments are rolled back too.
-    pub(super) includes_settings: bool,
+    pub(crate) includes_settings: bool,
     /// The pending request for an upgrade.
-    pub(super) upgrade_request: Option<String>,
+    pub(crate) upgrade_request: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Policy {
-    pub(super) mode: Mode,
-    pub(super) channel: Option<String>,
-    pub(super) versions: Option<Constraint>,
+pub(crate) struct Policy {
+    pub(crate) mode: Mode,
+    pub(crate) channel: Option<String>,
+    pub(crate) versions: Option<Constraint>,
     windows: Vec<Window>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mode {
+pub(crate) enum Mode {
     Manual,
     AutoPatch,
     Auto,
@@ -112,12 +112,12 @@ impl UpdateSpec {
     }
 
     /// `spec.packageVersion` without its `v`.
-    pub(super) fn version(&self) -> &str {
+    pub(crate) fn version(&self) -> &str {
         self.package_version.strip_prefix('v').unwrap_or(&self.package_version)
     }
 
     /// Whether a version that is newer than `packageVersion` may stay. A typo in the policy must not downgrade.
-    pub(super) fn keeps(&self, version: &str) -> bool {
+    pub(crate) fn keeps(&self, version: &str) -> bool {
         let Ok((version, floor)) = Version::parse(version).and_then(|it| Ok((it, Version::parse(self.version())?)))
         else {
             return false;
@@ -157,12 +157,12 @@ impl Policy {
         Ok(Self { mode, channel: update.channel.as_deref().map(channel_tag), versions, windows })
     }
 
-    pub(super) fn allows(&self, version: &Version) -> bool {
+    pub(crate) fn allows(&self, version: &Version) -> bool {
         self.versions.as_ref().map_or(version.pre.is_empty(), |range| range.matches(version))
     }
 
     /// When the next window opens. `None` if one is open, or there are none.
-    pub(super) fn next_window(&self, now: Timestamp) -> Option<Timestamp> {
+    pub(crate) fn next_window(&self, now: Timestamp) -> Option<Timestamp> {
         let minute = now.as_second().div_euclid(60);
         // 1970 began on a Thursday.
         let since = |window: &Window| (minute + 3 * DAY_MINUTES - window.start).rem_euclid(7 * DAY_MINUTES);

@@ -11,8 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::ReleaseAction;
-use super::helm::DeletePolicy;
+use super::lifecycle::{DeletePolicy, ReleaseAction};
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::operation::Propagation;
 
@@ -204,16 +203,6 @@ impl Directives {
         Self::parse(object).0
     }
 
-    /// Reads the annotations of an object.
-    ///
-    /// # Errors
-    /// Every annotation whose value is wrong.
-    pub fn read(object: &Value) -> Result<Self, Vec<BadAnnotation>> {
-        let (directives, mut bad) = Self::parse(object);
-        bad.extend(super::volumes::bad_annotation(object, &directives));
-        if bad.is_empty() { Ok(directives) } else { Err(bad) }
-    }
-
     /// Whether it stays when the release drops it or goes.
     #[must_use]
     pub fn is_kept(&self) -> bool {
@@ -245,7 +234,7 @@ impl Directives {
         self.sensitive.unwrap_or_else(|| object.get("kind").and_then(Value::as_str) == Some("Secret"))
     }
 
-    fn parse(object: &Value) -> (Self, Vec<BadAnnotation>) {
+    pub(crate) fn parse(object: &Value) -> (Self, Vec<BadAnnotation>) {
         let mut directives = Self::default();
         let mut bad = Vec::new();
         let annotations = object["metadata"]["annotations"].as_object();

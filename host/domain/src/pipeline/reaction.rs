@@ -4,7 +4,7 @@
 
 use barbless_api::crd::ApplicationSpec;
 
-use super::{AnnotationRequests, ApplicationInput};
+use crate::application::{AnnotationRequests, ApplicationInput};
 use crate::effect::Cause;
 
 #[cfg(test)]
