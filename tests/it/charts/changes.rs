@@ -185,3 +185,22 @@ async fn a_migration_that_outlasts_a_rollback_is_not_cut_off_by_a_rotation() {
     finish_job(env, &job).await;
     env.rolled_back("web").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_migration_without_pods_is_deleted_only_if_they_are_refused() {
+    let template = MIGRATION.1.replacen("spec: {", "spec: {suspend: true, ", 1);
+    let fixture = installed(Mode::Operator, &[(MIGRATION.0, &template)]).await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"migration": "hang"}})).await;
+    let job = started_job(env).await;
+    fixture.upgrade("--set word=second --timeout 20s", 4).await;
+    assert_eq!(jobs(env).await, [job.as_str()]);
+
+    let live = env.object("batch/v1", "Job", &job).await["metadata"].take();
+    let about = json!({"kind": "Job", "name": job, "namespace": live["namespace"], "uid": live["uid"]});
+    let event =
+        json!({"metadata": {"name": "refused"}, "involvedObject": about, "type": "Warning", "reason": "FailedCreate"});
+    env.send("POST", "api/v1", "events", &event).await.unwrap();
+    change_has(env, "phase", "Succeeded").await;
+    assert!(jobs(env).await.is_empty());
+}

@@ -20,8 +20,8 @@ use crate::request::metadata;
 
 const POLL_FIRST: Duration = Duration::from_millis(250);
 const POLL_MAX: Duration = Duration::from_secs(4);
-/// How long a Job may be without any Pod, as when its ServiceAccount is missing or a quota is used up.
-const WITHOUT_PODS_MAX: Duration = Duration::from_secs(10);
+/// How long the Pods of a Job may be refused, as when its ServiceAccount is missing or a quota is used up.
+const REFUSED_MAX: Duration = Duration::from_secs(10);
 
 /// What the object of an unfinished run shows.
 enum RunState {
@@ -107,16 +107,23 @@ impl Run<'_> {
         Ok(match outcome(&live) {
             Verdict::Done => RunState::Succeeded,
             Verdict::Failed(why) => RunState::Failed { uid, why },
-            // Pods that cannot be read may be at work.
-            _ if self
-                .pods_of(&run.target, &uid)
-                .await
-                .is_ok_and(|pods| cannot_start(&run.target, &live, &pods, waited)) =>
-            {
-                RunState::CannotStart { uid }
-            }
+            _ if self.cannot_start(&run.target, &live, &uid, waited).await => RunState::CannotStart { uid },
             _ => RunState::Running,
         })
+    }
+
+    /// Whether the cluster reports that no container of an unfinished hook runs, and that none is about to.
+    async fn cannot_start(&self, target: &ObjectRef, hook: &Value, uid: &str, waited: Duration) -> bool {
+        let Ok(pods) = self.pods_of(target, uid).await else { return false };
+        if !pods.is_empty() {
+            return pods.iter().all(|pod| !runs_container(pod) && !troubles(target, pod).is_empty());
+        }
+        let has_had_pods = ["active", "succeeded", "failed"].iter().any(|it| hook["status"][it].as_u64() > Some(0));
+        if has_had_pods || waited < REFUSED_MAX {
+            return false;
+        }
+        let warnings = self.cluster.warnings_of(&target.namespace, uid).await.unwrap_or_default();
+        warnings.iter().any(|it| it["reason"] == "FailedCreate")
     }
 
     pub(super) fn add_to_journal(&self, attempt: &ChangeAttempt, event: HookEvent, hook: &HelmHook) {
@@ -163,16 +170,7 @@ impl Run<'_> {
     }
 }
 
-/// Whether no container of an unfinished hook runs, and none is about to.
-fn cannot_start(target: &ObjectRef, hook: &Value, pods: &[Value], waited: Duration) -> bool {
-    if pods.is_empty() {
-        let has_had_pods = ["active", "succeeded", "failed"].iter().any(|it| hook["status"][it].as_u64() > Some(0));
-        return !has_had_pods && waited >= WITHOUT_PODS_MAX;
-    }
-    let runs_container = |pod: &Value| {
-        let statuses =
-            ["initContainerStatuses", "containerStatuses"].iter().filter_map(|it| pod["status"][it].as_array());
-        statuses.flatten().any(|it| it["state"]["running"].is_object())
-    };
-    pods.iter().all(|pod| !runs_container(pod) && !troubles(target, pod).is_empty())
+fn runs_container(pod: &Value) -> bool {
+    let statuses = ["initContainerStatuses", "containerStatuses"].iter().filter_map(|it| pod["status"][it].as_array());
+    statuses.flatten().any(|it| it["state"]["running"].is_object())
 }
