@@ -63,6 +63,9 @@ pub enum Event {
     /// Internal. News of the apply, rollback or uninstall that is running.
     #[doc(hidden)]
     Attempt(Box<crate::application::AttemptProgress>),
+    /// Internal. The apply that is about to be answered lacks the newest values of hooks.
+    #[doc(hidden)]
+    HookValuesPending,
     /// An effect came to its end. Each effect that carries a ticket is answered exactly once.
     Answered(Ticket, Answer),
     /// The requirements were evaluated again; one line for each that is not met. For a module: why it is disabled.

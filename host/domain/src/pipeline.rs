@@ -221,6 +221,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Requirements(unmet) if *app.paused => app.unmet_meanwhile = Some(unmet),
         Event::Requirements(unmet) => app.requirements(unmet, now, &mut out),
         Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
+        Event::HookValuesPending => app.reschedule(Cause::HookValuesChanged, now, &mut out),
         Event::CatalogueChanged => app.catalogue_changed(now, &mut out),
         Event::ScheduleDue { .. } | Event::ObjectsChanged { .. } if app.mode == ReconcileMode::Once => {}
         Event::ScheduleDue { .. } if app.id.is_module() && !app.turns.schedules => {}

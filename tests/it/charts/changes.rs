@@ -204,3 +204,14 @@ async fn a_migration_without_pods_is_deleted_only_if_they_are_refused() {
     change_has(env, "phase", "Succeeded").await;
     assert!(jobs(env).await.is_empty());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_keeps_a_running_job_that_is_no_hook() {
+    let template = MIGRATION.1.replace("helm.sh/hook: pre-upgrade, helm.sh/hook-delete-policy: hook-failed, ", "");
+    let fixture = installed(Mode::Operator, &[(MIGRATION.0, &template)]).await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"migration": "hang"}, "release": {"wait": true, "timeout": "8s"}})).await;
+    let job = started_job(env).await;
+    env.wait_for_application("web", "retried", |it| it["status"]["change"]["failures"].as_u64() > Some(1)).await;
+    assert_eq!(jobs(env).await, [job]);
+}

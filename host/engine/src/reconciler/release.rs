@@ -35,6 +35,7 @@ pub(crate) mod remaining;
 pub(crate) mod removal;
 mod rename;
 pub(crate) mod repair;
+mod resumption;
 pub(crate) mod revision_hooks;
 pub(crate) mod rollback;
 mod stored;

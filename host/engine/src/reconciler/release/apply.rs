@@ -113,6 +113,9 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         release.env.warn(barbless_domain::drift::recreated(target)).await;
     }
     release.packages.data().applied.clone_from(&planned.computed);
+    if planned.has_earlier_values {
+        let _ = release.env.events.send(barbless_domain::event::Event::HookValuesPending).await;
+    }
     Ok(())
 }
 

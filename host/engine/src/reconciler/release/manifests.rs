@@ -20,6 +20,7 @@ use barbless_template::{GeneratedValues, LookupMask, ReleaseState};
 use serde_json::{Value, json};
 
 use super::generated::SecretKeys;
+use super::resumption;
 use super::{Release, after_render};
 use crate::reconciler::environment::auto_grant::Purpose;
 use crate::reconciler::environment::cluster_failure;
@@ -49,6 +50,8 @@ pub(super) struct Manifests {
     pub(super) context: Option<RenderContext>,
     /// What patches and `afterRender` hooks did to the objects.
     pub(super) changes: Vec<Change>,
+    /// The earlier values that it was rendered with, if they give other objects than the current ones.
+    pub(super) earlier_values: Option<Computed>,
 }
 
 impl Manifests {
@@ -69,6 +72,8 @@ pub(super) struct ReleaseRenderer<'a> {
     pub(super) action: ReleaseAction,
     /// If it is, the deployed revision is not repeated.
     pub(super) is_upgrade_requested: bool,
+    /// See [`resumption::context`].
+    pub(super) continued: Option<&'a RenderContext>,
 }
 
 impl ReleaseRenderer<'_> {
@@ -76,7 +81,19 @@ impl ReleaseRenderer<'_> {
         let hook_values = RenderedValues::before_render(&self.release.packages);
         let manifests = Box::pin(self.deployed_or_next(state)).await?;
         hook_values.classify(&self.release.packages);
-        Ok(manifests)
+        Ok(Box::pin(self.interrupted(&manifests, state)).await?.unwrap_or(manifests))
+    }
+
+    /// The objects of an interrupted attempt, if only values of hooks have changed since. Those wait for the end of the change, as
+    /// they do without an interruption.
+    async fn interrupted(&self, current: &Manifests, state: &ReleaseState) -> Result<Option<Manifests>, Failure> {
+        let Some(context) = self.continued.filter(|it| it.output.as_ref() != current.digest()) else { return Ok(None) };
+        let Some(record) = resumption::first_interrupted(self.intent, self.history) else { return Ok(None) };
+        let earlier = recorded_values(&self.release.packages, record);
+        let Some(earlier) = earlier.filter(|it| it.values != self.documents().0) else { return Ok(None) };
+        let documents = (Arc::clone(&earlier.values), Arc::clone(&earlier.settings));
+        let repeated = self.repeat(record, &documents, context.clone(), state).await?;
+        Ok(repeated.map(|it| Manifests { earlier_values: Some(earlier), ..it }))
     }
 
     async fn deployed_or_next(&self, state: &ReleaseState) -> Result<Manifests, Failure> {
@@ -173,12 +190,7 @@ impl ReleaseRenderer<'_> {
         let revision = self.history.last().map_or(1, |record| record.revision.saturating_add(1));
         let version = self.package.package.manifest.version.to_string();
         let next = RenderContext::new(revision, is_install, self.release.env.instance.now().0, &version, settings);
-        // Otherwise a restart would replace the Jobs and Pods that have the revision or the time in them.
-        let interrupted = self.history.last().filter(|it| it.is_interrupted() && it.rollback_of.is_none());
-        match interrupted
-            .and_then(|it| it.identity()?.render)
-            .filter(|it| it.inputs == next.inputs && it.is_install == is_install)
-        {
+        match self.continued.filter(|it| it.inputs == next.inputs && it.is_install == is_install) {
             Some(earlier) => RenderContext::new(earlier.revision, is_install, earlier.now_unix_ms, &version, settings),
             None => next,
         }
@@ -412,6 +424,7 @@ impl ReleaseRenderer<'_> {
             new_secret_keys: output.new_secret_keys,
             context: Some(at),
             changes: Vec::new(),
+            earlier_values: None,
         }))
     }
 }

@@ -53,6 +53,8 @@ pub struct Planned {
     pub(super) chart_values: ChartValues,
     /// The values that it was rendered with. Hooks may have set others since.
     pub(super) computed: Option<barbless_domain::values::Computed>,
+    /// Whether those are the values of an interrupted attempt, so that another reconciliation has to follow.
+    pub(super) has_earlier_values: bool,
     /// The objects that the plan drops because the package looks incomplete.
     pub(super) without_template: Vec<ObjectRef>,
     /// When a generated certificate is due for renewal.
@@ -194,6 +196,7 @@ pub(crate) async fn planned(
     let action = revision::next_action(&known);
     let adoption = adoption::pending(intent, &history);
 
+    let continued = Box::pin(super::resumption::context(env, intent, &history)).await?;
     let renderer = ReleaseRenderer {
         release,
         intent,
@@ -202,6 +205,7 @@ pub(crate) async fn planned(
         identity: &identity,
         action,
         is_upgrade_requested,
+        continued: continued.as_ref(),
     };
     identity.integer_settings = Box::pin(adoption::find_integers(&renderer, &state)).await?;
     let renderer = ReleaseRenderer {
@@ -212,6 +216,7 @@ pub(crate) async fn planned(
         identity: &identity,
         action,
         is_upgrade_requested,
+        continued: continued.as_ref(),
     };
     let options = renderer.plan_options();
     let computed = release.packages.computed();
@@ -312,7 +317,8 @@ pub(crate) async fn planned(
         history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
     Ok(Planned {
         without_template: without_template.into_iter().flatten().cloned().collect(),
-        computed,
+        has_earlier_values: made.earlier_values.is_some(),
+        computed: made.earlier_values.or(computed),
         chart_values,
         restoring_rules: revisions::restoring_rules(&stored, &plan, maintenance),
         released,

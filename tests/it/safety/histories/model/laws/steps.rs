@@ -99,11 +99,7 @@ impl Script {
                 }
             };
             has_word |= matches!(action, Action::Word(_));
-            // A retry renders the newest values of hooks and recreates missing objects, and so saves the upgrade that would
-            // follow it. docs/limitations.md names this difference.
-            let is_decision = matches!(action, Action::Word(_) | Action::Version(_) | Action::Rollback);
-            previous.is_overtaken =
-                is_decision && matches!(previous.action, Action::Word(_) | Action::Version(_)) && rng.bool();
+            previous.is_overtaken = matches!(previous.action, Action::Word(_) | Action::Version(_)) && rng.bool();
             script.steps.push(Step { action, noise: noise(rng), is_overtaken: false });
         }
         script
