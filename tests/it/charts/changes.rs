@@ -57,7 +57,8 @@ async fn a_migration_that_outlasts_its_command_runs_once(mode: Mode) {
     let code = if mode == Mode::Operator { 4 } else { 1 };
     fixture.upgrade("--set migration=hang --timeout 15s", code).await;
     let job = started_job(env).await;
-    fixture.upgrade("--set migration=hang --timeout 5s", code).await;
+    let said = fixture.upgrade("--set migration=hang --timeout 5s", code).await;
+    assert!(said.contains("if it succeeds, it does not run again"), "{said}");
     assert_eq!(fixture.values().await, json!({"word": "first"}));
 
     finish_job(env, &job).await;

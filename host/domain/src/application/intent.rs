@@ -91,6 +91,12 @@ impl Intent {
         ]))
     }
 
+    /// What the attempts at a rollback to this revision have in common.
+    #[must_use]
+    pub fn rollback_work(revision: u32) -> String {
+        format!("rollback {revision}")
+    }
+
     /// What the attempts at an uninstall have in common. A command that is run again has a backup to take again.
     #[must_use]
     pub fn uninstall_work(&self) -> String {

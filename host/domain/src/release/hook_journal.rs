@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Plan;
 use super::{HelmHook, HookEvent};
 use crate::identity::ObjectRef;
 use crate::queue::Time;
@@ -106,6 +107,25 @@ impl HookJournal {
     pub fn allows_repair(&self, target: &ObjectRef) -> bool {
         self.awaited().is_some_and(|it| it.event == HookEvent::PreUpgrade)
             && (target.gvk.is_core("Secret") || self.runs.iter().all(|it| !it.has_succeeded))
+    }
+
+    /// How this journal changes an attempt at a plan, in words.
+    #[must_use]
+    pub fn notes(self, work: &str, plan: &Plan) -> Vec<String> {
+        let journal = self.continued(work, Time::default());
+        let mut notes = Vec::new();
+        for JournalEntry { target, work: of_run, .. } in journal.unfinished() {
+            let success = if of_run == work { "; if it succeeds, it does not run again" } else { "" };
+            notes.push(format!("the earlier hook {target} is waited for if it still runs, and deleted if its Pods cannot start{success}"));
+        }
+        for (event, hooks) in &plan.hooks {
+            let skipped =
+                hooks.iter().enumerate().filter(|(index, _)| journal.success_of(*event, hooks, *index).is_some());
+            notes.extend(skipped.map(|(_, it)| {
+                format!("the {} hook {} is skipped: it has succeeded with the same inputs", event.as_str(), it.target)
+            }));
+        }
+        notes
     }
 
     /// Forgets the unfinished run with this object, so that the hook runs again.

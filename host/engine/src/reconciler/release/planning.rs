@@ -57,6 +57,8 @@ pub struct Planned {
     pub(super) has_earlier_values: bool,
     /// The objects that the plan drops because the package looks incomplete.
     pub(super) without_template: Vec<ObjectRef>,
+    /// What the Helm hooks of earlier attempts mean for its apply.
+    pub(crate) hook_notes: Vec<String>,
     /// When a generated certificate is due for renewal.
     pub(crate) next_renewal: Option<Time>,
     /// Whether a suspension left a saved state.
@@ -315,7 +317,9 @@ pub(crate) async fn planned(
     let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
     let pruned_revisions =
         history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
+    let journal = last.map(Record::hook_journal).unwrap_or_default();
     Ok(Planned {
+        hook_notes: journal.notes(&intent.apply_work(&package.package.digest), &plan),
         without_template: without_template.into_iter().flatten().cloned().collect(),
         has_earlier_values: made.earlier_values.is_some(),
         computed: made.earlier_values.or(computed),

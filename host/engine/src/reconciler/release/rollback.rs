@@ -322,7 +322,7 @@ async fn apply_rollback(
         settings: &target.settings,
         notes: &target.notes,
         rollback_of: Some(revision),
-        work: format!("rollback {revision}"),
+        work: Intent::rollback_work(revision),
         set_aside: holds.then(|| last.set_aside.as_deref().unwrap_or(&last.digest)),
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.

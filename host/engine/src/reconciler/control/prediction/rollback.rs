@@ -116,7 +116,9 @@ fn describe(
 ) -> RollbackPrediction {
     let RollbackRequest { history, target, mask, show_secrets } = *request;
     let id = &target.application;
+    let journal = history.last().map(Record::hook_journal).unwrap_or_default();
     let subject = PlanSubject {
+        notes: journal.notes(&Intent::rollback_work(target.revision), &preview.plan),
         package: target.package.0.clone(),
         version: target.package.1.clone(),
         show_secrets,

@@ -133,6 +133,8 @@ impl Writer {
         let plan = planned.map(|planned| &*planned.plan).filter(|_| applies);
         let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
         notes.extend(planned.into_iter().flat_map(|it| &it.plan.notes).map(|note| self.secrets.mask_text(note)));
+        let hook_notes = planned.filter(|_| applies).into_iter().flat_map(|it| &it.hook_notes);
+        notes.extend(hook_notes.map(|note| self.secrets.mask_text(note)));
         notes.extend(dry_run.if_failed.iter().map(|run| {
             format!(
                 "hook '{}' runs only if this revision fails, and may do something else for the real cause",
