@@ -114,6 +114,8 @@ pub struct App {
     follow_up: Option<Cause>,
     /// Whether the last failure came from the inputs, before anything was applied.
     is_rejected: bool,
+    /// Whether the installed version is loaded in place of that of the spec, which has rejected its settings.
+    runs_accepted_version: bool,
     pub(crate) desired_cache: DesiredCache,
     /// What the applied release shows in the status. Absent until this process has rendered or applied it.
     publication: Tracked<Option<Box<Publication>>>,
@@ -281,6 +283,7 @@ impl App {
             restored: None,
             follow_up: None,
             is_rejected: false,
+            runs_accepted_version: false,
             desired_cache: DesiredCache::default(),
             publication: Tracked::default(),
             retention: None,

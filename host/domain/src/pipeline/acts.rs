@@ -65,6 +65,9 @@ impl App {
         if self.next_lifecycle_run_at() > now && self.is_exhausted(Resource::Operations, now, out) {
             return false;
         }
+        if self.leave_accepted_version(&task, now, out) {
+            return true;
+        }
         self.absorb_follow_up(&task);
         match self.next_act(&task, attempt) {
             Act::Do(effect) => {

@@ -376,7 +376,11 @@ impl App {
     fn adopt(&mut self) {
         let Some(loaded) = self.candidate.take() else { return };
         self.release |= loaded.release;
+        let rejection = self.runs_accepted_version.then(|| self.facts.configured.clone());
         self.facts.adopted(&loaded);
+        if let Some(rejection) = rejection {
+            self.facts.configured = rejection;
+        }
         if self.restored.is_some() {
             self.facts.rolled_back();
         }
@@ -396,9 +400,7 @@ impl App {
 
     pub(super) fn task_failed(&mut self, task: &Task, mut failure: Failure, now: Time) {
         self.postponement.task_failed();
-        // The failure of the settings in the spec is the one to report.
-        if *task == Task::ConfigureAccepted {
-            self.lifecycle.pop();
+        if self.gives_up_accepted(task) {
             return;
         }
         if self.fail_rollback_instead(task, &failure, now) {

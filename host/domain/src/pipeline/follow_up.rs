@@ -14,7 +14,9 @@ impl App {
             return false;
         };
         // The new values may be what a render or a hook lacks, and trying those again applies nothing twice.
-        if (self.is_rejected && operation.failure.is_some()) || self.waiting_hook().is_some() {
+        if (self.is_rejected && !self.runs_accepted_version && operation.failure.is_some())
+            || self.waiting_hook().is_some()
+        {
             self.lifecycle.hurry();
         }
         self.follow_up = Some(cause);

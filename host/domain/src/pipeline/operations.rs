@@ -20,6 +20,7 @@ impl App {
         let Some(input) = self.input.as_ref().filter(|_| !self.is_only_for_rollback()) else { return };
         let version = input.version().to_owned();
         self.candidate = None;
+        self.runs_accepted_version = false;
         if self.facts.target.replace(version.clone()).as_ref() != Some(&version) {
             self.facts.unapproved = None;
         }

@@ -102,3 +102,28 @@ fn a_deletion_that_cancels_a_retry_has_not_failed() {
     world.send(Event::Observed(Desired { deleting: true, ..desired("2.0.0") }));
     assert_eq!(world.app.status().milestone().unwrap().reason, "Deleting");
 }
+
+#[test]
+fn the_installed_version_listens_while_the_update_rejects_its_settings() {
+    let mut world = starting();
+    for _ in 0..2 {
+        world.now = world.now.after(crate::limits::RETRY_CAP_LIFECYCLE);
+        world.send(Event::Tick);
+        while !matches!(world.flying.values().next(), Some(Effect::Configure { .. })) {
+            assert!(world.answer(), "{:?}", world.log);
+        }
+        world.fail("SettingsInvalid");
+    }
+    while world.answer() {}
+    assert!(world.app.is_listening() && world.app.loaded().is_some_and(|it| it.version == "1.0.0"));
+    assert_eq!(world.app.status().activity, crate::status::Activity::Stalled("SettingsInvalid".into()));
+    assert!(!world.log.iter().any(|it| it == "Render"), "{:?}", world.log);
+
+    world.send(Event::Observed(Desired {
+        generation: 2,
+        settings: serde_json::json!({"fixed": true}),
+        ..desired("2.0.0")
+    }));
+    while world.answer() {}
+    assert_eq!(world.app.status().current_version.as_deref(), Some("2.0.0"));
+}
