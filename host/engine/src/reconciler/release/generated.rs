@@ -64,7 +64,13 @@ pub(super) async fn load(
         for item in identity.rotations.difference(&requests) {
             Box::pin(withdraw_rotation(env, history, item, &mut state.values)).await?;
         }
-        for item in requests.difference(&identity.rotations) {
+        // An item comes back when the change that has replaced it is reverted.
+        let done = super::stored::deployed(history)
+            .filter(|_| requests != identity.rotations)
+            .and_then(Record::identity)
+            .map(|it| it.rotations)
+            .unwrap_or_default();
+        for item in requests.difference(&identity.rotations).filter(|it| !done.contains(*it)) {
             let (secret, key) = rendering::rotation_target(item);
             state.rotations.push((secret.to_owned(), key.map(str::to_owned)));
         }
@@ -76,36 +82,55 @@ pub(super) async fn load(
     Ok(state)
 }
 
-/// Undoes a rotation that is no longer requested, if only failed revisions have it and none has written the Secret.
+/// Applies [`withdraw_rotation`] to the identity of a rollback, which renders nothing.
+pub(super) async fn withdraw_rotations(
+    env: &Environment,
+    intent: &Intent,
+    history: &[Record],
+    identity: &mut ReleaseIdentity,
+) -> Result<(), Failure> {
+    let stored = identity.generated_values.as_ref().and_then(|it| GeneratedValues::deserialize(it).ok());
+    let Some(mut values) = stored else { return Ok(()) };
+    for item in &identity.rotations - &intent.input.requests.rotations {
+        if Box::pin(withdraw_rotation(env, history, &item, &mut values)).await? {
+            identity.rotations.remove(&item);
+            identity.generated_values = Some(serde_json::json!(values));
+        }
+    }
+    Ok(())
+}
+
+/// Undoes a rotation that is no longer requested, if only failed revisions have it and none has written the Secret. True if it does.
 async fn withdraw_rotation(
     env: &Environment,
     history: &[Record],
     item: &str,
     values: &mut GeneratedValues,
-) -> Result<(), Failure> {
+) -> Result<bool, Failure> {
     let (secret, key) = rendering::rotation_target(item);
-    let Some(deployed) = super::stored::deployed(history) else { return Ok(()) };
+    let Some(deployed) = super::stored::deployed(history) else { return Ok(false) };
     let identity = deployed.identity().filter(|it| !it.rotations.contains(item));
     let earlier = identity.and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok());
     let recorded = Record::manifests_of(std::slice::from_ref(deployed))
         .into_iter()
         .find(|it| it.target.gvk.is_core("Secret") && it.target.name == secret);
-    let (Some(earlier), Some(recorded)) = (earlier, recorded) else { return Ok(()) };
+    let (Some(earlier), Some(recorded)) = (earlier, recorded) else { return Ok(false) };
     let live = env.cluster.get(&recorded.target).await.map_err(cluster_failure)?;
-    if live.is_some_and(|it| rendering::overwritten_keys(&recorded.object, &it).is_empty()) {
+    let is_unwritten = live.is_some_and(|it| rendering::overwritten_keys(&recorded.object, &it).is_empty());
+    if is_unwritten {
         values.undo_rotation(secret, key, &earlier);
     }
-    Ok(())
+    Ok(is_unwritten)
 }
 
 /// The `SECRET/KEY` entries of a revision whose values were rotated since.
-pub(super) fn rotated_since(history: &[Record], revision: u32) -> Vec<String> {
+pub(super) fn rotated_since(history: &[Record], revision: u32, current: Option<ReleaseIdentity>) -> Vec<String> {
     let Some(target) = history.iter().find(|it| it.revision == revision) else { return Vec::new() };
     let values = |identity: Option<ReleaseIdentity>| -> GeneratedValues {
         identity.and_then(|it| serde_json::from_value(it.generated_values?).ok()).unwrap_or_default()
     };
     // A failed revision counts: it may have written the Secret, and the next render starts from its values.
-    let (current, earlier) = (values(Record::identity_of(history)), values(target.identity()));
+    let (current, earlier) = (values(current), values(target.identity()));
     let secrets = target.objects.iter().filter(|it| it.target.gvk.is_core("Secret"));
     let restored: BTreeSet<String> = secrets
         .flat_map(|it| rendering::secret_data(&it.object).into_keys().map(|key| format!("{}/{key}", it.target.name)))

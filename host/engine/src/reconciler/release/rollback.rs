@@ -124,7 +124,9 @@ async fn pass_gate(
 /// False if the last revision is this rollback already. The error is the reason to refuse it.
 fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u32) -> Result<bool, Failure> {
     let target = history.iter().find(|it| it.revision == revision);
-    let rotated = target.map(|target| restored_objects(intent, history, target).1).unwrap_or_default();
+    let rotated = target
+        .map(|target| restored_objects(intent, history, target, inherited_identity(history)).1)
+        .unwrap_or_default();
     let (stored, rotated) =
         (Vec::from_iter(history.iter().map(Record::stored)), Vec::from_iter(rotated.iter().map(String::as_str)));
     match revisions::check_rollback(&stored, revision, &rotated)? {
@@ -143,8 +145,13 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
 
 /// The objects that a rollback applies, and the `SECRET/KEY` entries in them that have a value from before a rotation. An
 /// automatic rollback takes the current values instead: nobody is there to choose another way back.
-fn restored_objects(intent: &Intent, history: &[Record], target: &Record) -> (Vec<Rendered>, Vec<String>) {
-    let (mut objects, mut rotated) = (target.rendered(), generated::rotated_since(history, target.revision));
+fn restored_objects(
+    intent: &Intent,
+    history: &[Record],
+    target: &Record,
+    current: Option<ReleaseIdentity>,
+) -> (Vec<Rendered>, Vec<String>) {
+    let (mut objects, mut rotated) = (target.rendered(), generated::rotated_since(history, target.revision, current));
     if intent.is_rollback_automatic(target.revision) {
         let newer = history.iter().rev().take_while(|it| it.revision > target.revision);
         let newer = newer.flat_map(|it| &it.objects).map(|it| &it.object);
@@ -159,6 +166,7 @@ struct PreparedRollback<'a> {
     target: &'a Record,
     last: &'a Record,
     patches: Patches,
+    identity: Option<ReleaseIdentity>,
     restoring_rules: Vec<conflict::Rule>,
 }
 
@@ -212,6 +220,10 @@ async fn prepare_rollback<'a>(
         // Nobody is there to approve a deletion, and the failed version must not keep running for that reason.
         previous.iter_mut().for_each(|it| it.keep |= data_loss::holds_data(&it.target.gvk));
     }
+    let mut identity = inherited_identity(history);
+    if let Some(identity) = identity.as_mut().filter(|_| intent.is_rollback_automatic(revision)) {
+        generated::withdraw_rotations(&release.env, intent, history, identity).await?;
+    }
     // A requested rollback is refused in maintenance. One that holds is reapplied with today's label.
     let maintenance =
         intent.input.is_in_maintenance() && history.iter().any(|it| it.revision == revision && it.set_aside.is_some());
@@ -219,7 +231,7 @@ async fn prepare_rollback<'a>(
         application: &release.env.id,
         package: &target.package.0,
         action: ReleaseAction::Rollback,
-        rendered: restored_objects(intent, history, target).0,
+        rendered: restored_objects(intent, history, target, identity.clone()).0,
         definitions: Vec::new(),
         previous: &previous,
         maintenance,
@@ -242,7 +254,7 @@ async fn prepare_rollback<'a>(
     proposal.findings.secret_changes = scope::secret_changes(&proposal.plan, objects.chain(hooks));
     let restoring_rules =
         revisions::restoring_rules(&Vec::from_iter(history.iter().map(Record::stored)), &proposal.plan, maintenance);
-    Ok(PreparedRollback { proposal, target, last, patches, restoring_rules })
+    Ok(PreparedRollback { proposal, target, last, patches, identity, restoring_rules })
 }
 
 /// The plan that applies the objects of a stored revision, with the authority of its version and attachments.
@@ -289,7 +301,7 @@ async fn apply_rollback(
     revision: u32,
     token: &CancellationToken,
 ) -> Result<Answer, Answer> {
-    let PreparedRollback { proposal, target, last, patches, restoring_rules } =
+    let PreparedRollback { proposal, target, last, patches, identity, restoring_rules } =
         Box::pin(prepare_rollback(release, intent, history, revision)).await?;
     let plan = &proposal.plan;
     let admitted = Box::pin(pass_gate(release, intent, &proposal, [target, last], token)).await?;
@@ -307,7 +319,7 @@ async fn apply_rollback(
         chart_values: target.chart_values(),
         requested: proposal.origin.requested.clone(),
     };
-    let mut identity = inherited_identity(history).map(|it| restored_identity(it, restored, intent));
+    let mut identity = identity.map(|it| restored_identity(it, restored, intent));
     if let Some(identity) = identity.as_mut().filter(|it| restores_inputs(intent) || it.change.is_some()) {
         generated::restore_pod_annotations(identity, target);
     }
