@@ -5,7 +5,7 @@ use barbless_engine::bundle::platform;
 use barbless_engine::process::runtime;
 use barbless_engine::report::{Exit, Report};
 
-use crate::cli::{Cli, Command};
+use crate::cli::{Cli, Command, DebugCommand};
 use crate::telemetry;
 
 mod build;
@@ -19,6 +19,7 @@ mod health;
 mod inspect;
 mod install;
 mod lint;
+mod names;
 mod new;
 pub(crate) mod operator;
 mod package;
@@ -65,6 +66,9 @@ fn dispatch(command: Command) -> Result<Exit, Report> {
         Command::Health(args) => runtime()?.block_on(health::command(&args)),
         Command::Test(crate::cli::Test { health: Some(folder), output, .. }) => health::suite::test(&folder, output),
         Command::Test(args) => runtime()?.block_on(test::command(&args)),
+        Command::Debug(DebugCommand::Rollback(args)) => {
+            runtime()?.block_on(Box::pin(install::rollback::command(&args))).map_err(install::for_command)
+        }
         Command::Debug(command) => runtime()?.block_on(debug::command(&command)),
         Command::DebugTool(tool) => dispatch(tool.into()),
         Command::Eject(args) => runtime()?.block_on(eject::command(&args)),

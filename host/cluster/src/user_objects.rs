@@ -68,6 +68,16 @@ impl Cluster {
         Err(Error::Contended { action: "patch", object: target.to_string(), attempts: CONFLICT_RETRIES })
     }
 
+    /// Internal. Sets annotations, unless anything in the object has changed since `live`.
+    ///
+    /// # Errors
+    /// If it has, or the API server refuses or does not answer.
+    pub async fn annotate_unchanged(&self, live: &Value, annotations: &BTreeMap<String, String>) -> Result<(), Error> {
+        let target = target_of(live)?;
+        let at = Target { resource: &self.resolve(&target.gvk).await?, object: &target };
+        self.json_patch_in(&at, USER_MANAGER, &json!(annotating(live, annotations))).await.map(drop)
+    }
+
     /// Internal. Deletes `live`, but not a later object of the same name.
     ///
     /// # Errors

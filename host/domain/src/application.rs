@@ -12,7 +12,7 @@ pub mod status;
 pub(crate) mod update_policy;
 
 pub use change::{AttemptProgress, ChangeLog};
-pub use command::CommandRequest;
+pub use command::{CommandRequest, RollbackOnFailure};
 pub use confirmation::{CONFIRMATION_BYTES, Confirmation};
 pub use input::{ApplicationInput, Observed};
 pub use intent::{Intent, ReconcileMode};

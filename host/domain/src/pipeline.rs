@@ -73,6 +73,7 @@ pub(crate) use not_yet::WaitingHook;
 #[doc(hidden)]
 pub use rollout::ChangeProgress;
 pub use rollout::Rollout;
+pub(crate) use rollout::TRANSIENT;
 pub use task::{DeletionStep, DisableAt, EnableAt, HookTask, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 pub use turn::{Order, Turn};
 

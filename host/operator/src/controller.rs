@@ -36,6 +36,7 @@ mod machine_code;
 mod platform;
 mod probes;
 mod record_key;
+mod recovery;
 mod scope;
 mod shards;
 mod start_queue;

@@ -1,5 +1,5 @@
 //! The commands that inspect and unblock applications and modules: `get`, `status`, `why`, `tree`, `queue`, `snapshots`,
-//! `scheduler`, `dump`, `history`, `retry`, `skip`, `approve` and `rollback`.
+//! `scheduler`, `dump`, `history`, `retry`, `skip` and `approve`.
 //!
 //! Each view is one JSON document, the same for a command and over the API; tables are made of that document. What the
 //! API server knows is read from it, so it works without an operator. What only the leader knows is asked of the leader.
@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use crate::cli::{self, DebugCommand, Format, Listing, Many, Named, One, Queue};
 use crate::output;
 pub(crate) use dev_client::DEV_TOKEN_PREFIX;
-pub(crate) use session::Session;
+pub(crate) use session::{Session, needs_operator};
 use text::Style;
 
 pub(crate) mod approve;
@@ -29,9 +29,8 @@ mod client;
 mod dev_client;
 pub(crate) mod requests;
 mod revision;
-pub(crate) mod rollback;
 mod session;
-mod text;
+pub(super) mod text;
 
 type Table<T> = fn(&T, Style) -> String;
 
@@ -65,7 +64,9 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
                 None => one(&args.one, View::History, options, text::history).await,
             }
         }
-        DebugCommand::Rollback(args) => Box::pin(rollback::command(args)).await.map_err(super::install::for_command),
+        DebugCommand::Rollback(_) => {
+            Err(Report::new(Code::InternalError.as_str(), "rollback is dispatched with install"))
+        }
         DebugCommand::Skip(args) => {
             let skip = requests::Skip { hooks: args.hooks.clone(), delete_hooks: args.delete_hooks, undo: args.undo };
             annotate(&args.named, args.output, async |session, scope| requests::skip(session, scope, &skip).await).await
@@ -123,7 +124,7 @@ async fn show<T: DeserializeOwned>(
 }
 
 /// JSON and YAML keep the fields that a newer operator has added.
-fn print<T: DeserializeOwned>(
+pub(super) fn print<T: DeserializeOwned>(
     document: &impl Serialize,
     output: Listing,
     headers: bool,

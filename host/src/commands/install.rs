@@ -22,7 +22,8 @@ use crate::{local_package, output};
 
 mod application;
 mod approvals;
-pub(super) mod confirmation;
+mod confirmation;
+mod flow;
 mod installed;
 mod manifests;
 mod operator;
@@ -31,7 +32,7 @@ pub(super) mod plan;
 mod plan_file;
 mod preview;
 mod recovery;
-pub(crate) mod release;
+mod release;
 mod repository;
 pub(super) mod rollback;
 pub(crate) mod run;
@@ -39,6 +40,7 @@ mod standalone;
 mod terminal;
 pub(crate) mod uninstall;
 mod values;
+mod wait;
 
 /// Helm's default.
 const TIMEOUT: Duration = Duration::from_secs(300);
@@ -118,6 +120,15 @@ impl<'a> Request<'a> {
         })
     }
 
+    fn consent(&self) -> flow::Consent {
+        flow::Consent {
+            verb: "Apply",
+            is_dry_run: self.args.dry_run,
+            is_confirmed: self.args.yes || self.saved_plan.is_some(),
+            allows_data_loss: self.args.allow_data_loss,
+        }
+    }
+
     fn timeout(&self) -> Duration {
         self.args.timeout.unwrap_or(TIMEOUT)
     }
@@ -177,9 +188,10 @@ async fn run(request: Request<'_>, check: impl Fn(&Release) -> Result<(), Report
         release::require_namespace(&session, release.id.namespace()).await?;
     }
     match reconciler {
-        Reconciler::Operator => Box::pin(operator::apply(&session, &request, &release, draft)).await,
-        Reconciler::ThisProcess => Box::pin(standalone::apply(&session, &request, &release, draft)).await,
+        Reconciler::Operator => Box::pin(operator::apply(&session, &request, &release, draft)).await?,
+        Reconciler::ThisProcess => Box::pin(standalone::apply(&session, &request, &release, draft)).await?,
     }
+    Ok(Exit::Ok)
 }
 
 /// What a request applies to. `install`, `upgrade` and `plan` all find it here.
@@ -202,7 +214,7 @@ impl Target {
         let find = || Box::pin(Release::find(&session, namespace, &args.name, args.no_operator));
         let mut release = find().await?;
         if request.purpose == RequestPurpose::Apply && !args.dry_run {
-            release = Box::pin(operator::after_rollback(release, find, request.timeout())).await?;
+            release = Box::pin(wait::after_rollback(release, find, request.timeout())).await?;
         }
         let reconciler = release.reconciler(args.no_operator, args.take_ownership)?;
         if reconciler == Reconciler::ThisProcess && args.take_ownership {
@@ -246,6 +258,7 @@ pub(super) fn for_command(report: Report) -> Report {
         Some(Code::Forbidden | Code::RbacMissing | Code::OperatorRbacMissing | Code::TakeOverForbidden) => {
             report.exit(Exit::Denied)
         }
+        Some(Code::ApplyTimedOut | Code::HookWaitTimedOut | Code::UninstallTimedOut) => report.exit(Exit::TimedOut),
         Some(Code::FieldConflict) => {
             let known = report.hint.as_ref().map(|it| format!("\n{it}")).unwrap_or_default();
             report.hint(format!("to overwrite these fields, add --force-conflicts{known}"))

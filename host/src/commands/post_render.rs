@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use self::input::Input;
 use crate::attach_flags::permissions::PermissionCollector;
 use crate::cli::authoring::PostRender;
-use crate::commands::install::release;
+use crate::commands::names;
 use crate::connection::namespace_from_environment;
 use crate::{hook_output, local_cluster, output};
 
@@ -45,7 +45,7 @@ async fn edit(
 ) -> Result<Vec<Rendered>, Report> {
     let namespace = args.namespace.clone().or(namespace_from_environment()?);
     let id =
-        release::identity(namespace.as_deref().unwrap_or("default"), args.name.as_deref().unwrap_or("release-name"))?;
+        names::identity(namespace.as_deref().unwrap_or("default"), args.name.as_deref().unwrap_or("release-name"))?;
     let mut unknown_inputs = vec![UnknownInput::Chart];
     unknown_inputs.extend(args.name.is_none().then_some(UnknownInput::Name));
     unknown_inputs.extend(namespace.is_none().then_some(UnknownInput::Namespace));

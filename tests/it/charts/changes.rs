@@ -12,7 +12,11 @@ const MIGRATION: (&str, &str) = (
     "templates/migration.yaml",
     "{{ if .Values.migration }}{apiVersion: batch/v1, kind: Job, metadata: {name: 'migrate-{{ .Release.Revision }}', annotations: \
      {helm.sh/hook: pre-upgrade, helm.sh/hook-delete-policy: hook-failed, devcluster.barbless.dev/run: '{{ .Values.migration }}'}}, \
-     spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: example.com/c}]}}}}{{ end }}",
+     spec: {backoffLimit: 0, template: {spec: {restartPolicy: Never, containers: [{name: c, image: example.com/c}]}}}}{{ end }}",
+);
+const SECRET: (&str, &str) = (
+    "templates/db.yaml",
+    "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: '{{ randAlpha 16 }}'}}",
 );
 const CLAIM: (&str, &str) = (
     "templates/claim.yaml",
@@ -20,7 +24,11 @@ const CLAIM: (&str, &str) = (
      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}",
 );
 
-in_both_modes!(a_migration_that_outlasts_its_command_runs_once);
+in_both_modes!(
+    a_migration_that_outlasts_its_command_runs_once,
+    a_conflict_fails_a_rollback_and_an_upgrade_can_follow,
+    a_failed_atomic_upgrade_withdraws_its_rotation
+);
 
 async fn installed(mode: Mode, files: &[(&str, &str)]) -> ReleaseFixture {
     let fixture = ReleaseFixture::start(mode, files).await;
@@ -54,10 +62,10 @@ async fn edit_values(env: &OperatorEnv) {
 async fn a_migration_that_outlasts_its_command_runs_once(mode: Mode) {
     let fixture = installed(mode, &[MIGRATION]).await;
     let env = &fixture.env;
-    let code = if mode == Mode::Operator { 4 } else { 1 };
-    fixture.upgrade("--set migration=hang --timeout 15s", code).await;
+
+    fixture.upgrade("--set migration=hang --timeout 15s", 4).await;
     let job = started_job(env).await;
-    let said = fixture.upgrade("--set migration=hang --timeout 5s", code).await;
+    let said = fixture.upgrade("--set migration=hang --timeout 5s", 4).await;
     assert!(said.contains("if it succeeds, it does not run again"), "{said}");
     assert_eq!(fixture.values().await, json!({"word": "first"}));
 
@@ -117,25 +125,6 @@ async fn the_options_of_a_failed_command_do_not_apply_to_the_next_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rollback_that_is_withdrawn_or_replaced_fails_its_command() {
-    let fixture = installed(Mode::Operator, &[]).await;
-    let env = &fixture.env;
-    let command = format!("rollback web {} --wait", fixture.deployed_revision().await);
-    fixture.upgrade("--set word=second", 0).await;
-    edit_values(env).await;
-    for (patch, said) in [
-        (json!({"metadata": {"annotations": {ROLLBACK_TO: null}}}), "withdrawn"),
-        (json!({"spec": {"settings": {"word": "third"}}}), "newer change"),
-    ] {
-        let (output, ()) = tokio::join!(run(env, &command, 1), async {
-            change_has(env, "phase", "Retrying").await;
-            env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &patch).await.unwrap();
-        });
-        assert!(output.contains("RequestChanged") && output.contains(said), "{output}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_commit_that_was_rolled_back_and_reverted_can_land_again() {
     let fixture = installed(Mode::Operator, &[]).await;
     let env = &fixture.env;
@@ -171,8 +160,7 @@ async fn the_repair_of_a_chart_makes_no_revision_and_warns_of_an_empty_volume() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_migration_that_outlasts_a_rollback_is_not_cut_off_by_a_rotation() {
-    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: '{{ randAlpha 16 }}'}}";
-    let fixture = installed(Mode::Operator, &[MIGRATION, ("templates/db.yaml", secret)]).await;
+    let fixture = installed(Mode::Operator, &[MIGRATION, SECRET]).await;
     let env = &fixture.env;
     fixture.upgrade("--set migration=hang --timeout 15s", 4).await;
     let job = started_job(env).await;
@@ -215,4 +203,74 @@ async fn a_retry_keeps_a_running_job_that_is_no_hook() {
     let job = started_job(env).await;
     env.wait_for_application("web", "retried", |it| it["status"]["change"]["failures"].as_u64() > Some(1)).await;
     assert_eq!(jobs(env).await, [job]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_that_is_withdrawn_or_replaced_fails_its_command() {
+    let claim = format!("{{{{ if .Values.disk }}}}{}{{{{ end }}}}", CLAIM.1);
+    let fixture = installed(Mode::Operator, &[(CLAIM.0, &claim)]).await;
+    let env = &fixture.env;
+    let command = format!("rollback web {} --wait", fixture.deployed_revision().await);
+    fixture.upgrade("--set disk=true", 0).await;
+    for (patch, said) in [
+        (json!({"metadata": {"annotations": {ROLLBACK_TO: null}}}), "withdrawn"),
+        (json!({"spec": {"settings": {"word": "third"}}}), "newer change"),
+    ] {
+        let (output, ()) = tokio::join!(run(env, &command, 1), async {
+            change_has(env, "phase", "Waiting").await;
+            env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &patch).await.unwrap();
+        });
+        assert!(output.contains("RequestChanged") && output.contains(said), "{output}");
+    }
+}
+
+async fn a_conflict_fails_a_rollback_and_an_upgrade_can_follow(mode: Mode) {
+    let fixture = installed(mode, &[]).await;
+    fixture.upgrade("--set word=second", 0).await;
+    edit_values(&fixture.env).await;
+    let said = run(&fixture.env, "rollback web --wait --yes", 1).await;
+    assert!(said.contains("error[FieldConflict]"), "{said}");
+    fixture.upgrade("--set word=third --force-conflicts", 0).await;
+    assert_eq!(fixture.values().await, json!({"word": "third"}));
+}
+
+async fn a_failed_atomic_upgrade_withdraws_its_rotation(mode: Mode) {
+    let fixture = installed(mode, &[MIGRATION, SECRET]).await;
+    let password = async || fixture.env.object("v1", "Secret", "db").await["data"].take();
+    let before = password().await;
+    let rotate = format!("--annotation {ROTATE_SECRETS}=db/a@1");
+    let said = fixture.upgrade(&format!("--set migration=fail --atomic {rotate}"), 1).await;
+    assert!(said.contains("error[HelmHookFailed]") && said.contains("was rolled back"), "{said}");
+    assert_eq!(password().await, before);
+    fixture.upgrade("--set word=second", 0).await;
+    assert_eq!(password().await, before);
+    fixture.upgrade(&rotate, 0).await;
+    assert_ne!(password().await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_operator_undoes_an_atomic_upgrade_whose_command_was_killed() {
+    let template = MIGRATION.1.replace("pre-upgrade", "post-upgrade");
+    let fixture = installed(Mode::Operator, &[(MIGRATION.0, &template)]).await;
+    let env = &fixture.env;
+    tokio::select! {
+        said = fixture.upgrade("--set migration=hang --atomic --timeout 30s", 4) => panic!("{said}"),
+        _ = started_job(env) => {}
+    }
+    assert_eq!(env.rolled_back("web").await["spec"]["settings"], json!({"migration": "hang"}));
+    assert_eq!(fixture.values().await, json!({"word": "first"}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_fails_if_somebody_removes_the_finalizer() {
+    let template = MIGRATION.1.replace("pre-upgrade", "pre-delete");
+    let fixture = installed(Mode::Operator, &[(MIGRATION.0, &template)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set migration=hang", 0).await;
+    let (said, ()) = tokio::join!(run(env, "uninstall web --yes", 1), async {
+        started_job(env).await;
+        let patch = json!({"metadata": {"finalizers": null}});
+        env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &patch).await.unwrap();
+    });
+    assert!(said.contains("its release is not uninstalled"), "{said}");
 }

@@ -120,11 +120,11 @@ async fn the_rollback_of_a_failed_upgrade_holds_although_the_chart_uses_the_revi
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upgrade_names_the_rollback_that_waits_for_approval() {
+async fn an_upgrade_replaces_the_rollback_that_waits_for_approval() {
     let fixture = ReleaseFixture::start(Mode::Operator, &[CLAIM]).await;
     fixture.upgrade("", 0).await;
     fixture.upgrade("--set disk=true", 0).await;
     run(&fixture.env, "rollback web", 0).await;
-    assert!(fixture.upgrade("--set disk=true,a=1", 1).await.contains("waits for the approval of a deletion"));
-    assert_eq!(fixture.values().await, json!({"disk": true}));
+    fixture.upgrade("--set disk=true,a=1", 0).await;
+    assert_eq!(fixture.values().await, json!({"disk": true, "a": 1}));
 }

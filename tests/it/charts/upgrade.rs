@@ -55,7 +55,7 @@ impl ReleaseFixture {
         let mut running: Vec<Box<dyn Any>> = vec![Box::new(env.serve(env.api.router()).await)];
         if mode == Mode::Operator {
             env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "attachments": "Allowed"}]));
-            // A command reports a failure once the status has stood for five seconds.
+            // A rollback on failure begins before the next attempt.
             let operator = env.operator(&["--retry-first=8s", "--retry-max=8s"]).await;
             operator.leads().await;
             running.push(Box::new(operator));

@@ -386,7 +386,8 @@ reasons! {
         HookTimedOut(Failed, "The hook exceeded its wall-clock time limit."),
         HookTrapped(Failed, "The hook hit a WebAssembly trap.").fix("Reproduce it with `barbless replay`."),
         HookWaitTimedOut(Failed, "A hook has answered \"not yet\" for longer than `spec.release.timeout`.")
-            .fix("Provide what it waits for, or raise the timeout."),
+            .fix("Provide what it waits for, or raise the timeout.")
+            .except("4 in commands that change a release"),
         ActionOutcomeUnknown(Failed, "The operator no longer knows the request, usually after a restart. It does not repeat it.")
             .fix("Check `barbless runs` and the cluster before you run the action again."),
         ActionStarted(Failed, "An Event that names an action and the user who has requested it."),
@@ -546,7 +547,8 @@ reasons! {
         AdoptionBlocked(Failed, "A Helm release cannot be adopted without changing its objects, or its records are missing.")
             .fix("Use the chart version and values that Helm installed."),
         ApplyTimedOut(Failed, "The objects of the release did not become ready in time.")
-            .fix("Check the events and logs of the objects in the message, or raise `spec.release.timeout`."),
+            .fix("Check the events and logs of the objects in the message, or raise `spec.release.timeout`.")
+            .except("4 in commands that change a release"),
         ApprovalRequired(Failed, "A deletion that could lose data is waiting for approval.")
             .fix("Review it with `barbless why`, then run `barbless approve`."),
         BadFieldConflicts(Failed, "The `packages.deckhouse.io/field-conflicts` annotation is invalid."),
@@ -608,7 +610,8 @@ reasons! {
             .except("6 in commands that change a release"),
         TooManyObjects(Failed, "The release has more objects than the limit."),
         UninstallTimedOut(Failed, "Deleted objects still exist after the timeout.")
-            .fix("Check the controllers behind their finalizers."),
+            .fix("Check the controllers behind their finalizers.")
+            .except("4 in commands that change a release"),
         UnsafeDefinition(Failed,
             "Upgrading a CRD would change its group, names or scope, or drop a stored or served version.")
             .fix("Migrate the stored objects and upgrade the CRD manually."),

@@ -94,7 +94,16 @@ impl Requests {
 }
 
 fn ids_of(command: &CommandRequest) -> Vec<String> {
-    let CommandRequest { id: _, generation: _, rollback_to, force_conflicts, take_over } = command;
+    let CommandRequest {
+        id: _,
+        generation: _,
+        rollback_to,
+        force_conflicts,
+        take_over,
+        on_failure: _,
+        rotations: _,
+        undoes: _,
+    } = command;
     let options = [
         rollback_to.map(rollback_id),
         force_conflicts.then(|| FORCE_CONFLICTS.to_owned()),
@@ -118,6 +127,8 @@ impl ChangeLog {
         let is_rollback = input.rollback_to().is_some_and(|it| new.contains(&rollback_id(it)));
 
         let origin = match self.current.as_deref() {
+            // A command has repeated the uninstall, and waits for a result of its own.
+            _ if input.observed.is_deleting && command.is_some() => Some(ChangeOrigin::Request),
             current if input.observed.is_deleting => {
                 current.is_none_or(|it| it.kind != ChangeKind::Uninstall).then_some(ChangeOrigin::Spec)
             }
@@ -150,7 +161,7 @@ impl ChangeLog {
                 origin,
                 phase: ChangePhase::Progressing,
                 reason: None,
-                command: command.filter(|_| kind != ChangeKind::Uninstall),
+                command,
                 generation: input.observed.generation,
                 start_time: format_time(now),
                 deadline: None,

@@ -20,6 +20,27 @@ pub struct CommandRequest {
     /// `--take-ownership`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub take_over: bool,
+    /// `--rollback-on-failure`, if there is a revision to return to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_failure: Option<RollbackOnFailure>,
+    /// The items that it has added to `rotate-secrets`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rotations: Vec<String>,
+    /// The ID of the failed request that it undoes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub undoes: Option<String>,
+}
+
+/// What the operator needs to undo an upgrade whose command has ended early.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RollbackOnFailure {
+    /// The UID of the Application. A restored copy has the annotation too.
+    pub uid: String,
+    /// The last revision that had succeeded.
+    pub revision: u32,
+    /// The timeout of the command, which limits an attempt.
+    pub timeout_seconds: u64,
 }
 
 impl CommandRequest {

@@ -1,8 +1,18 @@
 //! What `--rollback-on-failure` does after a failure.
 
+use std::collections::BTreeMap;
+
+use barbless_api::crd::{ChangeKind, ChangePhase};
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::Progress;
+use super::answer::{CommandAnswer, request_of, status_of};
+use crate::application::{CommandRequest, UndoExtent};
 use crate::event::Failure;
 use crate::reason::Code;
 use crate::release::ReleaseStatus;
+use crate::request::{COMMAND, ROLLBACK_TO, ROTATE_SECRETS, UNDO_UPGRADE};
 
 /// How a command undoes its failed work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,11 +69,103 @@ pub fn rollback_target(history: &[(u32, ReleaseStatus)], base: u32) -> Option<u3
     history.iter().rfind(|(number, status)| *number <= base && has_succeeded(*status)).map(|(number, _)| *number)
 }
 
+/// The annotations that undo the request of `live`. `generation` is the one that the Application has with them.
+#[must_use]
+pub fn undo_request(
+    live: &Value,
+    target: Option<u32>,
+    extent: UndoExtent,
+    generation: i64,
+    now: Timestamp,
+) -> BTreeMap<String, String> {
+    let failed = request_of(live).unwrap_or_default();
+    let mut annotations = BTreeMap::new();
+    if let Some(revision) = target {
+        annotations.insert(ROLLBACK_TO.to_owned(), revision.to_string());
+        annotations.insert(UNDO_UPGRADE.to_owned(), extent.as_str().to_owned());
+    }
+    if let Some(items) =
+        live["metadata"]["annotations"][ROTATE_SECRETS].as_str().filter(|_| !failed.rotations.is_empty())
+    {
+        let others = items.split(',').filter(|item| failed.rotations.iter().all(|it| it != item.trim()));
+        annotations.insert(ROTATE_SECRETS.to_owned(), Vec::from_iter(others).join(","));
+    }
+    let command = CommandRequest {
+        rollback_to: target,
+        force_conflicts: failed.force_conflicts,
+        take_over: failed.take_over,
+        undoes: Some(failed.id),
+        ..CommandRequest::new(generation, now)
+    };
+    annotations.insert(COMMAND.to_owned(), command.to_annotation());
+    annotations
+}
+
+/// The request that the operator makes in place of a command, if that has failed. It never writes the spec, so the rollback holds.
+#[must_use]
+pub fn undo_by_operator(live: &Value, now: Timestamp) -> Option<BTreeMap<String, String>> {
+    let metadata = &live["metadata"];
+    let rollback = request_of(live)?.on_failure.filter(|it| metadata["uid"] == it.uid)?;
+    let change = status_of(live).change?;
+    // The status may not show a newer request yet.
+    let is_newest = metadata["generation"] == change.generation
+        && metadata["annotations"][ROLLBACK_TO].is_null()
+        && metadata["deletionTimestamp"].is_null();
+    let has_failed = matches!(CommandAnswer::of(live, live), CommandAnswer::Failed(_));
+    (is_newest && has_failed)
+        .then(|| undo_request(live, Some(rollback.revision), UndoExtent::Objects, change.generation, now))
+}
+
+/// Whether the last change of the spec has succeeded, even if a reconciliation is running now.
+#[must_use]
+pub fn has_applied_spec(live: &Value) -> bool {
+    let change = status_of(live)
+        .change
+        .filter(|it| it.phase == ChangePhase::Succeeded && live["metadata"]["generation"] == it.generation);
+    let is_undo = live["metadata"]["annotations"][UNDO_UPGRADE] == UndoExtent::Spec.as_str();
+    Progress::of(live) == Progress::Applied || change.is_some_and(|it| it.kind != ChangeKind::Rollback || is_undo)
+}
+
+/// The newest revision that has succeeded. `history` is oldest first.
+#[must_use]
+pub fn last_success(history: &[(u32, ReleaseStatus)]) -> Option<u32> {
+    history.iter().rfind(|(_, status)| *status == ReleaseStatus::Deployed).map(|(number, _)| *number)
+}
+
 #[cfg(test)]
 mod tests {
     use ReleaseStatus::{Deployed, Failed, Superseded};
 
     use super::*;
+
+    #[test]
+    fn the_operator_undoes_only_a_lasting_failure_of_the_newest_request() {
+        let request =
+            r#"{"id":"a","generation":2,"rotations":["db@2"],"onFailure":{"uid":"u","revision":7,"timeoutSeconds":9}}"#;
+        let live = serde_json::json!({
+            "metadata": {"uid": "u", "generation": 2, "annotations": {COMMAND: request, ROTATE_SECRETS: "tls@1, db@2"}},
+            "status": {
+                "conditions": [{"type": "Stalled", "status": "True", "reason": "X", "message": "", "lastTransitionTime": ""}],
+                "change": {
+                    "id": "c", "kind": "Upgrade", "origin": "Request", "phase": "Retrying", "reason": "HelmHookFailed",
+                    "command": "a", "generation": 2, "startTime": "", "specDigest": "",
+                },
+            },
+        });
+        let undo = undo_by_operator(&live, Timestamp::UNIX_EPOCH).unwrap();
+        assert_eq!([&undo[ROLLBACK_TO], &undo[ROTATE_SECRETS]], ["7", "tls@1"]);
+        for (pointer, value) in [
+            ("/metadata/uid", Value::from("restored")),
+            ("/metadata/generation", 3.into()),
+            ("/status/change/command", "earlier".into()),
+            ("/status/change/phase", "Waiting".into()),
+            ("/status/change/reason", "ApiUnreachable".into()),
+        ] {
+            let mut other = live.clone();
+            *other.pointer_mut(pointer).unwrap() = value;
+            assert_eq!(undo_by_operator(&other, Timestamp::UNIX_EPOCH), None, "{pointer}");
+        }
+    }
 
     #[test]
     fn the_target_is_the_last_success_before_the_command() {

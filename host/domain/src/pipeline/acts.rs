@@ -69,6 +69,7 @@ impl App {
             return true;
         }
         self.absorb_follow_up(&task);
+        self.change.is_step_outdated = false;
         match self.next_act(&task, attempt) {
             Act::Do(effect) => {
                 if matches!(*effect, Effect::Apply { .. } | Effect::Rollback { .. }) {

@@ -450,6 +450,9 @@ impl App {
         };
         self.become_task(restart);
         self.lifecycle.fail(failure, now);
+        if self.change.is_step_outdated {
+            self.lifecycle.hurry();
+        }
         self.keep_accepted_running(task, now);
         if self.removing
             && matches!(task, Task::Deploy { .. } | Task::Load { .. })

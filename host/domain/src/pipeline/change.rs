@@ -7,9 +7,11 @@ use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 
 use super::rollout::TRANSIENT;
 use super::{App, RollbackAt, RunAt, Task};
+use crate::application::RollbackOnFailure;
 use crate::application::change::format_time;
 use crate::application::{ApplicationInput, AttemptProgress, ChangeLog};
 use crate::approval::APPROVAL_REQUIRED;
+use crate::effect::Cause;
 use crate::effect::Effect;
 use crate::event::{Answer, Failure};
 use crate::limits::APPLY_DEADLINE;
@@ -33,6 +35,8 @@ pub(super) struct ChangeState {
     pub(super) time_left: Option<Duration>,
     /// The last revision that is known to have succeeded.
     pub(super) deployed_revision: Option<u32>,
+    /// Whether the running step began before the command that now waits for a result.
+    pub(super) is_step_outdated: bool,
     attempt: AttemptProgress,
 }
 
@@ -81,13 +85,55 @@ impl App {
         // A command has repeated a rollback, so that annotation is the same.
         if let Some(revision) = unfinished.filter(|_| is_new_command && !self.removing && self.rollback == unfinished) {
             self.begin_rollback(revision, now, out);
+        } else if is_new_command {
+            self.forget_earlier_failure(now, out);
         }
+    }
+
+    /// A command takes the first failure of its change for the result, so that must not be one from before it.
+    fn forget_earlier_failure(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if self.removing {
+            self.change.is_step_outdated = self.lifecycle.head().is_some_and(|it| it.running.is_some());
+            self.lifecycle.hurry();
+        } else if !self.rollback_under_way() && (self.facts.unapproved.is_some() || self.blocking_failure().is_some()) {
+            self.facts.unapproved = None;
+            self.begin_update(Cause::RetryRequested, now, out);
+        }
+    }
+
+    /// The failure of the lifecycle, or of a hook that it is waiting for.
+    fn blocking_failure(&self) -> Option<&Failure> {
+        let own = self.lifecycle.iter().filter(|it| !it.cancelled).find_map(|it| it.failure.as_ref());
+        let is_counted = self.changes().unfinished().is_some_and(|it| it.failures > 0);
+        if self.removing {
+            return own.filter(|_| is_counted);
+        }
+        let runs = self.hooks.values().flat_map(|queue| queue.iter());
+        let awaits_hooks = !self.updating() && !self.rollback_under_way();
+        own.or_else(|| {
+            runs.filter(|it| awaits_hooks && it.task.awaited && !it.cancelled).find_map(|it| it.failure.as_ref())
+        })
+    }
+
+    /// The `--rollback-on-failure` of the unfinished change.
+    fn rollback_on_failure(&self) -> Option<&RollbackOnFailure> {
+        let id = self.changes().unfinished()?.command.as_ref()?;
+        self.input()?.requests.command.as_ref().filter(|it| it.id == *id)?.on_failure.as_ref()
+    }
+
+    /// Internal. Whether an upgrade with `--rollback-on-failure` has failed, and nobody has requested the rollback yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaits_undo(&self) -> bool {
+        self.rollback_on_failure().is_some()
+            && self.changes().unfinished().is_some_and(|it| it.phase == ChangePhase::Retrying)
     }
 
     /// An apply or a rollback starts, or has stopped waiting for an earlier change.
     pub(super) fn begin_attempt(&mut self, now: Time) {
         let timeout = self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE);
-        self.change.time_left = self.change.log.begin_attempt(timeout, now);
+        let of_command = self.rollback_on_failure().map(|it| Duration::from_secs(it.timeout_seconds).min(timeout));
+        self.change.time_left = self.change.log.begin_attempt(of_command.unwrap_or(timeout), now).or(of_command);
     }
 
     pub(super) fn attempt_progressed(&mut self, progress: AttemptProgress, now: Time) {
@@ -128,7 +174,10 @@ impl App {
     }
 
     pub(super) fn attempt_failed(&mut self, task: &Task, failure: &Failure) {
-        let is_attempt = matches!(task, Task::Configure | Task::Run { .. } | Task::Rollback(_) | Task::Remove { .. });
+        let is_attempt = match self.removing {
+            true => !self.change.is_step_outdated,
+            false => matches!(task, Task::Configure | Task::Run { .. } | Task::Rollback(_)),
+        };
         if is_attempt && failure.reason != APPROVAL_REQUIRED && !TRANSIENT.contains(&failure.reason.as_str()) {
             self.change.log.update(|change| {
                 change.failures = change.failures.saturating_add(1);
@@ -157,7 +206,7 @@ impl App {
         let is_rollback = change.kind == ChangeKind::Rollback;
         let is_withdrawn =
             change.origin == ChangeOrigin::Request && self.input().is_some_and(|it| it.rollback_to().is_none());
-        let failure = self.lifecycle.iter().filter(|it| !it.cancelled).find_map(|it| it.failure.as_ref());
+        let failure = self.blocking_failure();
         let (phase, reason) = match (&self.facts.refused_rollback, self.awaited(), failure) {
             (Some(refusal), ..) if is_rollback => (ChangePhase::Refused, Some(refusal.reason.clone())),
             _ if is_rollback && is_withdrawn => (ChangePhase::Withdrawn, None),
@@ -174,7 +223,9 @@ impl App {
 
     /// The reason code of what the change waits for.
     fn awaited(&self) -> Option<&str> {
-        if let Some(failure) = self.frozen().or(self.facts.unapproved.as_ref()).or_else(|| self.awaited_approval()) {
+        // A rollback goes ahead of the update that lacks an approval.
+        let unapproved = self.facts.unapproved.as_ref().filter(|_| !self.rollback_under_way());
+        if let Some(failure) = self.frozen().or(unapproved).or_else(|| self.awaited_approval()) {
             return Some(&failure.reason);
         }
         let is_idle = self.current_operation().is_none();

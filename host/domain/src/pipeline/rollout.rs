@@ -11,7 +11,7 @@ use crate::status::{Condition, Probe};
 /// Failed attempts in a row after which an upgrade has failed.
 const ATTEMPTS: u32 = 2;
 /// Failures that say nothing about the version.
-pub(super) const TRANSIENT: [&str; 10] = [
+pub(crate) const TRANSIENT: [&str; 10] = [
     Code::ApiTimedOut.as_str(),
     Code::ApiUnreachable.as_str(),
     "Conflict",
@@ -100,7 +100,7 @@ impl App {
             .filter(|it| it.kind == ChangeKind::Upgrade && it.origin != ChangeOrigin::Source);
         match self.rollout() {
             Rollout::RollingBack => Rollout::RollingBack,
-            // A person has decided anew, which ends any rollback.
+            // A new upgrade ends any rollback.
             rollout if upgrade.is_some() && self.changes().previous.is_some() => rollout,
             _ if !is_reconciled && self.facts.held.is_none() => Rollout::Paused,
             rollout => rollout,

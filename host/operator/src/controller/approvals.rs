@@ -1,6 +1,7 @@
 //! Keeps the list of ApplicationApprovals up to date.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use barbless_cluster::SeenApplication;
 use barbless_domain::catalogue::LOCAL;
@@ -10,6 +11,8 @@ use barbless_engine::reconciler::KnownApprovals;
 use futures::StreamExt as _;
 
 use crate::shared::Shared;
+
+const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 
 /// Never ends. It watches only once a grant needs approvals, since older installations lack their CRD and RBAC rule.
 pub(super) async fn follow(shared: Arc<Shared>) {
@@ -37,4 +40,18 @@ pub(super) fn of_application(known: &KnownApprovals, seen: &SeenApplication) -> 
     let repository = spec.package_repository_name.as_deref().unwrap_or(LOCAL);
     let all = known.as_ref()?.as_ref().ok()?;
     Some(all.iter().filter(|it| it.is_about(repository, &spec.package_name, seen.id.namespace())).cloned().collect())
+}
+
+/// Waits until the watch has the approvals that a command has created just before its request. The command would otherwise report
+/// that they are missing.
+pub(super) async fn catch_up(shared: &Shared, seen: &SeenApplication) {
+    let wait = async {
+        let listed = shared.services.cluster.approvals().await.unwrap_or_default();
+        let own = of_application(&Some(Ok(listed.into())), seen).unwrap_or_default();
+        let has_all = |known: &KnownApprovals| {
+            of_application(known, seen).is_none_or(|known| own.iter().all(|it| known.contains(it)))
+        };
+        let _ = shared.approvals.subscribe().wait_for(has_all).await;
+    };
+    let _ = tokio::time::timeout(CATCH_UP_MAX, wait).await;
 }

@@ -196,12 +196,20 @@ impl Supervisor {
         let dependencies =
             |seen: &SeenApplication| shared.fleet.dependencies(seen, shared.config.watch_namespace.as_deref());
         observer.set_dependencies(dependencies(&known));
+        if told.requests.command.is_some() && told.observed.recorded.generation == 0 && uses_approvals(trusted) {
+            Box::pin(super::approvals::catch_up(&shared, &known)).await;
+        }
         observer.observe(&known, told.clone()).await;
+        let assignment = Arc::clone(&self.assignment);
+        let id = known.id.clone();
+        let mut recovery =
+            std::pin::pin!(super::recovery::undo_failed_upgrades(&assignment.services.cluster, &id, handle));
         // Another grant means another loop, so that no watch and no hook goes on with the old one.
         while trust(&configuration.borrow_and_update(), &known) == *trusted {
             tokio::select! {
                 Ok(()) = self.sightings.changed() => {}
                 Ok(()) = configuration.changed() => continue,
+                () = &mut recovery, if told.requests.command.as_ref().is_some_and(|it| it.on_failure.is_some()) => {}
                 () = observer.changed() => {
                     observer.set_dependencies(dependencies(&known));
                     observer.refresh().await;
@@ -274,7 +282,11 @@ impl Supervisor {
                 self.assignment.services.cluster.remember_application(&seen);
             }
             known = Arc::unwrap_or_clone(seen);
-            tell(&mut observer, &known, &mut told, updater.input(&known), dependencies(&known)).await;
+            let input = updater.input(&known);
+            if input.requests.command != told.requests.command && uses_approvals(trusted) {
+                Box::pin(super::approvals::catch_up(&shared, &known)).await;
+            }
+            tell(&mut observer, &known, &mut told, input, dependencies(&known)).await;
         }
     }
 }

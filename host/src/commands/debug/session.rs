@@ -24,7 +24,7 @@ use serde_json::{Value, json};
 use super::dev_client::DevClient;
 use super::{client, text};
 use crate::cli::Connection;
-use crate::commands::install::release;
+use crate::commands::names;
 use crate::connection::ResolvedConnection;
 
 pub(crate) struct Session {
@@ -68,7 +68,7 @@ impl Session {
                 .hint("omit --namespace"));
         }
         // A release can have a name that is too long for its Application.
-        let of_release = |bad| release::identity(namespace, name).map_err(|_| bad_name(&bad));
+        let of_release = |bad| names::identity(namespace, name).map_err(|_| bad_name(&bad));
         ApplicationId::new(namespace, name).or_else(of_release).map(Scope::One)
     }
 
@@ -130,7 +130,7 @@ impl Session {
     }
 
     /// The Application or Module of a scope, for a command that needs an operator.
-    pub(super) async fn application(&self, scope: &Scope) -> Result<Value, Report> {
+    pub(crate) async fn application(&self, scope: &Scope) -> Result<Value, Report> {
         match self.release(scope).await? {
             Release::Application(object) if object["metadata"]["name"].as_str() == scope.name() => Ok(object),
             Release::Application(object) => {
@@ -215,7 +215,7 @@ impl Session {
     }
 
     /// The cluster, for the head of a plan that the operator has made.
-    pub(super) fn operator_cluster(&self) -> String {
+    pub(crate) fn operator_cluster(&self) -> String {
         format!("{}, through the operator", self.description)
     }
 
@@ -294,7 +294,7 @@ impl Session {
     }
 }
 
-pub(super) fn needs_operator(release: &StandaloneRelease) -> Report {
+pub(crate) fn needs_operator(release: &StandaloneRelease) -> Report {
     let message = match release.may_have_application() {
         true => "this needs an operator, and the release has no Application",
         false => "this needs an operator, and the release was installed without one",

@@ -17,7 +17,7 @@ use crate::output;
 const CELL: usize = 100;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Style {
+pub(crate) struct Style {
     pub(super) wide: bool,
     pub(super) headers: bool,
 }
@@ -145,7 +145,7 @@ pub(super) fn revision(list: &List<RevisionChanges>, style: Style) -> String {
     text + &changes(list.items.iter().flat_map(|it| &it.changes))
 }
 
-pub(super) fn rollback_plan(plan: &RollbackPlan, is_dry_run: bool) -> String {
+pub(crate) fn rollback_plan(plan: &RollbackPlan, is_dry_run: bool) -> String {
     let approval = match plan.needs_approval.as_slice() {
         [] => String::new(),
         objects => format!("It would wait for approval to delete {}.\n", cell(&objects.join(", "))),

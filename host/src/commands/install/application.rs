@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 use barbless_cluster::crd::ReleaseSettings;
 use barbless_cluster::{Record, SeenApplication};
 use barbless_domain::attachment::{self, AttachmentSpec};
+use barbless_domain::install::answer::status_of;
 use barbless_domain::install::application_name;
 use barbless_domain::install::rollback_status::reports_rollback;
 use barbless_domain::reason::Code;
-use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, TAKE_OVER, UPGRADE};
+use barbless_domain::request::{
+    COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_TO, TAKE_OVER, UPGRADE,
+};
 use barbless_engine::format::list;
 use barbless_engine::report::{Exit, Report};
 use serde::Deserialize as _;
@@ -21,6 +24,7 @@ use crate::cli::whole_seconds;
 use crate::output;
 
 /// An Application that is not written yet. Fields of an existing one that no flag names are kept.
+#[derive(Clone)]
 pub(super) struct Draft {
     /// Without a status, and with only the metadata that a user writes.
     pub(super) object: Value,
@@ -63,6 +67,10 @@ impl Draft {
                 all_annotations.remove(CONFIRMED_PLAN);
                 all_annotations.remove(UPGRADE);
                 all_annotations.remove(COMMAND);
+                if status_of(live).change.is_some() {
+                    // The request of this command replaces it.
+                    all_annotations.remove(ROLLBACK_TO);
+                }
                 if is_waiting_from_flag(live) {
                     object["spec"]["release"]["wait"] = false.into();
                 }
@@ -104,8 +112,11 @@ impl Draft {
         annotations.extend(args.take_ownership.then(|| (TAKE_OVER.to_owned(), "true".to_owned())));
         annotations.extend(request.upgrade_id.clone().map(|id| (UPGRADE.to_owned(), id)));
         // The option of an earlier command that has not succeeded. A user's own annotation is not among its requests.
-        let has_earlier_take_over =
-            release.application.iter().any(|it| list(&it["status"]["change"]["requests"]).contains(&TAKE_OVER.into()));
+        let has_earlier_take_over = release
+            .application
+            .iter()
+            .filter_map(|it| status_of(it).change)
+            .any(|it| it.requests.iter().any(|id| id == TAKE_OVER));
         let switches = [
             (TAKE_OVER, has_earlier_take_over.then_some(false)),
             (FORCE_CONFLICTS, Some(args.force_conflicts)),

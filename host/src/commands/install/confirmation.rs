@@ -1,4 +1,4 @@
-//! Gets the user's consent to a plan, and makes sure that the plan still holds when it is given.
+//! Binds a command and the operator to the plan that was confirmed.
 
 use barbless_domain::application::{ApplicationInput, Confirmation};
 use barbless_domain::release::scope::{PlanScope, outdated};
@@ -6,7 +6,7 @@ use barbless_engine::report::Report;
 use serde_json::Value;
 
 use super::preview::Preview;
-use super::{Request, release, terminal};
+use super::{Request, release};
 use crate::output;
 
 /// Fails if `--plan` names another plan than this one.
@@ -32,29 +32,12 @@ pub(super) fn check_version(application: &Value, planned: &str) -> Result<(), Re
 }
 
 /// The annotation that binds the operator to a plan. `application` is the object as it is about to be stored.
-pub(in crate::commands) fn for_operator(application: &Value, shown: &PlanScope) -> Result<Option<String>, Report> {
+pub(super) fn for_operator(application: &Value, shown: &PlanScope) -> Result<Option<String>, Report> {
     let annotation = Confirmation::annotation(&operator_input(application)?, shown, jiff::Timestamp::now());
     if annotation.is_none() {
         output::tell("warning: the plan is too large for an annotation, so the operator is not bound to it");
     }
     Ok(annotation)
-}
-
-/// Asks once, unless a flag answers. No flag but `--allow-data-loss` confirms a loss of data.
-///
-/// A prompt can stay open for any time, so the plan is made again after it.
-pub(super) async fn obtain(
-    request: &Request<'_>,
-    preview: Option<&Preview>,
-    plan_again: impl Future<Output = Result<Preview, Report>>,
-) -> Result<(), Report> {
-    let is_confirmed = request.args.yes || request.saved_plan.is_some();
-    let loses_data = preview.is_some_and(|it| it.data_loss.is_some());
-    terminal::confirm_plan("Apply", is_confirmed, loses_data, request.args.allow_data_loss)?;
-    match preview {
-        Some(shown) if !is_confirmed => Ok(shown.scope.covers(&Box::pin(plan_again).await?.scope)?),
-        _ => Ok(()),
-    }
 }
 
 #[cfg(test)]

@@ -1,14 +1,13 @@
 //! `--rollback-on-failure`: undoes an install or an upgrade that has failed, with the code of `rollback` and `uninstall`.
 
-use std::collections::BTreeMap;
-
 use barbless_cluster::Record;
-use barbless_domain::application::{CommandRequest, UndoExtent};
-use barbless_domain::install::Progress;
-use barbless_domain::install::recovery::{PriorState, Recovery, rollback_target};
+use barbless_domain::application::{RollbackOnFailure, UndoExtent};
+use barbless_domain::install::recovery::{
+    PriorState, Recovery, has_applied_spec, last_success, rollback_target, undo_request,
+};
 use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseStatus, data_loss};
-use barbless_domain::request::{COMMAND, FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_TO, UNDO_UPGRADE, UPGRADE};
+use barbless_domain::request::{FORCE_CONFLICTS, RESET_VALUES, UPGRADE};
 use barbless_engine::format::text_of;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::Change;
@@ -17,10 +16,12 @@ use serde_json::Value;
 
 use super::preview::Preview;
 use super::release::Release;
-use super::rollback::StandaloneRollback;
-use super::{Request, ask, operator, standalone, terminal, uninstall};
+use super::rollback::local::StandaloneRollback;
+use super::rollback::operator::wait_until_ready;
+use super::wait::Submitted;
+use super::{Request, ask, standalone, terminal, uninstall};
 use crate::cli::Uninstall;
-use crate::commands::debug::{Session, rollback};
+use crate::commands::debug::Session;
 use crate::output;
 
 /// A request that the operator has not carried out.
@@ -60,15 +61,31 @@ pub(super) fn announce(
     Ok(Some(recovery))
 }
 
-/// Fails if the user could not find the revision to go back to.
-pub(super) async fn require_history(session: &Session, release: &Release) -> Result<(), Report> {
-    if release.unreadable.is_none() {
-        return Ok(());
-    }
-    let history = rollback::history(session, &Scope::One(release.id.clone())).await;
-    history.map(drop).map_err(|report| {
-        report.hint("--rollback-on-failure needs the history; make barbless history work, or use --wait instead")
-    })
+/// What lets the operator undo the upgrade without the command. Fails if the user cannot find the revision to go back to.
+pub(super) async fn for_operator(
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+) -> Result<Option<RollbackOnFailure>, Report> {
+    let Some(live) = &release.application else { return Ok(None) };
+    let statuses = match release.unreadable {
+        None => release.history.iter().map(|it| (it.revision, it.status)).collect(),
+        Some(_) => statuses(session, release).await.map_err(|report| {
+            report.hint("--rollback-on-failure needs the history; make barbless history work, or use --wait instead")
+        })?,
+    };
+    let uid = text_of(&live["metadata"]["uid"]).to_owned();
+    Ok(last_success(&statuses).map(|revision| RollbackOnFailure {
+        uid,
+        revision,
+        timeout_seconds: request.timeout().as_secs().max(1),
+    }))
+}
+
+async fn statuses(session: &Session, release: &Release) -> Result<Vec<(u32, ReleaseStatus)>, Report> {
+    let history = super::release::history(session, &Scope::One(release.id.clone())).await?;
+    let status = |word: &str| serde_json::from_value(word.into()).unwrap_or(ReleaseStatus::Unknown);
+    Ok(history.iter().map(|it| (it.revision, status(&it.status))).collect())
 }
 
 /// Returns the failure, with what was done about it. `base` is the last revision before the command.
@@ -153,20 +170,18 @@ async fn restore(
     base: Option<u32>,
 ) -> Result<String, Report> {
     let scope = Scope::One(earlier.id.clone());
-    let history = rollback::history(session, &scope).await?;
-    let status = |word: &str| serde_json::from_value(word.into()).unwrap_or(ReleaseStatus::Unknown);
-    let statuses = Vec::from_iter(history.iter().map(|it| (it.revision, status(&it.status))));
-    let deployed = || statuses.iter().rfind(|(_, status)| *status == ReleaseStatus::Deployed).map(|it| it.0);
-    let target = base.or_else(deployed).and_then(|base| rollback_target(&statuses, base));
+    let statuses = statuses(session, earlier).await?;
+    let target = base.or_else(|| last_success(&statuses)).and_then(|base| rollback_target(&statuses, base));
     // An operator of 0.1.2 or earlier reports a rollback later than the release record does.
-    let is_applied = |it: &&Value| Progress::of(it) == Progress::Applied && earlier.held_rollback().is_none();
+    let is_applied = |it: &&Value| has_applied_spec(it) && earlier.held_rollback().is_none();
     let applied = earlier.application.as_ref().filter(is_applied);
     if target.is_none() && applied.is_none() {
         return Ok(format!("{NO_TARGET}; the Application stays, and the operator retries by itself"));
     }
-    let mut annotations = BTreeMap::from_iter(target.map(|it| (ROLLBACK_TO.to_owned(), it.to_string())));
     let extent = if applied.is_some() { UndoExtent::Spec } else { UndoExtent::Objects };
-    annotations.extend(target.map(|_| (UNDO_UPGRADE.to_owned(), extent.as_str().to_owned())));
+    let spec = &applied.unwrap_or(live)["spec"];
+    let generation = super::release::parse(live)?.generation() + i64::from(*spec != live["spec"]);
+    let mut annotations = undo_request(live, target, extent, generation, jiff::Timestamp::now());
     if let Some(applied) = applied {
         // An empty value is no request.
         let names = [UPGRADE, RESET_VALUES, FORCE_CONFLICTS].into_iter();
@@ -177,22 +192,12 @@ async fn restore(
             annotations.insert(name.to_owned(), text_of(&source["metadata"]["annotations"][name]).to_owned());
         }
     }
-    let spec = &applied.unwrap_or(live)["spec"];
-    let generation = super::release::parse(live)?.generation() + i64::from(*spec != live["spec"]);
-    let command = CommandRequest {
-        rollback_to: target,
-        force_conflicts: request.args.force_conflicts,
-        take_over: request.args.take_ownership,
-        ..CommandRequest::new(generation, jiff::Timestamp::now())
-    };
-    annotations.insert(COMMAND.to_owned(), command.to_annotation());
     output::tell("\nrolling back");
     let written = ask(session, session.cluster.replace_spec(live, spec, &annotations)).await?;
-    if let Some(revision) = target {
-        Box::pin(rollback::wait_until_ready(session, &scope, &written, revision, request.timeout())).await?;
-    }
-    if applied.is_some() {
-        Box::pin(operator::follow(session, earlier, &written, None, None, request.timeout())).await?;
+    let submitted = Submitted { base, rollback_to: target, ..Submitted::new(&earlier.id, &written) };
+    match target {
+        Some(_) => Box::pin(wait_until_ready(session, &scope, &submitted, request.timeout())).await?,
+        None => drop(Box::pin(submitted.wait(session, request.timeout())).await?),
     }
     Ok(target
         .map_or_else(|| "nothing was applied, and the Application has its earlier spec again".to_owned(), rolled_back))

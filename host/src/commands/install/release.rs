@@ -2,19 +2,21 @@
 
 use std::fmt;
 
-use barbless_cluster::{Record, SeenApplication, crd};
+use barbless_cluster::{Record, crd};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::install::application_name;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::ReleaseOwner;
 use barbless_domain::release::{ReleaseStatus, helm_marks};
+use barbless_engine::documents::Revision;
 use barbless_engine::report::{Exit, Report};
+use barbless_inspect::query::{Options, Query, Scope, View};
 use serde_json::{Value, json};
 
 use super::preview::Preview;
 use super::{ask, ask_if_allowed};
 use crate::cli::Install;
 use crate::commands::debug::Session;
+pub(super) use crate::commands::names::{identity, parse, skeleton};
 
 /// Who applies a release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -170,25 +172,6 @@ pub(super) fn check_name(name: &str) -> Result<(), Report> {
     })
 }
 
-/// An Application with only the names of a release.
-pub(crate) fn skeleton(namespace: &str, name: &str) -> Value {
-    let own_name = application_name(name);
-    let release = if own_name == name { json!({}) } else { json!({"name": name}) };
-    json!({
-        "apiVersion": format!("{}/{}", crd::GROUP, crd::VERSION), "kind": "Application",
-        "metadata": {"name": own_name, "namespace": namespace},
-        "spec": {"packageName": "", "packageVersion": "", "release": release},
-    })
-}
-
-pub(crate) fn identity(namespace: &str, name: &str) -> Result<ApplicationId, Report> {
-    Ok(parse(&skeleton(namespace, name))?.id)
-}
-
-pub(crate) fn parse(application: &Value) -> Result<SeenApplication, Report> {
-    SeenApplication::parse(application).map_err(|bad| bad.failure().into())
-}
-
 pub(super) fn not_found() -> Report {
     Report::new(Code::NoRelease.as_str(), "there is no such release").exit(Exit::NotFound)
 }
@@ -245,4 +228,9 @@ pub(super) async fn create_namespace(
         }
     };
     ask(session, create).await
+}
+
+/// The revisions, from the records or else from the operator.
+pub(super) async fn history(session: &Session, scope: &Scope) -> Result<Vec<Revision>, Report> {
+    session.items(&Query { scope: scope.clone(), view: View::History, options: Options::default() }).await
 }

@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::application::Draft;
-use super::operator::POLL;
 use super::release::Release;
+use super::wait::POLL;
 use super::{Request, ask, ask_if_allowed};
 use crate::commands::debug::Session;
 use crate::source::Origin;

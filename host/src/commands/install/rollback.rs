@@ -1,244 +1,127 @@
-//! Rolls back a release that has no operator, from its records and with the user's credentials.
+//! `barbless rollback`: asks the operator for an earlier revision by the annotation `rollback-to`, or applies it without one.
 
-use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
+use barbless_domain::release::history::NoSuchRevision;
+use barbless_engine::documents::{Revision, RollbackPlan, RollbackResult};
+use barbless_engine::format::spelled;
+use barbless_engine::report::{Exit, Report};
+use barbless_inspect::releases::Release;
 
-use barbless_cluster::crd::ReleaseSettings;
-use barbless_cluster::{Cluster, Record};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::approval::APPROVE_DELETION;
-use barbless_domain::attachment::{self, AttachmentSpec};
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::difference::describe;
-use barbless_domain::grant::needs::consolidate;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::package::PackageSource;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::PlanScope;
-use barbless_engine::bundle::{Bundles, Folder};
-use barbless_engine::documents::{RollbackPlan, ScopedReview};
-use barbless_engine::reconciler::{
-    AutoGrant, Grants, InstallRole, Instance, Purpose, Role, RollbackRequest, Services, StandaloneRollbackPlan,
-    plan_rollback,
-};
-use barbless_engine::redaction::secrets::Secrets;
-use barbless_engine::report::Report;
-use barbless_inspect::history::rollback_plan;
-use serde_json::json;
-use tokio::sync::watch;
+use super::flow::{self, Consent};
+use super::release::history;
+use crate::cli::{Listing, Rollback};
+use crate::commands::debug::{Session, needs_operator, print, text};
+use crate::output;
 
-use super::installed::{self, NoPackage};
-use super::release::{self, Release};
-use super::{preview, standalone, terminal};
-use crate::cli::{Rollback, whole_seconds};
-use crate::commands::debug::Session;
-use crate::commands::plan;
-use crate::source::Resolved;
+pub(super) mod local;
+pub(super) mod operator;
 
-/// What a command asks for.
-pub(super) struct StandaloneRollback<'a> {
-    pub(super) release: &'a Release,
-    pub(super) revision: u32,
-    /// The package of the last revision, for its `beforeApply` and `onFailure` hooks.
-    pub(super) package: Option<&'a Path>,
-    pub(super) grants: Grants,
-    pub(super) settings: ReleaseSettings,
-    pub(super) forces_conflicts: bool,
-    pub(super) skips_hooks: bool,
-    /// Set if it follows a failure. Nobody is asked then, so it deletes no data and keeps rotated passwords.
-    pub(super) cause: Option<String>,
-}
+pub(crate) use operator::{ReviewedRollback, request_reviewed};
 
-/// A rollback's dry run.
-pub(super) struct Planned {
-    document: RollbackPlan,
-    scope: PlanScope,
-    permissions: Vec<Permission>,
-    /// The ID of the loss of data.
-    deletion: Option<String>,
-    secrets: Arc<Secrets>,
-}
-
-/// Shows the plan with `show`, asks, and applies it.
-pub(in crate::commands) async fn run(
-    session: &Session,
-    args: &Rollback,
-    id: &ApplicationId,
-    revision: u32,
-    show: impl FnOnce(&RollbackPlan) -> Result<(), Report>,
-) -> Result<(), Report> {
-    let find = || Box::pin(Release::find(session, id.namespace(), id.release_name(), true));
-    let release = find().await?;
-    release.require_known()?;
-    let last = release.history.last().ok_or_else(release::not_found)?;
-    if last.written_by_helm {
-        return Err(Report::new(Code::ReleaseOfHelm.as_str(), "Helm has made the last revision")
-            .hint("use helm rollback, or take the release back with barbless upgrade --take-ownership"));
-    }
-    let package = match Box::pin(installed::package(args.package.as_ref(), &args.source, last)).await? {
-        None if !args.no_hooks => stand_in(last)?,
-        package => package,
+pub(crate) async fn command(args: &Rollback) -> Result<Exit, Report> {
+    let session = Session::open(&args.named.connection).await?;
+    let scope = session.named(&args.named.application, args.named.namespace.as_deref()).await?;
+    let release = Box::pin(session.release(&scope)).await?;
+    let id = release.id()?;
+    let own_name = if matches!(release, Release::Standalone(_)) { id.release_name() } else { id.name() };
+    let name = spelled(scope.namespace(), own_name);
+    let done = async {
+        let revision = match (history(&session, &scope).await, args.revision.filter(|it| *it > 0)) {
+            // A user who may not read the records can still name a revision. The operator checks it.
+            (Err(report), Some(revision)) if report.exit == Exit::Denied => revision,
+            (history, wanted) => choose(&history?, wanted)?,
+        };
+        let consent = Consent {
+            verb: "Roll back",
+            is_dry_run: args.dry_run,
+            is_confirmed: args.yes,
+            allows_data_loss: args.allow_data_loss,
+        };
+        let done = match &release {
+            Release::Application(live) => {
+                let backend = operator::OperatorRollback { session: &session, args, scope: &scope, live, revision };
+                // Scripts rely on it that this never asks.
+                flow::run(&backend, Consent { is_confirmed: true, ..consent }).await?;
+                args.wait
+            }
+            Release::Standalone(release) if release.may_have_application() => return Err(needs_operator(release)),
+            Release::Standalone(_) => {
+                Box::pin(local::run(&session, args, &id, revision, consent)).await?;
+                true
+            }
+        };
+        Ok(RollbackResult {
+            namespace: scope.namespace().map(str::to_owned),
+            name: own_name.to_owned(),
+            revision,
+            done,
+        })
     };
-    let rollback = StandaloneRollback {
-        release: &release,
-        revision,
-        package: package.as_ref().map(|it| it.path.as_path()),
-        grants: standalone::grants(args.grants.as_deref(), args.pod_security)?,
-        settings: ReleaseSettings {
-            wait: Some(args.wait),
-            history_limit: args.history.history_max,
-            ..Default::default()
-        },
-        forces_conflicts: args.force_conflicts,
-        skips_hooks: args.no_hooks,
-        cause: None,
-    };
-    let planned = Box::pin(rollback.plan(session)).await?;
-    show(&planned.document)?;
-    planned.check()?;
+    let document = Box::pin(done).await.map_err(|report| report.at(&name))?;
     if args.dry_run {
-        return Ok(());
+        return Ok(Exit::Ok);
     }
-    terminal::confirm_plan("Roll back", args.yes, planned.deletion.is_some(), args.allow_data_loss)?;
-    if !args.yes {
-        // A prompt can stay open for any time.
-        let current = find().await?;
-        let again = StandaloneRollback {
-            release: &current,
-            grants: rollback.grants.clone(),
-            settings: rollback.settings.clone(),
-            cause: None,
-            ..rollback
-        };
-        planned.scope.covers(&Box::pin(again.plan(session)).await?.scope)?;
-    }
-    Box::pin(rollback.apply(session, planned, args.timeout)).await
+    print(&document, args.output, true, |it: &RollbackResult, _| {
+        let outcome = if it.done { "rolled back" } else { "rollback requested" };
+        format!("{}: {outcome} to revision {}\n", spelled(it.namespace.as_deref(), &it.name), it.revision)
+    })
 }
 
-/// A chart without templates on which the attached `beforeApply` and `onFailure` hooks of a revision run. `None` if it has none.
-fn stand_in(last: &Record) -> Result<Option<Resolved>, Report> {
-    let Some(identity) = last.identity().filter(|it| !it.revision_hooks.is_empty()) else { return Ok(None) };
-    let (name, version) = &last.package;
-    if !identity.has_helm_marks || identity.package_hooks.iter().flatten().any(|it| attachment::owner(it).is_none()) {
-        let message = format!("its beforeApply and onFailure hooks need the package {name} {version}");
-        return Err(Report::new(Code::PackageNeeded.as_str(), message)
-            .hint("pass it with --package PACKAGE, or skip them with --no-hooks"));
+/// Standard output has only one document, so a command that goes on shows its plan as text.
+fn show(args: &Rollback, plan: &RollbackPlan) -> Result<(), Report> {
+    if args.dry_run {
+        return print(plan, args.output, true, |it: &RollbackPlan, _| text::rollback_plan(it, true)).map(drop);
     }
-    let files = PackageSource::new()
-        .with("Chart.yaml", &json!({"apiVersion": "v2", "name": name, "version": version}).to_string())
-        .with("values.yaml", &serde_json::Value::from(identity.chart_values).to_string());
-    Resolved::of_files(name, &files).map(Some)
-}
-
-impl Planned {
-    /// Fails with what would stop the rollback.
-    fn check(&self) -> Result<(), Report> {
-        let review = self.document.review.as_ref().map(ScopedReview::to_review);
-        match review.iter().flat_map(|it| &it.document.problems).next() {
-            Some(problem) => Err(standalone::with_flag(preview::report_of(problem))),
-            None => Ok(()),
+    let text = text::rollback_plan(plan, false);
+    match args.output {
+        Listing::Table | Listing::Wide => output::print(&(text + "\n")),
+        Listing::Json | Listing::Yaml => {
+            output::tell(&text);
+            Ok(())
         }
     }
 }
 
-impl StandaloneRollback<'_> {
-    pub(super) async fn plan(&self, session: &Session) -> Result<Planned, Report> {
-        let Release { id, history, .. } = self.release;
-        let target = self.target()?;
-        let cluster = session.cluster.for_dry_runs();
-        let cluster = cluster.with_local_application(&release::parse(&installed::application(self.release))?);
-        let mut permissions = target.identity().and_then(|it| it.requested_permissions).unwrap_or_default();
-        if self.runs_hooks() {
-            permissions.extend(installed::permissions(self.release));
+/// Fails with what would stop the rollback.
+fn check(plan: &RollbackPlan) -> Result<(), Report> {
+    let review = plan.review.as_ref().map(|it| it.to_review());
+    match (review.iter().flat_map(|it| &it.document.problems).next(), &plan.problem) {
+        (Some(problem), _) => Err(super::preview::report_of(problem)),
+        (None, Some(problem)) => {
+            Err(Report { hint: problem.hint.clone(), ..Report::new(&problem.reason, &problem.message) })
         }
-        // Helm's records do not say what their objects need.
-        let auto_grant = target.identity().is_none().then(|| AutoGrant::new(Purpose::Preview));
-        let instance = self.instance(&cluster, target, &permissions, auto_grant);
-        let sandbox = plan::sandbox(&self.grants, LimitOverrides::default())?;
-        let (_platform, facts) = watch::channel(standalone::platform(session).await?.platform);
-        let services = Services::temporary(cluster, sandbox, "plan", facts);
-        let planned = Box::pin(plan_rollback(&services, instance, self.input(super::TIMEOUT)?, history, target)).await;
-        let StandaloneRollbackPlan { mut prediction, granted, mask } =
-            planned.map_err(|it| standalone::with_flag(it.into()))?;
-        let permissions = consolidate(permissions.iter().chain(&granted));
-
-        let mut review = prediction.review.to_review();
-        review.document.cluster = terminal::cluster_name(session, "without an operator");
-        review.permissions = permissions.iter().map(|it| describe(id, it)).collect();
-        let attachments = target.identity().map(|it| it.attachments.all).unwrap_or_default();
-        review.attachments = attachments.iter().map(|it| it.summary(id)).collect();
-        let scope =
-            PlanScope { permissions: review.permissions.iter().cloned().collect(), ..prediction.review.scope.clone() };
-        prediction.review = ScopedReview::new(review, scope.clone());
-        let deletion = prediction.pending_deletion.take().map(|it| it.id);
-        let request = RollbackRequest { history, target, mask: &mask, show_secrets: false };
-        let document = rollback_plan(&request, Ok(prediction));
-        Ok(Planned { document, scope, permissions, deletion, secrets: Arc::new(mask.into_secrets()) })
+        (None, None) => Ok(()),
     }
+}
 
-    pub(super) async fn apply(&self, session: &Session, planned: Planned, timeout: Duration) -> Result<(), Report> {
-        let mut application = installed::application(self.release);
-        if let Some(id) = planned.deletion.filter(|_| self.cause.is_none()) {
-            application["metadata"]["annotations"][APPROVE_DELETION] = id.into();
-        }
-        let instance =
-            self.instance(&session.cluster, self.target()?, &planned.permissions, None).within(planned.scope);
-        Box::pin(standalone::reconcile(session, instance, application, self.input(timeout)?, timeout, planned.secrets))
-            .await
-    }
+/// Unlike `helm rollback`, the default skips failed revisions, and those of the same change as the last.
+fn choose(history: &[Revision], wanted: Option<u32>) -> Result<u32, Report> {
+    let kept = Vec::from_iter(history.iter().map(|it| it.revision));
+    let is_good = |it: &&Revision| matches!(it.status.as_str(), "deployed" | "superseded");
+    let found = match wanted {
+        Some(wanted) => kept.contains(&wanted).then_some(wanted),
+        None => history.iter().rev().skip_while(|it| it.follow_up).skip(1).find(is_good).map(|it| it.revision),
+    };
+    found.ok_or_else(|| {
+        let error = NoSuchRevision { wanted: wanted.unwrap_or_default(), kept };
+        let message =
+            wanted.map_or_else(|| "there is no earlier successful revision".to_owned(), |_| error.to_string());
+        Report::new(error.reason(), message).hint(error.hint())
+    })
+}
 
-    fn target(&self) -> Result<&Record, Report> {
-        let target = self.release.history.iter().find(|it| it.revision == self.revision);
-        target.ok_or_else(|| Code::NoSuchRevision.failure(format!("there is no revision {}", self.revision)).into())
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    fn runs_hooks(&self) -> bool {
-        let last = self.release.history.last().and_then(Record::identity);
-        !self.skips_hooks && last.is_some_and(|it| !it.revision_hooks.is_empty())
-    }
-
-    fn input(&self, timeout: Duration) -> Result<ApplicationInput, Report> {
-        let mut input = installed::input(self.release)?;
-        let name = input.spec.release.take().and_then(|it| it.name);
-        input.spec.release =
-            Some(ReleaseSettings { name, timeout: Some(whole_seconds(timeout)), ..self.settings.clone() });
-        input.requests.forces_conflicts = self.forces_conflicts;
-        match &self.cause {
-            Some(cause) => {
-                input.observed.automatic_rollback = Some(self.revision);
-                input.observed.rollback_cause.clone_from(cause);
-            }
-            None => input.requests.rollback_to = Some(self.revision),
-        }
-        match self.release.history.last().and_then(Record::identity) {
-            Some(last) if self.runs_hooks() => {
-                AttachmentSpec::of_resolved(&last.attachments.all).write(&mut input.spec)
-            }
-            Some(last) => input.requests.skip_hooks = last.revision_hooks,
-            None => {}
-        }
-        Ok(input)
-    }
-
-    fn instance(
-        &self,
-        cluster: &Cluster,
-        target: &Record,
-        permissions: &[Permission],
-        auto_grant: Option<AutoGrant>,
-    ) -> Instance {
-        let bundles: Arc<dyn Bundles> = match self.package {
-            Some(path) => Arc::new(Folder::new(path)),
-            None => Arc::new(NoPackage),
-        };
-        let role = InstallRole {
-            approvals: preview::approvals(&self.release.id, &target.package.0, permissions),
-            skips_helm_hooks: self.skips_hooks,
-            auto_grant,
-            ..installed::role(cluster, self.release)
-        };
-        Instance::launch(Role::Standalone(role), self.release.id.clone(), bundles, self.grants.clone())
+    #[test]
+    fn the_default_target_is_from_before_the_last_change() {
+        let history = [(1, false), (2, true), (3, false), (4, true), (5, true)].map(|(revision, follow_up)| Revision {
+            revision,
+            follow_up,
+            status: "superseded".to_owned(),
+            ..Revision::default()
+        });
+        assert_eq!(choose(&history, None).unwrap(), 2);
+        assert_eq!(choose(&history[..2], None).unwrap_err().code, "NoSuchRevision");
     }
 }

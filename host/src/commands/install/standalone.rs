@@ -10,6 +10,7 @@ use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::configuration::Trust;
 use barbless_domain::event::Event;
 use barbless_domain::grant::policy::PodSecurity;
+use barbless_domain::install::recovery::Recovery;
 use barbless_domain::install::{background_hooks, outcome};
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::{self, ReleaseOwner};
@@ -19,11 +20,12 @@ use barbless_engine::process::interrupted;
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::{self, Grants, InstallRole, Instance, Role, Services};
 use barbless_engine::redaction::secrets::Secrets;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::application::Draft;
+use super::flow::{self, Backend};
 use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release, create_namespace, parse};
 use super::{Request, ask, confirmation, recovery, terminal};
@@ -78,52 +80,84 @@ pub(super) async fn apply(
     session: &Session,
     request: &Request<'_>,
     release: &Release,
-    mut draft: Draft,
-) -> Result<Exit, Report> {
-    let Request { args, chart, manifest, .. } = request;
-    let grants = grants(args.grants.as_deref(), args.pod_security)?;
-    let preview = Box::pin(preview(session, request, &draft, &grants)).await?;
-    // The values and attachments of the draft come from the records that were read before the plan.
-    let base = preview.scope.base.as_ref();
-    let is_helms = base.is_some_and(|it| it.owner == ReleaseOwner::Helm);
-    if !is_helms && base != release.history.last().map(Record::as_base).as_ref() {
-        return Err(scope::overtaken().into());
+    draft: Draft,
+) -> Result<(), Report> {
+    let grants = grants(request.args.grants.as_deref(), request.args.pod_security)?;
+    flow::run(&LocalApply { session, request, release, draft: &draft, grants: &grants }, request.consent()).await
+}
+
+struct LocalApply<'a> {
+    session: &'a Session,
+    request: &'a Request<'a>,
+    release: &'a Release,
+    draft: &'a Draft,
+    grants: &'a Grants,
+}
+
+impl Backend for LocalApply<'_> {
+    type Plan = (Preview, Option<Recovery>);
+
+    async fn review(&self) -> Result<Self::Plan, Report> {
+        let Self { session, request, release, draft, grants } = *self;
+        let args = request.args;
+        let preview = Box::pin(preview(session, request, draft, grants)).await?;
+        // The values and attachments of the draft come from the records that were read before the plan.
+        let base = preview.scope.base.as_ref();
+        let is_helms = base.is_some_and(|it| it.owner == ReleaseOwner::Helm);
+        if !is_helms && base != release.history.last().map(Record::as_base).as_ref() {
+            return Err(scope::overtaken().into());
+        }
+        confirmation::check_saved(request, release, &preview)?;
+        let skipped = background_hooks(&preview.hooks);
+        if !skipped.is_empty() && !args.skip_background_hooks {
+            let message =
+                format!("these hooks run on schedules or events, which needs an operator: {}", skipped.join(", "));
+            return Err(Report::new(Code::NeedsOperator.as_str(), message)
+                .hint("install the operator, or add --skip-background-hooks"));
+        }
+        terminal::show(request, &preview)?;
+        terminal::section("hooks that will not run on schedules and events", skipped.into_iter().map(str::to_owned))?;
+        let recovery = recovery::announce(request, release, Some(&preview))?;
+        if args.dry_run {
+            terminal::end_dry_run(Some(&preview))?;
+        }
+        Ok((preview, recovery))
     }
-    confirmation::check_saved(request, release, &preview)?;
-    let skipped = background_hooks(&preview.hooks);
-    if !skipped.is_empty() && !args.skip_background_hooks {
-        let message =
-            format!("these hooks run on schedules or events, which needs an operator: {}", skipped.join(", "));
-        return Err(Report::new(Code::NeedsOperator.as_str(), message)
-            .hint("install the operator, or add --skip-background-hooks"));
+
+    fn loses_data((preview, _): &Self::Plan) -> bool {
+        preview.data_loss.is_some()
     }
-    terminal::show(request, &preview)?;
-    terminal::section("hooks that will not run on schedules and events", skipped.into_iter().map(str::to_owned))?;
-    let recovery = recovery::announce(request, release, Some(&preview))?;
-    if args.dry_run {
-        return terminal::end_dry_run(Some(&preview));
+
+    async fn check_again(&self, (shown, _): &Self::Plan) -> Result<(), Report> {
+        Ok(shown.scope.covers(&Box::pin(preview(self.session, self.request, self.draft, self.grants)).await?.scope)?)
     }
-    confirmation::obtain(request, Some(&preview), self::preview(session, request, &draft, &grants)).await?;
-    if let Some(confirmed) = &preview.data_loss {
-        draft.object["metadata"]["annotations"][APPROVE_DELETION] = confirmed.id.as_str().into();
+
+    async fn carry_out(&self, (preview, recovery): Self::Plan) -> Result<(), Report> {
+        let Self { session, request, release, draft, grants } = *self;
+        let Request { args, chart, manifest, .. } = request;
+        let mut draft = draft.clone();
+        if let Some(confirmed) = &preview.data_loss {
+            draft.object["metadata"]["annotations"][APPROVE_DELETION] = confirmed.id.as_str().into();
+        }
+        create_namespace(session, request.args, release, Some(&preview)).await?;
+        let bundles = Arc::new(Folder::new(&chart.path));
+        let role = Role::Standalone(InstallRole {
+            approvals: preview::approvals(&release.id, &manifest.name, &preview.permissions),
+            deletion: preview::confirmed_deletion(),
+            repositories: args.attachments.repositories(&session.cluster),
+            skips_helm_hooks: args.no_hooks,
+            auto_grant: None,
+        });
+        let base = preview.scope.base.as_ref().map_or(0, |it| it.number);
+        let instance = Instance::launch(role, release.id.clone(), bundles, grants.clone()).within(preview.scope);
+        let input = draft.seen()?.input();
+        let applied =
+            reconcile(session, instance, draft.object, input, request.timeout(), Arc::clone(&preview.secrets));
+        if let Err(failure) = Box::pin(applied).await {
+            return Err(Box::pin(recovery::in_this_process(session, request, release, recovery, base, failure)).await);
+        }
+        terminal::succeeded(session, request, release, Some(&preview.secrets)).await
     }
-    create_namespace(session, request.args, release, Some(&preview)).await?;
-    let bundles = Arc::new(Folder::new(&chart.path));
-    let role = Role::Standalone(InstallRole {
-        approvals: preview::approvals(&release.id, &manifest.name, &preview.permissions),
-        deletion: preview::confirmed_deletion(),
-        repositories: args.attachments.repositories(&session.cluster),
-        skips_helm_hooks: args.no_hooks,
-        auto_grant: None,
-    });
-    let base = preview.scope.base.as_ref().map_or(0, |it| it.number);
-    let instance = Instance::launch(role, release.id.clone(), bundles, grants).within(preview.scope);
-    let input = draft.seen()?.input();
-    let applied = reconcile(session, instance, draft.object, input, request.timeout(), Arc::clone(&preview.secrets));
-    if let Err(failure) = Box::pin(applied).await {
-        return Err(Box::pin(recovery::in_this_process(session, request, release, recovery, base, failure)).await);
-    }
-    terminal::succeeded(session, request, release, Some(&preview.secrets)).await
 }
 
 /// Shows progress until the input is reconciled. After a failure, it prints what `why` would.

@@ -6,7 +6,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::redaction::sources::SecretSources;
-use barbless_engine::report::{Exit, Report, printable};
+use barbless_engine::report::{Report, printable};
 
 use super::preview::Preview;
 use super::release::Release;
@@ -30,26 +30,12 @@ pub(super) fn show_permissions(release: &Release, permissions: &[Permission]) ->
     section("permissions", permissions.iter().map(|it| describe(&release.id, it)))
 }
 
-/// The exit code of `--dry-run`.
-pub(super) fn end_dry_run(preview: Option<&Preview>) -> Result<Exit, Report> {
+/// Fails `--dry-run` with any problem of its plan.
+pub(super) fn end_dry_run(preview: Option<&Preview>) -> Result<(), Report> {
     match preview.and_then(|it| it.review.document.problems.first()) {
         Some(problem) => Err(super::preview::report_of(problem)),
-        None => Ok(Exit::Ok),
+        None => Ok(()),
     }
-}
-
-/// Asks whether to do `action`, unless a flag answers. No flag but `--allow-data-loss` confirms a loss of data.
-pub(super) fn confirm_plan(
-    action: &str,
-    is_confirmed: bool,
-    loses_data: bool,
-    allows_loss: bool,
-) -> Result<(), Report> {
-    if is_confirmed && loses_data && !allows_loss {
-        return Err(Report::new(Code::ApprovalRequired.as_str(), "this would delete data; nothing was changed")
-            .hint("check the values and the version, or add --allow-data-loss"));
-    }
-    confirm(&format!("{action}{}?", if loses_data { ", and delete this data" } else { "" }), is_confirmed)
 }
 
 pub(super) fn confirm(question: &str, is_confirmed: bool) -> Result<(), Report> {
@@ -66,7 +52,7 @@ pub(super) async fn succeeded(
     request: &Request<'_>,
     release: &Release,
     known: Option<&Secrets>,
-) -> Result<Exit, Report> {
+) -> Result<(), Report> {
     let history = ask(session, session.cluster.release_history(&release.id)).await.unwrap_or_default();
     let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
     let revision = deployed.map(|it| format!(" as revision {}", it.revision)).unwrap_or_default();
@@ -81,7 +67,7 @@ pub(super) async fn succeeded(
             output::tell(&format!("\n`barbless get notes {release} --show-secrets` prints the redacted parts too"));
         }
     }
-    Ok(Exit::Ok)
+    Ok(())
 }
 
 /// The cluster of a session, and who applies the release.

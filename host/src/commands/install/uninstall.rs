@@ -4,17 +4,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::{Record, crd};
+use barbless_domain::application::CommandRequest;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
-use barbless_domain::release::scope::{self, PlanScope};
+use barbless_domain::release::scope::{self, GuardedWrite, PlanScope};
 use barbless_domain::release::{HelmHook, HookEvent};
-use barbless_domain::request::{CONFIRMED_PLAN, SKIP_DELETE_HOOKS};
+use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, SKIP_DELETE_HOOKS};
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
 
 use self::preview::{LocalUninstall, UninstallPlan};
+use super::flow::{self, Backend, Consent};
 use super::release::{self, Reconciler, Release};
+use super::wait::Submitted;
 use super::{ask, ask_if_allowed, confirmation, installed, operator, standalone, terminal};
 use crate::cli::Uninstall;
 use crate::commands::debug::Session;
@@ -36,7 +39,9 @@ pub(super) async fn remove(session: &Session, args: &Uninstall, release: &Releas
     release.require_known()?;
     let reconciler = release.reconciler(args.no_operator, false)?;
     let done = match (&release.application, release.history.last()) {
-        (Some(application), _) => Box::pin(through_operator(session, args, release, application)).await,
+        (Some(application), _) => {
+            flow::run(&OperatorUninstall { session, args, release, live: application }, consent(args)).await
+        }
         (None, Some(last)) if reconciler == Reconciler::ThisProcess => {
             Box::pin(in_this_process(session, args, release, last)).await
         }
@@ -60,18 +65,18 @@ fn delete_hooks(record: &Record) -> impl Iterator<Item = &ObjectRef> {
     record.hooks.iter().map(|it| &it.hook).filter(runs).map(|it| &it.target)
 }
 
-/// Asks, unless `--yes` answers. A prompt can stay open for any time, so the plan is made again after it.
-async fn confirm(
+fn consent(args: &Uninstall) -> Consent {
+    Consent { verb: "Uninstall", is_dry_run: args.dry_run, is_confirmed: args.yes, allows_data_loss: true }
+}
+
+/// Fails if the release or its spec has changed beyond the plan that was shown.
+async fn check_unchanged(
     session: &Session,
     args: &Uninstall,
     release: &Release,
     shown: &PlanScope,
     plan_again: impl AsyncFnOnce(&Release) -> Result<UninstallPlan, Report>,
 ) -> Result<(), Report> {
-    terminal::confirm("Uninstall?", args.yes)?;
-    if args.yes {
-        return Ok(());
-    }
     let current = Box::pin(Release::find(session, release.id.namespace(), &args.name, args.no_operator)).await?;
     shown.covers(&Box::pin(plan_again(&current)).await?.scope)?;
     let spec = |it: &Release| it.application.as_ref().map(|application| application["spec"].clone());
@@ -94,50 +99,104 @@ async fn dependents(session: &Session, release: &Release) -> Vec<String> {
     dependents.collect()
 }
 
-async fn through_operator(session: &Session, args: &Uninstall, release: &Release, live: &Value) -> Result<(), Report> {
-    let plan = Box::pin(preview::of_application(session, args, release)).await?;
-    let is_unadopted = release.is_standalone() || release.is_of_helm;
-    if live["spec"]["deletionPolicy"] == "Orphan" {
-        output::print(&format!("delete the Application of {release}; its deletionPolicy keeps the release\n"))?;
-    } else if is_unadopted {
-        output::print(&format!("delete the Application of {release}; it has not adopted the release, which stays\n"))?;
+struct OperatorUninstall<'a> {
+    session: &'a Session,
+    args: &'a Uninstall,
+    release: &'a Release,
+    live: &'a Value,
+}
+
+/// The plan, and what the Application gets before it is deleted.
+struct Deletion {
+    plan: UninstallPlan,
+    spec: Value,
+    annotations: BTreeMap<String, String>,
+}
+
+impl Backend for OperatorUninstall<'_> {
+    type Plan = Deletion;
+
+    async fn review(&self) -> Result<Deletion, Report> {
+        let Self { session, args, release, live } = *self;
+        let plan = Box::pin(preview::of_application(session, args, release)).await?;
+        let is_unadopted = release.is_standalone() || release.is_of_helm;
+        if live["spec"]["deletionPolicy"] == "Orphan" {
+            output::print(&format!("delete the Application of {release}; its deletionPolicy keeps the release\n"))?;
+        } else if is_unadopted {
+            output::print(&format!(
+                "delete the Application of {release}; it has not adopted the release, which stays\n"
+            ))?;
+        }
+        plan.show(args)?;
+        let name = format!("Application {}/{}", release.id.namespace(), release.id.name());
+        let mut writes = Vec::new();
+        let mut spec = live["spec"].clone();
+        if is_unadopted && spec["deletionPolicy"] == "Delete" {
+            // An adoption may finish meanwhile, and an operator of 0.1.2 or earlier removes a release that it has not adopted.
+            spec["deletionPolicy"] = json!(crd::DeletionPolicy::Orphan);
+            writes.push(format!("set deletionPolicy: Orphan in {name}"));
+        }
+        let annotations = BTreeMap::from_iter(args.no_hooks.then(|| (SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())));
+        writes.extend(annotations.keys().map(|key| format!("annotate {name} with {key}")));
+        writes.push(format!("delete {name}"));
+        terminal::section("for the operator", writes)?;
+        terminal::section("Applications that depend on it", dependents(session, release).await)?;
+        if !args.dry_run {
+            operator::require_running(session, release).await?;
+        }
+        Ok(Deletion { plan, spec, annotations })
     }
-    plan.show(args)?;
-    let name = format!("Application {}/{}", release.id.namespace(), release.id.name());
-    let mut writes = Vec::new();
-    let mut spec = live["spec"].clone();
-    if is_unadopted && spec["deletionPolicy"] == "Delete" {
-        // An adoption may finish meanwhile, and an operator of 0.1.2 or earlier removes a release that it has not adopted.
-        spec["deletionPolicy"] = json!(crd::DeletionPolicy::Orphan);
-        writes.push(format!("set deletionPolicy: Orphan in {name}"));
+
+    async fn check_again(&self, shown: &Deletion) -> Result<(), Report> {
+        let Self { session, args, release, .. } = *self;
+        let plan_again = async |current: &Release| preview::of_application(session, args, current).await;
+        check_unchanged(session, args, release, &shown.plan.scope, plan_again).await
     }
-    let annotations = BTreeMap::from_iter(args.no_hooks.then(|| (SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())));
-    writes.extend(annotations.keys().map(|key| format!("annotate {name} with {key}")));
-    writes.push(format!("delete {name}"));
-    terminal::section("for the operator", writes)?;
-    terminal::section("Applications that depend on it", dependents(session, release).await)?;
-    if args.dry_run {
-        return Ok(());
+
+    async fn carry_out(&self, Deletion { plan, spec, annotations }: Deletion) -> Result<(), Report> {
+        let Self { session, args, release, live } = *self;
+        if spec != live["spec"] || !annotations.is_empty() {
+            ask(session, session.cluster.replace_spec(live, &spec, &annotations)).await?;
+        }
+        let mut deleted = live.clone();
+        deleted["metadata"]["deletionTimestamp"] = jiff::Timestamp::now().to_string().into();
+        Box::pin(bind_operator(session, release, &deleted, &plan)).await?;
+        if let Err(report) = ask(session, session.cluster.delete_for_user(live)).await {
+            // It would hold up a later deletion. If it stays, the status of that deletion names it.
+            ask(session, session.cluster.annotate_application(&release.id, CONFIRMED_PLAN, None)).await.ok();
+            return Err(report);
+        }
+        if live["metadata"]["deletionTimestamp"].is_string() {
+            // The status has the failure of an earlier attempt.
+            let command =
+                CommandRequest::new(release::parse(live)?.generation(), jiff::Timestamp::now()).to_annotation();
+            if ask_if_allowed(session, session.cluster.annotate_application(&release.id, COMMAND, Some(&command)))
+                .await?
+                .is_some()
+            {
+                deleted["metadata"]["annotations"][COMMAND] = command.into();
+            }
+        }
+        Box::pin(Submitted::new(&release.id, &deleted).wait(session, args.timeout)).await?;
+        report_result(session, release, &plan).await
     }
-    operator::require_running(session, release).await?;
-    let plan_again = async |current: &Release| preview::of_application(session, args, current).await;
-    Box::pin(confirm(session, args, release, &plan.scope, plan_again)).await?;
-    if spec != live["spec"] || !annotations.is_empty() {
-        ask(session, session.cluster.replace_spec(live, &spec, &annotations)).await?;
+}
+
+/// The Application also disappears if somebody removes its finalizer. The operator deletes the records after the objects.
+async fn report_result(session: &Session, release: &Release, plan: &UninstallPlan) -> Result<(), Report> {
+    let history = ask_if_allowed(session, session.cluster.release_history(&release.id)).await?;
+    let is_kept = release.is_standalone() || release.is_of_helm || history.as_ref().is_some_and(|it| !it.is_empty());
+    if is_kept && plan.scope.writes.iter().any(|it| matches!(it, GuardedWrite::Delete { .. })) {
+        return Err(Report::new(
+            Code::RequestChanged.as_str(),
+            "the Application is gone, but its release is not uninstalled",
+        )
+        .hint("to delete its objects, run the command again with --no-operator"));
     }
-    let mut deleted = live.clone();
-    deleted["metadata"]["deletionTimestamp"] = jiff::Timestamp::now().to_string().into();
-    Box::pin(bind_operator(session, release, &deleted, &plan)).await?;
-    if let Err(report) = ask(session, session.cluster.delete_for_user(live)).await {
-        // It would hold up a later deletion. If it stays, the status of that deletion names it.
-        ask(session, session.cluster.annotate_application(&release.id, CONFIRMED_PLAN, None)).await.ok();
-        return Err(report);
-    }
-    Box::pin(operator::follow(session, release, &deleted, None, None, args.timeout)).await?;
-    let is_kept = ask(session, session.cluster.release_history(&release.id)).await.is_ok_and(|it| !it.is_empty());
-    output::print(&match is_kept || is_unadopted {
-        true => format!("\n{release}: the Application is deleted, and the release stays\n"),
-        false => format!("\n{release} is uninstalled\n"),
+    output::print(&match history {
+        _ if is_kept => format!("\n{release}: the Application is deleted, and the release stays\n"),
+        Some(_) => format!("\n{release} is uninstalled\n"),
+        None => format!("\n{release}: the Application is deleted\n"),
     })
 }
 
@@ -180,24 +239,47 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
         grants: standalone::grants(args.grants.as_deref(), args.pod_security)?,
         runs_hooks,
     };
-    let plan = Box::pin(local.plan(session, args, release)).await?;
-    plan.show(args)?;
-    if args.dry_run {
-        return Ok(());
-    }
-    plan.require_granted_hooks()?;
-    let plan_again = async |current: &Release| local.plan(session, args, current).await;
-    Box::pin(confirm(session, args, release, &plan.scope, plan_again)).await?;
-    let application = installed::application(release);
-    let input = local.input(args, release)?;
-    let instance = local.instance(&session.cluster, release).within(plan.scope);
-    let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default());
-    Box::pin(removal).await.map_err(|report| match runs_hooks && report.code != Code::Interrupted {
-        true => {
-            let known = report.hint.as_ref().map(|it| format!("{it}\n")).unwrap_or_default();
-            report.hint(format!("{known}if a delete hook cannot succeed, skip them all with --no-hooks"))
+    flow::run(&StandaloneUninstall { session, args, release, local: &local }, consent(args)).await
+}
+
+struct StandaloneUninstall<'a> {
+    session: &'a Session,
+    args: &'a Uninstall,
+    release: &'a Release,
+    local: &'a LocalUninstall<'a>,
+}
+
+impl Backend for StandaloneUninstall<'_> {
+    type Plan = UninstallPlan;
+
+    async fn review(&self) -> Result<UninstallPlan, Report> {
+        let plan = Box::pin(self.local.plan(self.session, self.args, self.release)).await?;
+        plan.show(self.args)?;
+        if !self.args.dry_run {
+            plan.require_granted_hooks()?;
         }
-        false => report,
-    })?;
-    output::print(&format!("\n{release} is uninstalled\n"))
+        Ok(plan)
+    }
+
+    async fn check_again(&self, shown: &UninstallPlan) -> Result<(), Report> {
+        let Self { session, args, release, local } = *self;
+        let plan_again = async |current: &Release| local.plan(session, args, current).await;
+        check_unchanged(session, args, release, &shown.scope, plan_again).await
+    }
+
+    async fn carry_out(&self, plan: UninstallPlan) -> Result<(), Report> {
+        let Self { session, args, release, local } = *self;
+        let application = installed::application(release);
+        let input = local.input(args, release)?;
+        let instance = local.instance(&session.cluster, release).within(plan.scope);
+        let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default());
+        Box::pin(removal).await.map_err(|report| match local.runs_hooks && report.code != Code::Interrupted {
+            true => {
+                let known = report.hint.as_ref().map(|it| format!("{it}\n")).unwrap_or_default();
+                report.hint(format!("{known}if a delete hook cannot succeed, skip them all with --no-hooks"))
+            }
+            false => report,
+        })?;
+        output::print(&format!("\n{release} is uninstalled\n"))
+    }
 }

@@ -16,7 +16,7 @@ use barbless_engine::review::Review;
 use super::target::PlanTarget;
 use super::{PlanSettings, module, predict};
 use crate::cli::Plan;
-use crate::commands::install::release;
+use crate::commands::names;
 use crate::connection::namespace_from_environment;
 use crate::local_package::{self, Script};
 use crate::local_platform::LocalPlatform;
@@ -102,7 +102,7 @@ fn check_flags(args: &Plan) -> Result<(), Report> {
 fn identity(args: &Plan, name: &str) -> Result<ApplicationId, Report> {
     let of_environment = namespace_from_environment()?;
     let namespace = args.namespace_flag.given(&args.namespace).or(of_environment.as_deref()).unwrap_or("default");
-    release::identity(namespace, name).map_err(|report| report.hint("use another --name or --namespace"))
+    names::identity(namespace, name).map_err(|report| report.hint("use another --name or --namespace"))
 }
 
 /// The cluster is a copy, so the Application is written: what users have set by other means stays, as in `barbless dev`.

@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use super::{Kind, global, kind};
 use crate::cli::Render;
-use crate::commands::install::release;
+use crate::commands::names;
 use crate::connection::namespace_from_environment;
 use crate::local_package::{self, KUBERNETES_VERSION};
 use crate::value_flags::GivenValues;
@@ -145,7 +145,7 @@ fn chart_identity(args: &Render, namespace: &str) -> Result<(ApplicationId, Stri
         return Err(Report::new(Code::BadName.as_str(), format!("'{name}' is not a valid release name"))
             .hint("lower-case letters, digits, '-' and '.', at most 53, with a letter or digit first and last"));
     }
-    let id = release::identity(namespace, name).or_else(|_| release::identity("default", name))?;
+    let id = names::identity(namespace, name).or_else(|_| names::identity("default", name))?;
     Ok((id, name.to_owned()))
 }
 

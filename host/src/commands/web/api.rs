@@ -22,7 +22,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::object;
 use crate::commands::debug::approve::{Pending, Review};
-use crate::commands::debug::{Session, requests, rollback};
+use crate::commands::debug::{Session, requests};
+use crate::commands::install::rollback;
 use crate::commands::replay::Repeated;
 
 struct Api {

@@ -294,7 +294,7 @@ async fn values_survive_a_failed_installation_without_an_operator() {
     write_chart(&env, "");
     std::fs::write(env.path("token.yaml"), json!({"hooks": [token_hook()]}).to_string()).unwrap();
     let install = "install web web --attach token.yaml --no-operator --yes";
-    assert!(run(&env, &format!("{install} --timeout 2s"), 1).await.contains("HookWaitTimedOut"));
+    assert!(run(&env, &format!("{install} --timeout 2s"), 4).await.contains("HookWaitTimedOut"));
     let token = env.config_map("token").await["data"].take();
     assert!(token["word"].is_string(), "{token}");
     run(&env, &format!("{install} --set text=go"), 0).await;

@@ -17,6 +17,7 @@ fn commanded(id: &str, mut input: ApplicationInput) -> ApplicationInput {
         rollback_to: Some(1),
         force_conflicts: true,
         take_over: true,
+        ..CommandRequest::default()
     };
     input.requests.command = Some(command);
     input.requests.rollback_to = Some(1);

@@ -5,35 +5,37 @@ use barbless_domain::application::CommandRequest;
 use barbless_domain::attachment;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::Progress;
+use barbless_domain::install::answer::status_of;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope;
-use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, RETRY};
+use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, RETRY, ROLLBACK_TO};
 use barbless_engine::report::Report;
 use serde_json::Value;
 
+use super::Submission;
 use crate::commands::debug::Session;
 use crate::commands::install::application::Draft;
-use crate::commands::install::approvals::{self, Approvals};
-use crate::commands::install::preview::Preview;
+use crate::commands::install::approvals::{self};
 use crate::commands::install::release::{Release, parse};
 use crate::commands::install::{Request, ask, confirmation};
 
-/// Returns the Application as it was written. The operator has to stay within `confirmed`.
+/// Returns the Application as it was written. The operator has to stay within the plan.
 pub(super) async fn write(
     session: &Session,
     request: &Request<'_>,
     release: &Release,
     mut draft: Draft,
-    approvals: &Approvals<'_>,
-    confirmed: Option<&Preview>,
+    plan: &Submission<'_>,
 ) -> Result<Value, Report> {
+    let Submission { approvals, preview: confirmed, on_failure, .. } = plan;
     if release.application.as_ref().is_some_and(|it| Progress::of(it) != Progress::Applied) {
         draft.annotate(RETRY, jiff::Timestamp::now().to_string());
     }
     let mut created = Vec::new();
     let attempt = async {
         let dry_run = Cluster::new(harmless(session.cluster.client().clone()));
-        let stored = send(session, &dry_run, release, &draft).await?;
+        let mut stored = send(session, &dry_run, release, &draft).await?;
+        remove_replaced_rollback(&mut stored, release);
         Box::pin(require_fields(session, request, &draft, &stored)).await?;
         require_planned_requests(&draft, &stored)?;
         if let Some(plan) = confirmed {
@@ -42,7 +44,16 @@ pub(super) async fn write(
                 draft.annotate(CONFIRMED_PLAN, annotation);
             }
         }
+        let earlier = release
+            .application
+            .as_ref()
+            .map(parse)
+            .transpose()?
+            .map(|it| it.input().requests.rotations)
+            .unwrap_or_default();
         let command = CommandRequest {
+            on_failure: on_failure.clone(),
+            rotations: Vec::from_iter(&draft.seen()?.input().requests.rotations - &earlier),
             force_conflicts: request.args.force_conflicts,
             take_over: request.args.take_ownership,
             ..CommandRequest::new(parse(&stored)?.generation(), jiff::Timestamp::now())
@@ -69,6 +80,15 @@ pub(super) async fn write(
         approvals::withdraw(session, &created).await;
     }
     Err(if is_changed && spec != draft.object["spec"] { scope::overtaken().into() } else { report })
+}
+
+/// The operator ignores the request for a rollback that was there before the command.
+fn remove_replaced_rollback(stored: &mut Value, release: &Release) {
+    let Some(before) = release.application.as_ref().filter(|it| status_of(it).change.is_some()) else { return };
+    if let Some(annotations) = stored.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) {
+        annotations
+            .retain(|name, value| name != ROLLBACK_TO || *value != before["metadata"]["annotations"][ROLLBACK_TO]);
+    }
 }
 
 /// Fails if somebody has changed a request in the annotations since the draft was made. That leaves the generation as it is.
@@ -115,7 +135,7 @@ async fn require_fields(session: &Session, request: &Request<'_>, draft: &Draft,
 
 /// False if that is not known.
 async fn renders_same_with_floats(session: &Session, request: &Request<'_>, draft: &Draft) -> bool {
-    let mut floats = Draft { object: draft.object.clone(), annotations: draft.annotations.clone() };
+    let mut floats = draft.clone();
     floats.object["spec"]["integerSettings"] = Value::Array(Vec::new());
     let Ok(wanted) = Box::pin(super::preview(session, request, draft)).await else { return false };
     Box::pin(super::preview(session, request, &floats))
