@@ -10,7 +10,9 @@ mod package;
 mod player;
 mod steps;
 
+use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Mutex;
 
 use self::package::Flavor;
 use self::player::{Outcome, Player};
@@ -26,8 +28,14 @@ const TRUE_SUCCESS: &str = "success is true";
 const SUITE: Suite = Suite {
     default_count: 12,
     rare_seeds: &[],
-    threads_per_core: 1,
-    required_coverage: &["step during a migration", "step while a rollback holds", "automatic rollback", "kill"],
+    threads_per_core: 2,
+    required_coverage: &[
+        "step during a migration",
+        "step while a rollback holds",
+        "automatic rollback",
+        "kill",
+        "abandoned upgrade",
+    ],
     required_features: features::LAW_HISTORIES,
 };
 
@@ -42,11 +50,22 @@ fn require_equal<T: PartialEq + std::fmt::Debug>(law: &'static str, found: &T, e
 #[test]
 fn the_four_laws_hold_after_any_history() {
     let packages = package::publish();
+    // Many histories have the same undisturbed run, or end with the same inputs.
+    let known = Mutex::new(BTreeMap::<String, Outcome>::new());
     SUITE.run(move |seed, log| {
+        let mut reference = |script: Script| {
+            let key = format!("{script:?}");
+            if let Some(outcome) = known.lock().unwrap().get(&key) {
+                return Ok(outcome.clone());
+            }
+            let outcome = play(&script, packages.path(), log)?;
+            known.lock().unwrap().insert(key, outcome.clone());
+            Ok(outcome)
+        };
         let script = Script::draw(seed);
-        let quiet = play(&script.without_noise(), packages.path(), log)?;
-        let installation = Script::of(script.flavor, &[Action::Install(quiet.expected)], Noise::None);
-        require_equal(NO_TRACE, &quiet.objects.last(), &play(&installation, packages.path(), log)?.objects.last())?;
+        let quiet = reference(script.without_noise())?;
+        let installed = reference(Script::of(script.flavor, &[Action::Install(quiet.expected)], Noise::None))?;
+        require_equal(NO_TRACE, &quiet.objects.last(), &installed.objects.last())?;
         require_equal(NOISE, &play(&script, packages.path(), log)?, &quiet)
     });
 }
@@ -86,4 +105,19 @@ fn an_automatic_rollback_can_undo_a_setting() {
     let outcome = outcome.unwrap_or_else(|it| panic!("{it:?}\n{}", log.lines.join("\n")));
     assert_eq!(outcome.objects[3], outcome.objects[1]);
     assert_eq!(outcome.jobs, ["1 0 0", "1 1 0", "1 99 0", "1 1 0"]);
+}
+
+#[test]
+fn a_restart_does_not_merge_a_hook_value_into_the_running_change() {
+    let packages = package::publish();
+    let actions = [Action::Install(Default::default()), Action::Version(2), Action::Tenant(1)];
+    let mut script = Script::of(Flavor::WithHooks, &actions, Noise::None);
+    script.steps[1].is_overtaken = true;
+    script.steps[2].noise = Noise::Restart;
+    let mut log = Log::default();
+    let outcome = play(&script, packages.path(), &mut log);
+    assert_eq!(
+        outcome.unwrap_or_else(|it| panic!("{it:?}\n{}", log.lines.join("\n"))).jobs,
+        ["1 0 0", "2 0 0", "2 0 1"]
+    );
 }

@@ -81,6 +81,7 @@ pub(super) fn permissions() -> serde_json::Value {
     json!([{"apiGroups": [""], "kinds": ["Secret", "ConfigMap"], "verbs": ["watch"]}])
 }
 
+/// Each flavor has a folder of its own, because an operator reads all of its packages when it starts.
 pub(super) fn publish() -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     for flavor in [Flavor::Chart, Flavor::WithHooks] {
@@ -94,7 +95,7 @@ pub(super) fn publish() -> tempfile::TempDir {
                 source = source.with("package.yaml", &manifest.to_string()).with("hooks/values.js", HOOKS);
             }
             for (path, bytes) in source.iter() {
-                let path = folder.path().join(name).join(version_name(version)).join(path);
+                let path = folder.path().join(name).join(name).join(version_name(version)).join(path);
                 std::fs::create_dir_all(path.parent().unwrap()).unwrap();
                 std::fs::write(path, bytes).unwrap();
             }

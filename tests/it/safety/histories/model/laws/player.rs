@@ -4,7 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use barbless_devcluster::{Effect, Fault, Scope};
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_domain::application::{CommandRequest, RollbackOnFailure};
+use barbless_domain::request::{COMMAND, ROLLBACK_TO, UPGRADE};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
@@ -30,7 +31,7 @@ const STABLE_FOR: Duration = Duration::from_secs(10);
 const NOISE_AFTER: Duration = Duration::from_secs(3);
 
 /// What two histories are compared by.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Outcome {
     /// The objects after each step that was not overtaken.
     pub(super) objects: Vec<String>,
@@ -76,7 +77,7 @@ impl<'a> Player<'a> {
         let mut player = Self {
             script,
             cluster: ModelCluster::new().await,
-            operator: ModelOperator::new(packages, SANDBOX.with(Clone::clone)),
+            operator: ModelOperator::new(&packages.join(script.flavor.package_name()), SANDBOX.with(Clone::clone)),
             migrations: Migrations::default(),
             spec: Inputs::default(),
             last_healthy: Inputs::default(),
@@ -226,6 +227,7 @@ impl<'a> Player<'a> {
                 self.outcome.expected = Inputs { tenant: self.spec.tenant, ..Inputs::default() };
                 self.patch(json!({"metadata": {"annotations": {ROLLBACK_TO: first.to_string()}}})).await;
             }
+            Action::AbandonedUpgrade => self.abandon_upgrade().await,
             Action::DeleteSecret => {
                 self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;
             }
@@ -266,6 +268,22 @@ impl<'a> Player<'a> {
         self.log.coverage.extend((self.outcome.expected != spec).then_some("automatic rollback"));
         let settings = json!({"word": spec.word.to_string()});
         self.patch(json!({"spec": {"packageVersion": version_name(spec.version), "settings": settings}})).await;
+    }
+
+    async fn abandon_upgrade(&mut self) {
+        let now = self.cluster.snapshot().await;
+        let metadata = &now.application["metadata"];
+        let (revision, _) = now.revisions().into_iter().rfind(|(_, status)| *status == "deployed").unwrap();
+        let uid = metadata["uid"].as_str().unwrap().to_owned();
+        let command = CommandRequest {
+            on_failure: Some(RollbackOnFailure { uid, revision, timeout_seconds: 30 }),
+            ..CommandRequest::new(metadata["generation"].as_i64().unwrap() + 1, jiff::Timestamp::now())
+        };
+        self.spec.word = package::BROKEN_WORD;
+        self.log.coverage.push("abandoned upgrade");
+        let annotations = json!({COMMAND: command.to_annotation(), UPGRADE: command.id});
+        let settings = json!({"word": self.spec.word.to_string()});
+        self.patch(json!({"metadata": {"annotations": annotations}, "spec": {"settings": settings}})).await;
     }
 
     async fn get(&self, collection: &str, name: &str) -> Value {

@@ -5,6 +5,8 @@ use fastrand::Rng;
 use super::package::{BROKEN_VERSION, BROKEN_WORD, Flavor};
 
 const STEPS: u8 = 5;
+/// Seeds that differ by a multiple of this have the same actions, with other noise.
+const SCRIPTS: u64 = 252;
 
 /// Everything that the objects of a release follow from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +37,8 @@ pub(super) enum Action {
     Tenant(u8),
     /// Returns to the first successful revision.
     Rollback,
+    /// The request of an `upgrade --rollback-on-failure` with a broken setting, whose command is killed at once.
+    AbandonedUpgrade,
     DeleteSecret,
     Uninstall,
 }
@@ -80,9 +84,10 @@ impl Script {
     }
 
     pub(super) fn draw(seed: u64) -> Self {
-        let rng = &mut Rng::with_seed(seed);
+        let rng = &mut Rng::with_seed(seed % SCRIPTS);
+        let disturbances = &mut Rng::with_seed(!seed);
         let flavor = if seed.is_multiple_of(4) { Flavor::WithHooks } else { Flavor::Chart };
-        let mut script = Self::of(flavor, &[Action::Install(Inputs::default())], noise(rng));
+        let mut script = Self::of(flavor, &[Action::Install(Inputs::default())], noise(disturbances));
         script.auto_rollback = [AutoRollback::Off, AutoRollback::Versions, AutoRollback::Everything][seed as usize % 3];
         let mut version = 1;
         let mut has_word = false;
@@ -100,7 +105,14 @@ impl Script {
             };
             has_word |= matches!(action, Action::Word(_));
             previous.is_overtaken = matches!(previous.action, Action::Word(_) | Action::Version(_)) && rng.bool();
-            script.steps.push(Step { action, noise: noise(rng), is_overtaken: false });
+            script.steps.push(Step { action, noise: noise(disturbances), is_overtaken: false });
+        }
+        if version != BROKEN_VERSION && rng.u8(..3) == 0 {
+            script.steps.push(Step {
+                action: Action::AbandonedUpgrade,
+                noise: noise(disturbances),
+                is_overtaken: false,
+            });
         }
         script
     }
