@@ -244,6 +244,7 @@ async fn a_failed_atomic_upgrade_withdraws_its_rotation(mode: Mode) {
     assert_eq!(password().await, before);
     fixture.upgrade("--set word=second", 0).await;
     assert_eq!(password().await, before);
+    assert!(fixture.upgrade(&rotate.replace("db/a", "db/b"), 1).await.contains("names no generated value"));
     fixture.upgrade(&rotate, 0).await;
     assert_ne!(password().await, before);
 }

@@ -198,7 +198,7 @@ pub(super) async fn render_without_loss(
 
 async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState) -> Result<Manifests, Failure> {
     let manifests = Box::pin(renderer.manifests(&state)).await?;
-    warn_of_unknown_rotations(&renderer.release.env, &state, &manifests);
+    check_rotations(renderer, &state, &manifests).await?;
     let (mut lost, secrets) = lost_values(renderer, &state, &manifests).await?;
     if lost.is_empty() {
         return Ok(manifests);
@@ -216,16 +216,28 @@ async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState)
     Err(rendering::values_lost(&lost, keeps))
 }
 
-fn warn_of_unknown_rotations(env: &Environment, state: &ReleaseState, manifests: &Manifests) {
+/// An item that names nothing fails a requested upgrade. Otherwise it must not stop the reconciliation.
+async fn check_rotations(
+    renderer: &ReleaseRenderer<'_>,
+    state: &ReleaseState,
+    manifests: &Manifests,
+) -> Result<(), Failure> {
+    let env = &renderer.release.env;
+    let rotated = Vec::from_iter(manifests.generated.rotated_since(&state.values).filter_map(|it| it.split_once('/')));
     for (secret, key) in &state.rotations {
-        let mut rotated = manifests.generated.rotated_since(&state.values).filter_map(|it| it.split_once('/'));
-        if !rotated.any(|found| found.0 == secret && key.as_ref().is_none_or(|key| found.1 == key)) {
+        if !rotated.iter().any(|found| found.0 == secret && key.as_ref().is_none_or(|key| found.1 == key)) {
             let item = key.as_ref().map_or_else(|| secret.clone(), |key| format!("{secret}/{key}"));
             let text = format!("{ROTATE_SECRETS}: '{item}' names no generated value; check the name");
-            tracing::warn!(application = %env.id, "{text}");
+            let failure =
+                barbless_domain::reason::Code::BadAnnotation.failure(&text).hint("correct or remove that item");
+            if renderer.is_upgrade_requested {
+                return Err(failure);
+            }
             env.progress(text);
+            Box::pin(env.warn(failure)).await;
         }
     }
+    Ok(())
 }
 
 /// Fails if an installation would give new generated values to PVCs that exist already.
