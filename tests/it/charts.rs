@@ -4,6 +4,7 @@ mod approvals;
 mod changes;
 mod commands;
 mod confirmation;
+mod exact_plans;
 mod helm_flags;
 mod listing;
 mod operator;

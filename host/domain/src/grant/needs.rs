@@ -21,13 +21,23 @@ pub struct MissingPermission {
     permission: Permission,
     /// The object's name. `permission` is usually for all names.
     name: Option<String>,
+    /// Whether it is for an object that is used or read, and not for one that the package makes.
+    is_reference: bool,
     operator_namespace: Option<String>,
 }
 
 impl MissingPermission {
-    pub(super) fn new(message: String, permission: Permission) -> Self {
-        let name = permission.names.iter().flatten().next().cloned();
-        Self { reason: Code::NotGranted.as_str(), message, permission, name, operator_namespace: None }
+    /// `name` is the object that the pattern in `permission` was made from.
+    pub(super) fn new(message: String, permission: Permission, name: Option<String>) -> Self {
+        let name = name.or_else(|| permission.names.iter().flatten().next().cloned());
+        Self {
+            reason: Code::NotGranted.as_str(),
+            message,
+            permission,
+            name,
+            is_reference: true,
+            operator_namespace: None,
+        }
     }
 
     /// What a rendered object lacks.
@@ -102,6 +112,7 @@ impl MissingPermission {
             },
             permission: wanted.permission(grant),
             name: wanted.name.map(str::to_owned),
+            is_reference: matches!(wanted.verb, Verb::Watch | Verb::Use),
             operator_namespace: grant.operator_namespace.clone(),
         })
     }
@@ -120,6 +131,17 @@ impl MissingPermission {
             let operator_namespace = self.operator_namespace.clone();
             wanted.is_in(&Grant { operator_namespace, ..Grant::with(vec![Permission::clone(line)]) })
         })
+    }
+
+    /// Internal. The permission for only the object that was used or looked up. [`Self::permission`] is advice for a manifest, which has
+    /// to serve every release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn exact_permission(&self) -> Permission {
+        match self.name.clone().filter(|_| self.is_reference) {
+            Some(name) => Permission { names: Some(vec![name]), ..self.permission.clone() },
+            None => self.permission.clone(),
+        }
     }
 
     /// The permission that would cover it.

@@ -255,13 +255,17 @@ pub struct Violation {
     message: String,
     remedy: String,
     permission: Option<Permission>,
+    /// The name of the object that it refers to.
+    subject: Option<String>,
 }
 
 impl Violation {
     /// The permission that would cover it, if one does.
     #[must_use]
     pub fn missing_permission(&self) -> Option<MissingPermission> {
-        self.permission.clone().map(|permission| MissingPermission::new(self.message.clone(), permission))
+        self.permission
+            .clone()
+            .map(|permission| MissingPermission::new(self.message.clone(), permission, self.subject.clone()))
     }
 
     fn needing(self, permission: Permission) -> Self {
@@ -339,6 +343,7 @@ impl Policy {
             message: format!("{source}: {what}"),
             remedy: remedy.to_owned(),
             permission: None,
+            subject: need.subject().map(|it| it.name.clone()),
         };
         let permission_by_name = |verb, target: &ObjectRef| {
             let wanted = Wanted { verb, ..Wanted::apply(application, target) };

@@ -32,6 +32,11 @@ pub trait PermissionSink: std::fmt::Debug + Send + Sync {
 }
 
 impl Purpose {
+    /// Whether the result becomes what one release may do, and not advice for the author of a package.
+    pub(crate) fn is_for_approval(self) -> bool {
+        matches!(self, Self::Preview | Self::Request)
+    }
+
     pub(crate) fn is_survey(self) -> bool {
         matches!(self, Self::SurveyInstall | Self::SurveyUpgrade)
     }

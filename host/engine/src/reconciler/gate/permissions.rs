@@ -39,9 +39,12 @@ pub(crate) fn grant_on_demand(env: &Environment, missing: &[MissingPermission]) 
     let Some(auto) = &env.instance.auto_grant else { return };
     let new = {
         let granted = &mut auto.findings().granted;
-        let new = Vec::from_iter(missing.iter().map(MissingPermission::permission).filter(|it| !granted.contains(it)));
-        granted.extend(new.iter().copied().cloned());
-        needs::consolidate(new)
+        let needed = missing
+            .iter()
+            .map(|it| if auto.purpose.is_for_approval() { it.exact_permission() } else { it.permission().clone() });
+        let new = Vec::from_iter(needed.filter(|it| !granted.contains(it)));
+        granted.extend(new.iter().cloned());
+        needs::consolidate(&new)
     };
     if new.is_empty() {
         return;
