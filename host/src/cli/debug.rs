@@ -304,7 +304,7 @@ pub struct Approve {
     /// Approve only the request with this ID, as the status shows it. Default: the request that is pending now.
     #[arg(long)]
     pub id: Option<String>,
-    /// Approve the pending permissions without a prompt.
+    /// Approve the pending request without a prompt.
     #[arg(short, long)]
     pub yes: bool,
     /// Show the request and approve nothing.

@@ -7,6 +7,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::parity::{operator_flags, with_operator};
 use super::standalone::{new_env, run};
+use super::upgrade::{Mode, ReleaseFixture};
 use super::{chart, write};
 use crate::support::{OperatorEnv, eventually, skip_without, text};
 
@@ -282,4 +283,21 @@ hook("stop", {{ beforeHelm: 1 }}, (ctx) => {{
     let refused = run(&env, &upgrade, 1).await;
     assert!(refused.contains("would also delete the data of PersistentVolumeClaim"), "{refused}");
     assert_eq!(env.object("apps/v1", "StatefulSet", "db").await["spec"]["replicas"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn in_a_terminal_approve_asks_before_it_deletes_data() {
+    if skip_without("python3") {
+        return;
+    }
+    let fixture = ReleaseFixture::start(Mode::Operator, &[CLAIM]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set disk=true", 0).await;
+    env.change("web", json!({"settings": {"disk": false}})).await;
+    env.wait_for_application("web", "waiting", |it| it["status"]["pendingDeletion"].is_object()).await;
+    let prompt = Prompt::open(env, "approve web").await;
+    let claim = async || env.object("v1", "PersistentVolumeClaim", "web").await;
+    assert!(claim().await.is_object());
+    prompt.confirm(0).await;
+    eventually("the deletion", async || claim().await.is_null().then_some(()).ok_or_else(String::new)).await;
 }

@@ -1,5 +1,7 @@
 //! `barbless approve`: approves the permissions or the deletion that an application waits for.
 
+use std::io::IsTerminal as _;
+
 use barbless_cluster::crd::PendingApproval;
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::grant::Permission;
@@ -133,6 +135,11 @@ impl Pending {
         Ok(pending)
     }
 
+    fn not_confirmed(&self) -> Report {
+        Report::new(Code::ConfirmationRequired.as_str(), "nothing was approved")
+            .hint(format!("to approve this request, run the command with --id {}", self.id))
+    }
+
     /// Whether the spec of the Application is the same in both. A plan does not tell secret values apart.
     fn has_spec_of(&self, other: &Self) -> bool {
         ["uid", "generation"].into_iter().all(|field| self.object["metadata"][field] == other.object["metadata"][field])
@@ -175,8 +182,7 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
         }
         if !(args.dry_run || args.yes || args.id.is_some()) {
             if !(is_text && output::confirm("Approve?")) {
-                return Err(Report::new(Code::ConfirmationRequired.as_str(), "nothing was approved")
-                    .hint(format!("to approve this request, run the command with --id {}", pending.id)));
+                return Err(pending.not_confirmed());
             }
             // A prompt can stay open for any time.
             let shown = review.plan.review.as_ref().map(|it| &it.scope);
@@ -185,6 +191,18 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
                 return Err(overtaken().into());
             }
         }
+    }
+    // Released scripts approve a deletion without a flag, and have no terminal.
+    if let Review::Deletion(review) = &document
+        && !(args.dry_run || args.yes || args.id.is_some())
+        && std::io::stdin().is_terminal()
+    {
+        output::tell(&printable(&review.request, false));
+        review.objects.iter().for_each(|it| output::tell(&format!("  {}", printable(it, false))));
+        if !output::confirm("Approve, and delete this data?") {
+            return Err(pending.not_confirmed());
+        }
+        Box::pin(Pending::read(&session, &scope, Some(&pending.id))).await?;
     }
     if !args.dry_run {
         let approval = Box::pin(pending.approve(&session)).await?;
