@@ -312,8 +312,10 @@ pub(crate) async fn planned(
         let settings = release.packages.documents().settings;
         released = released.map(|it| revision::compared_once(it, &recorded_input(last), &source, &settings));
     }
-    let without_template =
-        last.map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
+    // The user of a command sees each deletion in its plan.
+    let without_template = last
+        .filter(|_| intent.mode == ReconcileMode::Continuous)
+        .map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
     let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
     let pruned_revisions =
         history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
