@@ -275,3 +275,16 @@ async fn an_uninstall_fails_if_somebody_removes_the_finalizer() {
     });
     assert!(said.contains("its release is not uninstalled"), "{said}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_upgrade_follows_a_rollback_that_keeps_a_rotated_password() {
+    let check = MIGRATION.1.replace("pre-upgrade", "post-upgrade");
+    let first = "{{ if .Release.IsInstall }}{apiVersion: v1, kind: ConfigMap, metadata: {name: first}}{{ end }}";
+    let fixture = installed(Mode::Operator, &[(MIGRATION.0, &check), SECRET, ("templates/first.yaml", first)]).await;
+    let env = &fixture.env;
+    let before = env.object("v1", "Secret", "db").await["data"].take();
+    fixture.upgrade(&format!("--set migration=fail --atomic --annotation {ROTATE_SECRETS}=db/a@1"), 1).await;
+    env.ready("web").await;
+    assert_ne!(env.object("v1", "Secret", "db").await["data"], before);
+    assert!(env.config_map("first").await.is_object());
+}

@@ -75,6 +75,13 @@ pub fn carry_over<'a>(entry: &str, manifests: &mut [Rendered], newer: impl IntoI
     let value = newer.into_iter().filter(|it| is_named(it)).find_map(|it| secret_data(it).remove(key));
     let Some(value) = value else { return false };
     for secret in manifests.iter_mut().map(|it| &mut it.object).filter(|it| is_named(it)) {
+        // In the field that the template uses, so that the next render equals it.
+        if let Some((field, text)) =
+            secret.get_mut("stringData").and_then(|it| it.get_mut(key)).zip(std::str::from_utf8(&value).ok())
+        {
+            *field = text.into();
+            continue;
+        }
         if let Some(Value::Object(plain)) = secret.get_mut("stringData") {
             plain.remove(key);
         }

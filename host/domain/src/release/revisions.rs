@@ -119,7 +119,12 @@ impl<'a> ComparedRender<'a> {
         let Some(recorded) = is_of_rollback.then(identity).flatten() else { return revision };
         // The digest of a rollback lacks the contents of `crds/`, which it does not apply.
         let output = |it: &ReleaseIdentity| it.render.as_ref()?.output.clone();
-        let is_repeated = output(&recorded).is_some() && output(&recorded) == output(self.identity);
+        let origin = |it: &ReleaseIdentity| Some((it.render.as_ref()?.revision, it.change.as_ref()?.package.clone()));
+        let is_repeated = match output(&recorded) {
+            Some(digest) => Some(digest) == output(self.identity),
+            // A render keeps an earlier revision number only if it gives the recorded objects.
+            None => origin(&recorded).is_some() && origin(&recorded) == origin(self.identity),
+        };
         if is_repeated && recorded.change.is_some() && revision.maintenance == self.maintenance {
             revision.digest = self.digest;
         }

@@ -9,7 +9,6 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::queue::Time;
 use barbless_domain::reason::Code;
-use barbless_domain::release::adoption::apply_pins;
 use barbless_domain::release::rendering::RenderContext;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{self, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus};
@@ -226,22 +225,23 @@ impl ReleaseRenderer<'_> {
         let Ok(repeated) = self.render(documents, &deployed, &state).await? else { return Ok(None) };
         let is_same = match &deployed.output {
             Some(digest) => repeated.digest() == Some(digest),
-            None => self.plan_digest(&repeated, record.maintenance).await? == record.digest,
+            None => self.plan_digest(&repeated, record).await? == record.digest,
         };
         Ok(is_same.then_some(repeated))
     }
 
-    async fn plan_digest(&self, manifests: &Manifests, maintenance: bool) -> Result<String, Failure> {
+    async fn plan_digest(&self, manifests: &Manifests, record: &Record) -> Result<String, Failure> {
         let mut rendered = manifests.objects.clone();
-        apply_pins(&self.identity.pinned_annotations, &mut rendered);
+        release::revision::mark_objects(&self.release.env.id, self.identity, &mut rendered);
         let input = PlanInput {
             application: &self.release.env.id,
             package: &self.package.package.manifest.name,
             action: self.action,
             rendered,
-            definitions: manifests.definitions.clone(),
+            // A rollback does not apply `crds/`.
+            definitions: if record.rollback_of.is_some() { Vec::new() } else { manifests.definitions.clone() },
             previous: &[],
-            maintenance,
+            maintenance: record.maintenance,
             skip_hooks: false,
         };
         Ok(permissions::checked_plan(
