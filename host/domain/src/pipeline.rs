@@ -568,6 +568,9 @@ impl App {
         // What is being removed follows no new wishes: neither settings nor a version make a difference to it. Its
         // operator can ask for another attempt, and for one without the delete hooks.
         if self.removing {
+            if new.requests.skip_delete_hooks && old.as_ref().is_some_and(|old| !old.requests.skip_delete_hooks) {
+                self.restart_uninstall(out);
+            }
             let is_retried = changes.is_some_and(|it| it.may_unblock)
                 || old.as_ref().is_some_and(|old| old.requests.confirmation != new.requests.confirmation)
                 || old.is_some_and(|old| old.requests.skip_delete_hooks != new.requests.skip_delete_hooks);

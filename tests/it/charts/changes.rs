@@ -25,6 +25,7 @@ const CLAIM: (&str, &str) = (
 );
 
 in_both_modes!(
+    an_uninstall_without_hooks_does_not_wait_for_one_that_hangs,
     a_migration_that_outlasts_its_command_runs_once,
     a_conflict_fails_a_rollback_and_an_upgrade_can_follow,
     a_failed_atomic_upgrade_withdraws_its_rotation
@@ -287,4 +288,13 @@ async fn no_upgrade_follows_a_rollback_that_keeps_a_rotated_password() {
     env.ready("web").await;
     assert_ne!(env.object("v1", "Secret", "db").await["data"], before);
     assert!(env.config_map("first").await.is_object());
+}
+
+async fn an_uninstall_without_hooks_does_not_wait_for_one_that_hangs(mode: Mode) {
+    let template = MIGRATION.1.replace("pre-upgrade", "pre-delete");
+    let fixture = installed(mode, &[(MIGRATION.0, &template)]).await;
+    fixture.upgrade("--set migration=hang", 0).await;
+    run(&fixture.env, "uninstall web --yes --timeout 10s", 4).await;
+    run(&fixture.env, "uninstall web --yes --no-hooks --timeout 90s", 0).await;
+    assert!(fixture.env.config_map("web-config").await.is_null());
 }

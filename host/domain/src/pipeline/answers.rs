@@ -27,6 +27,9 @@ impl App {
             self.lifecycle.pop();
             return;
         }
+        if std::mem::take(&mut self.change.is_step_stopped) && answer == Answer::Cancelled {
+            return;
+        }
         if task == Task::CheckDrift && answer != Answer::ApprovalCleared {
             self.drift_answered(answer, now, out);
             return;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 
 use super::rollout::TRANSIENT;
-use super::{App, RollbackAt, RunAt, Task};
+use super::{App, DeletionStep, RemoveAt, RollbackAt, RunAt, Task};
 use crate::application::RollbackOnFailure;
 use crate::application::change::format_time;
 use crate::application::{ApplicationInput, AttemptProgress, ChangeLog};
@@ -37,6 +37,8 @@ pub(super) struct ChangeState {
     pub(super) deployed_revision: Option<u32>,
     /// Whether the running step began before the command that now waits for a result.
     pub(super) is_step_outdated: bool,
+    /// Whether the running step was stopped in order to start again.
+    pub(super) is_step_stopped: bool,
     attempt: AttemptProgress,
 }
 
@@ -98,6 +100,17 @@ impl App {
         } else if !self.rollback_under_way() && (self.facts.unapproved.is_some() || self.blocking_failure().is_some()) {
             self.facts.unapproved = None;
             self.begin_update(Cause::RetryRequested, now, out);
+        }
+    }
+
+    /// Stops an uninstall that may be waiting for a Helm hook. It starts again with the current requests.
+    pub(super) fn restart_uninstall(&mut self, out: &mut Vec<Effect>) {
+        let uninstalls =
+            |task: &Task| matches!(task, Task::Remove { step: DeletionStep::Uninstall, at: RemoveAt::Act(_) });
+        let head = self.lifecycle.head().filter(|it| uninstalls(&it.task) && !self.change.is_step_stopped);
+        if let Some(ticket) = head.and_then(|it| it.running) {
+            self.change.is_step_stopped = true;
+            out.push(Effect::Cancel { ticket, cause: Cause::RemovalStarted });
         }
     }
 
