@@ -416,6 +416,7 @@ impl App {
             is_repair: is_checking_drift && self.corrections.recreates(),
             change: self.changes().current.as_ref().map(|it| it.id.clone()).unwrap_or_default(),
             is_follow_up: self.changes().current.as_ref().is_some_and(|it| it.phase.is_result()),
+            is_first_try: self.changes().unfinished().is_some_and(|it| it.failures == 0),
             time_left: self.change.time_left,
             looks_for_hold: self.looks_for_hold(),
         }

@@ -24,6 +24,8 @@ pub struct ChangeAttempt {
     pub change: String,
     /// Whether nobody has asked for it, so that it never gives up on a running hook.
     pub is_follow_up: bool,
+    /// Whether no attempt at its change has failed, so that one before it was only interrupted.
+    pub is_first_try: bool,
     /// When it times out.
     pub deadline: Time,
     /// A revision that it must not prune.

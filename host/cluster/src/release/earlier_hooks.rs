@@ -51,7 +51,13 @@ impl Run<'_> {
         let until =
             if has_to_end { self.until } else { begun + Duration::from_millis(run.deadline.0.saturating_sub(now().0)) };
 
-        let mut state = self.state_of(run, Duration::ZERO).await?;
+        // After an interruption, the run counts as if this attempt had started it.
+        let is_resumed = is_own && attempt.is_first_try && run.change == attempt.change;
+        let resumed = |state| match state {
+            RunState::CannotStart { .. } if is_resumed => RunState::Running,
+            state => state,
+        };
+        let mut state = resumed(self.state_of(run, Duration::ZERO).await?);
         let was_running = matches!(state, RunState::Running);
         if was_running && begun < until {
             let whose = if is_own { "attempt" } else { "change" };
@@ -63,7 +69,7 @@ impl Run<'_> {
         }
         while matches!(state, RunState::Running) && Instant::now() < until {
             tokio::time::sleep_until(until.min(Instant::now() + begun.elapsed().clamp(POLL_FIRST, POLL_MAX))).await;
-            state = self.state_of(run, begun.elapsed()).await?;
+            state = resumed(self.state_of(run, begun.elapsed()).await?);
         }
         attempt.progress.send_modify(|it| it.earlier_hook = None);
 
@@ -78,7 +84,7 @@ impl Run<'_> {
             RunState::Succeeded if is_own && (was_running || !run.is_overtaken) => {
                 self.chronicle.journal().succeed(target);
             }
-            RunState::Failed { uid, mut why } if is_own && was_running => {
+            RunState::Failed { uid, mut why } if is_resumed || (is_own && was_running) => {
                 if let Some((_, hook)) = self.plan.running_hooks().find(|(_, it)| it.target == *target) {
                     why += &self.output_of(&hook.object, target, &uid).await;
                 }

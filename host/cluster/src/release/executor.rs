@@ -115,6 +115,7 @@ impl Cluster {
                 started = Instant::now();
             }
         }
+        recorder.journal().proceed_with(&attempt.work);
         recorder.write(Moment::JournalChanged).await;
         Ok(Prepared { started, ..Box::pin(self.prepare(plan, options, take_over)).await? })
     }

@@ -44,6 +44,8 @@ pub struct Intent {
     pub change: String,
     /// Whether that change has ended, so that nobody has asked for what happens now.
     pub is_follow_up: bool,
+    /// Whether that change is unfinished, and no attempt at it has failed.
+    pub is_first_try: bool,
     /// How long the apply may take, if it continues an attempt that was interrupted.
     pub time_left: Option<Duration>,
     /// Whether a load has to find out if a rollback holds.

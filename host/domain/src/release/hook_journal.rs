@@ -61,12 +61,19 @@ impl JournalEntry {
 }
 
 impl HookJournal {
-    /// The journal that an attempt starts with. Of other work, only what may still be running matters.
+    /// The journal that an attempt starts with. While it waits for a hook of other work, that work can still be taken up again.
     #[must_use]
     pub fn continued(mut self, work: &str, deadline: Time) -> Self {
-        self.runs.retain(|it| it.work == work || !it.has_succeeded);
+        if self.unfinished().next().is_none() {
+            self.proceed_with(work);
+        }
         self.runs.iter_mut().filter(|it| it.work == work).for_each(|it| it.deadline = deadline);
         self
+    }
+
+    /// An attempt begins to write. Of other work, only what may still be running matters from now on.
+    pub fn proceed_with(&mut self, work: &str) {
+        self.runs.retain(|it| it.work == work || !it.has_succeeded);
     }
 
     /// The runs that are not known to have ended.
@@ -112,11 +119,13 @@ impl HookJournal {
     /// How this journal changes an attempt at a plan, in words.
     #[must_use]
     pub fn notes(self, work: &str, plan: &Plan) -> Vec<String> {
-        let journal = self.continued(work, Time::default());
+        let mut journal = self;
+        journal.proceed_with(work);
         let mut notes = Vec::new();
         for JournalEntry { target, work: of_run, .. } in journal.unfinished() {
             let success = if of_run == work { "; if it succeeds, it does not run again" } else { "" };
-            notes.push(format!("the earlier hook {target} is waited for if it still runs, and deleted if its Pods cannot start{success}"));
+            let outlook = "is waited for if it still runs, and deleted if its Pods cannot start";
+            notes.push(format!("the earlier hook {target} {outlook}{success}"));
         }
         for (event, hooks) in &plan.hooks {
             let skipped =
@@ -173,7 +182,8 @@ mod tests {
         let mut journal = HookJournal { runs: runs.into() };
         assert!(journal.succeed(&job("step1-7").target));
         let skipped = |work, event, names: [&str; 2]| {
-            let journal = journal.clone().continued(work, Time(2));
+            let mut journal = journal.clone().continued("reverted while it waited", Time(2)).continued(work, Time(2));
+            journal.proceed_with(work);
             [0, 1].map(|index| journal.success_of(event, &names.map(job), index).is_some())
         };
 
