@@ -286,8 +286,13 @@ async fn no_upgrade_follows_a_rollback_that_keeps_a_rotated_password() {
     let before = env.object("v1", "Secret", "db").await["data"].take();
     fixture.upgrade(&format!("--set migration=fail --atomic --annotation {ROTATE_SECRETS}=db/a@1"), 1).await;
     env.ready("web").await;
-    assert_ne!(env.object("v1", "Secret", "db").await["data"], before);
+    let rotated = env.object("v1", "Secret", "db").await["data"].take();
+    assert_ne!(rotated, before);
     assert!(env.config_map("first").await.is_object());
+
+    fixture.upgrade("--set word=second", 0).await;
+    fixture.upgrade(&format!("--annotation {ROTATE_SECRETS}=db/a@1"), 0).await;
+    assert_eq!(env.object("v1", "Secret", "db").await["data"], rotated, "a tag rotates once");
 }
 
 async fn an_uninstall_without_hooks_does_not_wait_for_one_that_hangs(mode: Mode) {

@@ -51,6 +51,20 @@ pub fn rotation_requests(annotations: &BTreeMap<String, String>) -> BTreeSet<Str
     items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
 }
 
+/// Internal. The items that must not rotate again. A repeated command or a reverted commit brings back one that was removed. An
+/// item without a tag can be used again, but not by the repetition of a command that was rolled back.
+#[doc(hidden)]
+#[must_use]
+pub fn remembered_rotations(
+    mut requested: BTreeSet<String>,
+    done: BTreeSet<String>,
+    follows_rollback: bool,
+) -> BTreeSet<String> {
+    const REMEMBERED_MAX: usize = 1000;
+    requested.extend(done.into_iter().rev().filter(|it| follows_rollback || it.contains('@')).take(REMEMBERED_MAX));
+    requested
+}
+
 /// The Secret and the key of `NAME[/KEY][@TAG]`.
 #[must_use]
 pub fn rotation_target(item: &str) -> (&str, Option<&str>) {

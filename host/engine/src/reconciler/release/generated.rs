@@ -61,20 +61,19 @@ pub(super) async fn load(
     let has_values = !state.values.is_empty() || (state.import_from.is_empty() && !state.deployed.is_empty());
     if has_values && Record::awaiting_adoption(history).is_none() {
         let requests = intent.input.requests.rotations.clone();
-        for item in identity.rotations.difference(&requests) {
-            Box::pin(withdraw_rotation(env, history, item, &mut state.values)).await?;
+        let deployed = super::stored::deployed(history).filter(|_| requests != identity.rotations);
+        let mut done = deployed.and_then(Record::identity).map(|it| it.rotations).unwrap_or_default();
+        for item in &identity.rotations - &done {
+            let is_withdrawn = !requests.contains(&item)
+                && Box::pin(withdraw_rotation(env, history, &item, &mut state.values)).await?;
+            done.extend((!is_withdrawn).then_some(item));
         }
-        // An item comes back when the change that has replaced it is reverted.
-        let done = super::stored::deployed(history)
-            .filter(|_| requests != identity.rotations)
-            .and_then(Record::identity)
-            .map(|it| it.rotations)
-            .unwrap_or_default();
-        for item in requests.difference(&identity.rotations).filter(|it| !done.contains(*it)) {
+        for item in requests.difference(&done) {
             let (secret, key) = rendering::rotation_target(item);
             state.rotations.push((secret.to_owned(), key.map(str::to_owned)));
         }
-        identity.rotations = requests;
+        identity.rotations =
+            rendering::remembered_rotations(requests, done, deployed.is_some_and(|it| it.rollback_of.is_some()));
     } else if state.values.is_empty() && state.import_from.is_empty() {
         // The values will be new anyway. Rotating them at the next render would lock out a database that already uses them.
         identity.rotations.clone_from(&intent.input.requests.rotations);
