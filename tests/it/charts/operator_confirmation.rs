@@ -7,9 +7,9 @@ use barbless_domain::request::{CONFIRMED_PLAN, TAKE_OVER};
 use serde_json::{Value, json};
 
 use super::confirmation::Prompt;
-use super::parity::{operator_flags, with_operator};
+use super::parity::{operator_flags, with_configured_operator, with_operator};
 use super::standalone::run;
-use crate::support::skip_without;
+use crate::support::{OperatorEnv, skip_without};
 
 /// An object that the chart drops once the ConfigMap `switch` exists.
 const EXTRA: (&str, &str) = (
@@ -22,6 +22,13 @@ const PER_REVISION: (&str, &str) = (
     "templates/config.yaml",
     "{apiVersion: v1, kind: ConfigMap, metadata: {name: web-config}, data: {revision: '{{ .Release.Revision }}'}}",
 );
+
+fn require_approval(env: &OperatorEnv) {
+    env.configure(
+        &json!({}),
+        &json!([{"packages": ["web"], "asApproved": true}, {"packages": ["db"], "asRequested": true}]),
+    );
+}
 
 fn is_confirmed(application: &Value) -> bool {
     application["metadata"]["annotations"][CONFIRMED_PLAN].is_string()
@@ -43,11 +50,7 @@ async fn a_recreation_that_becomes_due_after_the_confirmation_waits_for_a_new_on
 
 /// Creates `switch` after an upgrade was confirmed, expects it to stop with this difference, and confirms it again.
 async fn extra_after_second_confirmation(template: (&str, &str), difference: &str) -> Value {
-    let (env, _running) = with_operator(&[template]).await;
-    env.configure(
-        &json!({}),
-        &json!([{"packages": ["web"], "asApproved": true}, {"packages": ["db"], "asRequested": true}]),
-    );
+    let (env, _running) = with_configured_operator(&[template], require_approval).await;
     let upgrade = |flags: &str| format!("upgrade web packages/web --install --yes {flags} {}", operator_flags(&env));
     run(&env, &upgrade(""), 0).await;
     env.wait_for_application("web", "the confirmation is used", |it| !is_confirmed(it)).await;
@@ -75,11 +78,7 @@ async fn extra_after_second_confirmation(template: (&str, &str), difference: &st
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_that_leaves_the_spec_returns_once_its_plan_is_applied() {
-    let (env, _running) = with_operator(&[EXTRA]).await;
-    env.configure(
-        &json!({}),
-        &json!([{"packages": ["web"], "asApproved": true}, {"packages": ["db"], "asRequested": true}]),
-    );
+    let (env, _running) = with_configured_operator(&[EXTRA], require_approval).await;
     let upgrade = format!("upgrade web packages/web --install --yes {}", operator_flags(&env));
     run(&env, &upgrade, 0).await;
     let switch = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "switch"}});

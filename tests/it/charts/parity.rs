@@ -46,9 +46,18 @@ fn write_files(env: &OperatorEnv, more: &[(&str, &str)]) {
 
 /// An environment with the files, the chart `db`, an API for the program, and an operator. The guard keeps the last two running.
 pub(super) async fn with_operator(more: &[(&str, &str)]) -> (OperatorEnv, impl Sized + use<>) {
+    with_configured_operator(more, |_| ()).await
+}
+
+/// `configure` runs before the operator starts. A command does not wait for it to read its configuration again.
+pub(super) async fn with_configured_operator(
+    more: &[(&str, &str)],
+    configure: fn(&OperatorEnv),
+) -> (OperatorEnv, impl Sized + use<>) {
     let env = OperatorEnv::new().await;
     let server = env.serve(env.api.router()).await;
     write_files(&env, more);
+    configure(&env);
     chart(&env.path("packages"), "db", &[]);
     let operator = env.operator(&[]).await;
     operator.leads().await;
