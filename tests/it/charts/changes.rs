@@ -1,5 +1,6 @@
 //! Commands and edits that meet an unfinished change.
 
+use barbless_devcluster::{Fault, Scope};
 use barbless_domain::request::{FORCE_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS, TAKE_OVER};
 use serde_json::{Value, json};
 
@@ -302,4 +303,19 @@ async fn an_uninstall_without_hooks_does_not_wait_for_one_that_hangs(mode: Mode)
     run(&fixture.env, "uninstall web --yes --timeout 10s", 4).await;
     run(&fixture.env, "uninstall web --yes --no-hooks --timeout 90s", 0).await;
     assert!(fixture.env.config_map("web-config").await.is_null());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_conflict_during_a_repair_is_not_taken_for_an_existing_object() {
+    let fixture = installed(Mode::Standalone, &[]).await;
+    let env = &fixture.env;
+    let record = env.cluster.latest_release(&env.id("web")).await.unwrap().unwrap();
+    let recreate = async || env.cluster.recreate_object(&env.id("web"), &record.objects[0]).await;
+    assert!(!recreate().await.unwrap());
+
+    env.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();
+    env.api.inject(Fault::refuse(Scope::Writes, 409, 1));
+    assert_eq!(recreate().await.unwrap_err().code(), Some(409));
+    eventually("the repair", async || recreate().await.map_err(|it| it.chain())).await;
+    assert_eq!(fixture.values().await, json!({"word": "first"}));
 }

@@ -31,7 +31,8 @@ impl Cluster {
             object["spec"]["replicas"] = Value::from(replicas);
         }
         let created = match self.apply_in(&at, None, MANAGER, false, &object).await {
-            Err(error) if error.is_lost_race() => return Ok(false),
+            // A conflict alone does not show that the name is taken: a ResourceQuota causes one too.
+            Err(error) if error.is_lost_race() && self.get_in(&at).await?.is_some() => return Ok(false),
             created => created?,
         };
         if let Some(replicas) = replicas {
