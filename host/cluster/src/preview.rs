@@ -6,11 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use barbless_domain::identity::Gvk;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::reason::Code;
+use barbless_domain::release::changes_nothing;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
 use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
+use barbless_domain::release::rejection::{self, Cause, Rejection};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{
@@ -18,18 +21,19 @@ use barbless_domain::release::{
     is_kept, is_permanent, stale, why_kept,
 };
 use futures::future::BoxFuture;
+use futures::lock::Mutex;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
 use http::{Method, Request};
 use kube::client::Body;
 use serde_json::{Value, json};
 
-use crate::error::Error;
+use crate::error::{ApiError, Error};
 use crate::limits::PARALLEL;
 use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
 use crate::release::{
-    claimed_by, foreign_owner, is_immutable, is_job, must_be_ours, other_release, owner_before_deletion,
-    owner_by_label, with_creator,
+    claimed_by, foreign_owner, is_immutable, is_job, is_updated_in_place, must_be_ours, other_release,
+    owner_before_deletion, owner_by_label, with_creator,
 };
 use crate::request::Target;
 use crate::{Cluster, helm_marks, renamed};
@@ -125,8 +129,17 @@ impl Cluster {
         let former = if take_over { Box::pin(self.former_applications(application)).await? } else { Vec::new() };
         // An earlier rename has patched the marks, and this one patches them again before the apply.
         managers_of_helm.extend((!former.is_empty()).then(|| MANAGER.to_owned()));
-        let look =
-            Look { cluster: self, application, former, defined, rules, hooks_of_helm, managers_of_helm, take_over };
+        let look = Look {
+            cluster: self,
+            application,
+            former,
+            defined,
+            rules,
+            hooks_of_helm,
+            managers_of_helm,
+            take_over,
+            rejections: Mutex::default(),
+        };
         let look = &look;
 
         let mut hooks: BTreeMap<&ObjectRef, (&HelmHook, Vec<HookEvent>)> = BTreeMap::new();
@@ -153,7 +166,13 @@ impl Cluster {
         let work: Vec<Work<'_>> = definitions.chain(hooks).chain(objects).chain(prune).chain(kept).collect();
         let foreseen = futures::stream::iter(work).buffered(PARALLEL);
         let forecast = foreseen.map_ok(|seen| without_foreign_recreation(application, seen)).try_collect().await?;
-        Box::pin(self.foresee_resizes(plan, &look.rules, forecast)).await
+        let mut forecast = Box::pin(self.foresee_resizes(plan, &look.rules, forecast)).await?;
+        let rejections = look.rejections.lock().await;
+        // In the order of the steps, because an untried object can be the reason for the next.
+        for rejection in plan.steps.iter().filter_map(|step| rejections.get(plan.target_of(step)?)) {
+            rejection.reconsider(plan, &mut forecast);
+        }
+        Ok(forecast)
     }
 
     /// What an operation of a hook would do, by the same code that carries it out.
@@ -189,6 +208,7 @@ struct Look<'a> {
     managers_of_helm: BTreeSet<String>,
     /// Objects with Helm's marks become ours.
     take_over: bool,
+    rejections: Mutex<BTreeMap<ObjectRef, Rejection>>,
 }
 
 /// The live object, or why it cannot be looked at.
@@ -226,9 +246,8 @@ impl Look<'_> {
         let (resource, live) = match self.live(target).await? {
             Live::Found(resource, live) => (resource, Some(live)),
             Live::Absent(resource) => (resource, None),
-            Live::NotServed if self.is_defined(target) => return Ok(seen),
-            Live::NotServed if matches!(seen.role, Role::Hook(_)) => {
-                return Ok(Foreseen { outlook: unserved_hook(), ..seen });
+            Live::NotServed if self.is_defined(target) || matches!(seen.role, Role::Hook(_)) => {
+                return Ok(Foreseen { outlook: unserved_kind(), ..seen });
             }
             Live::NotServed => {
                 seen.outlook = refused(&Error::KindNotServed { gvk: target.gvk.clone() });
@@ -282,6 +301,10 @@ impl Look<'_> {
             };
             seen.after = Some(object.clone());
         }
+        // The executor sends no request for it, so no admission check can refuse it.
+        if seen.before.as_ref().is_some_and(|live| changes_nothing(&object, live, MANAGER)) {
+            return Ok(Foreseen { outlook: PlannedChange::Applied, after: seen.before.clone(), ..seen });
+        }
         self.apply_without_stale_fields(&Target { resource: &resource, object: target }, object, seen).await
     }
 
@@ -329,7 +352,7 @@ impl Look<'_> {
                 Err(error) => error,
             };
             let Some(mut conflict) = error.field_conflict(at.object) else {
-                return self.judge(at.object, error, seen);
+                return Box::pin(self.judge(at, error, seen)).await;
             };
             conflict.fields.retain(|it| !self.managers_of_helm.contains(&it.manager));
             if conflict.fields.is_empty() {
@@ -370,13 +393,22 @@ impl Look<'_> {
     }
 
     /// What an apply that failed means.
-    fn judge(&self, target: &ObjectRef, error: Error, mut seen: Foreseen) -> Result<Foreseen, Error> {
+    async fn judge(&self, at: &Target<'_>, error: Error, mut seen: Foreseen) -> Result<Foreseen, Error> {
+        let target = at.object;
+        if let Error::Api(refusal) = &error {
+            let cause = self.cause_of(refusal).await;
+            let rejection = Rejection { target: target.clone(), resource: at.resource.api.plural.clone(), cause };
+            self.rejections.lock().await.insert(target.clone(), rejection);
+        }
         seen.outlook = match error {
-            error @ Error::Unreachable { .. } => return Err(error),
+            error @ (Error::Unreachable { .. } | Error::TimedOut { .. }) => return Err(error),
+            error if matches!(error.code(), Some(429 | 502..)) => return Err(error),
+            error if error.is_lost_race() => PlannedChange::Untried("its dry run has met another write".to_owned()),
             error if seen.before.is_some() && is_immutable(&error) => {
                 let directives = seen.after.as_ref().map(Directives::of).unwrap_or_default();
                 let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable);
-                let may = seen.role == Role::Object && (asked || is_job(target));
+                let is_hook_pod = seen.role != Role::Object && target.gvk.is_core("Pod");
+                let may = seen.role != Role::Definition && (asked || is_job(target) || is_hook_pod);
                 match may && !directives.resource_policies.contains(&ResourcePolicy::SkipRecreate) {
                     true => PlannedChange::Recreated("it cannot be changed in this way".to_owned()),
                     false => PlannedChange::Refused {
@@ -386,12 +418,23 @@ impl Look<'_> {
                 }
             }
             // A dry run does not make the namespace that an earlier step makes.
-            error if seen.before.is_none() && error.code() == Some(404) && !target.namespace.is_empty() => {
+            Error::Api(refusal) if refusal.code == 404 && refusal.message.starts_with("namespaces ") => {
                 PlannedChange::Untried(format!("namespace {:?} does not exist yet", target.namespace))
             }
             error => refused(&error),
         };
         Ok(seen)
+    }
+
+    async fn cause_of(&self, refusal: &ApiError) -> Cause {
+        if let Some(name) = rejection::policy_name(&refusal.message)
+            && let Ok(gvk) = Gvk::parse("admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy")
+            && let Ok(Some(policy)) =
+                self.cluster.get(&ObjectRef { gvk, namespace: String::new(), name: name.to_owned() }).await
+        {
+            return Cause::of_policy(&policy);
+        }
+        Cause::of(refusal.code, &refusal.message)
     }
 
     async fn hook(&self, hook: &HelmHook, events: Vec<HookEvent>) -> Result<Foreseen, Error> {
@@ -402,15 +445,18 @@ impl Look<'_> {
             return self.object(&object, Role::Hook(events), of_helm).await;
         }
         let mut seen = Foreseen {
-            target: object.target,
+            target: hook.target.clone(),
             role: Role::Hook(events),
-            source: object.source,
+            source: hook.source.clone(),
             before: None,
-            after: Some(object.object),
+            after: Some(hook.object.clone()),
             outlook: PlannedChange::Created,
             fields: Vec::new(),
         };
         match self.live(&hook.target).await? {
+            Live::Found(_, live) if is_updated_in_place(hook, &live) => {
+                return self.object(&object, seen.role, of_helm).await;
+            }
             Live::Found(_, live) => {
                 let live = renamed(&self.former, self.application, &hook.target, live);
                 if let Some(owner) = foreign_owner(self.application, &hook.target, &live, of_helm) {
@@ -421,10 +467,10 @@ impl Look<'_> {
                 }
                 seen.before = Some(live);
             }
-            Live::NotServed if !self.is_defined(&hook.target) => {
-                seen.outlook = unserved_hook();
+            Live::NotServed => seen.outlook = unserved_kind(),
+            Live::Absent(resource) => {
+                return self.apply(&Target { resource: &resource, object: &hook.target }, &hook.object, seen).await;
             }
-            Live::Absent(_) | Live::NotServed => {}
         }
         Ok(seen)
     }
@@ -514,7 +560,7 @@ fn without_foreign_recreation(application: &ApplicationId, mut seen: Foreseen) -
     seen
 }
 
-fn unserved_hook() -> PlannedChange {
+fn unserved_kind() -> PlannedChange {
     PlannedChange::Untried("the cluster does not serve its kind yet; an earlier step has to install the CRD".to_owned())
 }
 

@@ -45,6 +45,7 @@ pub(crate) use apply::{is_immutable, is_job};
 pub(crate) use data_loss::DataLossFinder;
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
+pub(crate) use hooks::is_updated_in_place;
 pub(crate) use ownership::{
     claimed_by, creator, foreign_owner, must_be_ours, other_release, owner_before_deletion, owner_by_label,
     with_creator,

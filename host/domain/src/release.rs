@@ -54,6 +54,8 @@ pub mod object_names;
 mod order;
 mod output;
 mod plan_summary;
+#[doc(hidden)]
+pub mod rejection;
 mod removal;
 #[doc(hidden)]
 pub mod rename;

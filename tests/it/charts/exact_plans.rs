@@ -1,7 +1,10 @@
 //! A plan permits no more than it shows, and refuses nothing that works.
 
+use serde_json::Value;
 use serde_json::json;
 
+use super::standalone::run;
+use super::upgrade::{MIGRATION, in_both_modes};
 use super::upgrade::{Mode, ReleaseFixture};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -33,4 +36,22 @@ async fn a_removed_template_is_a_loss_of_data_only_if_its_object_holds_some() {
     assert!(fixture.env.config_map("note").await.is_null());
     remove("claim.yaml");
     assert!(fixture.upgrade("", 1).await.contains("--allow-data-loss"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_field_of_the_releases_own_crd_is_untried() {
+    let template = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, \
+        metadata: {name: 'things.{{ .Release.Namespace }}.test'}, spec: {group: '{{ .Release.Namespace }}.test', scope: Namespaced, \
+        names: {kind: Thing, plural: things}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: \
+        {type: object, properties: {size: {type: string}, {{ if .Values.new }}colour: {type: string}{{ end }} }}}}]}}\n---\n\
+        {apiVersion: '{{ .Release.Namespace }}.test/v1', kind: Thing, metadata: {name: one}, {{ if .Values.new }}colour: red{{ end }} }";
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/thing.yaml", template)]).await;
+    fixture.upgrade("", 0).await;
+
+    let plan = run(&fixture.env, "plan web packages/web --set new=1 --out plan.json", 3).await;
+    assert!(
+        plan.contains("untried: it may depend on CustomResourceDefinition") && plan.contains("+colour: red"),
+        "{plan}"
+    );
+    fixture.upgrade("--set new=1 --plan plan.json", 0).await;
 }

@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::request::metadata;
 
 /// A hook such as a Secret, which `helm.sh/resource-policy: keep` protects from being recreated, is updated instead.
-fn is_updated_in_place(hook: &HelmHook, live: &serde_json::Value) -> bool {
+pub(crate) fn is_updated_in_place(hook: &HelmHook, live: &serde_json::Value) -> bool {
     !hook.runs_once() && is_kept(live) && Directives::of(live).ownership == Ownership::Release
 }
 

@@ -168,7 +168,7 @@ async fn what_would_be_refused_is_told_and_what_is_not_there_yet_is_no_refusal()
     );
     assert!(matches!(by_name("j"), PlannedChange::Recreated(_)), "{:?}", by_name("j"));
     assert_eq!(by_name("widgets.example.org"), &PlannedChange::Created);
-    assert_eq!(by_name("w"), &PlannedChange::Created, "its kind comes with the release");
+    assert!(matches!(by_name("w"), PlannedChange::Untried(_)), "its kind comes with the release");
     assert!(
         matches!(by_name("bad"), PlannedChange::Refused { reason, .. } if reason == "Invalid"),
         "{:?}",

@@ -59,7 +59,6 @@ pub(crate) fn print_for(review: &Review, is_dry_run: bool) -> String {
     review.document.stages.clear();
     for object in review.document.objects.iter_mut().filter(|it| it.change == Change::Create || !it.events.is_empty()) {
         object.difference = Difference::default();
-        object.notes.clear();
     }
     print(&review, coloured())
 }

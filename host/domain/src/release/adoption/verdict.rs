@@ -90,6 +90,14 @@ impl Adoption<'_> {
             {
                 Vec::new()
             }
+            (PlannedChange::Applied, Some(live), Some(after))
+                if matches!(role, Role::Hook(_)) && target.gvk.is_core("Secret") =>
+            {
+                Vec::from_iter((live["data"] != after["data"]).then(|| "its data would change".to_owned()))
+            }
+            (PlannedChange::Untried(_), Some(_), _) => {
+                vec!["may change: its dry run depends on an earlier step".to_owned()]
+            }
             (PlannedChange::Deleted, ..) => vec!["would be deleted".to_owned()],
             (PlannedChange::Recreated(why), ..) => vec![format!("would be recreated: {why}")],
             (PlannedChange::Applied, Some(live), Some(after)) => {

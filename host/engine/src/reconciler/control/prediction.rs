@@ -8,6 +8,7 @@ use barbless_domain::application::ApplicationInput;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
+use barbless_domain::release::rejection;
 use barbless_domain::release::scope::{GuardedWrite, InputDigests, live_secret_changes, possible_secret_changes};
 use tokio::sync::broadcast;
 
@@ -132,7 +133,7 @@ impl Prediction {
             failure.iter_mut().filter(|_| !subject.show_secrets).for_each(|failure| redactor.redact_failure(failure));
             return Err(failure.unwrap_or_else(|| Code::InternalError.failure("planning produced no result")).into());
         }
-        let foreseen = match &run.planned {
+        let mut foreseen = match &run.planned {
             Some(planned) => {
                 let rules = [subject.rules.as_slice(), &run.rules].concat();
                 let cluster = cluster.with_predicted_writes(&run.writes);
@@ -140,6 +141,10 @@ impl Prediction {
             }
             None => Vec::new(),
         };
+        if let Some(waiting) = run.runs.iter().find(|it| it.waiting.is_some()) {
+            let why = format!("hook '{}' may still replace it", waiting.hook);
+            foreseen.iter_mut().for_each(|it| rejection::postpone(it, &why));
+        }
         let notes = Vec::from_iter(subject.notes.iter().cloned().chain(run.waiting()));
         let writer = Writer::new(subject.show_secrets, &run, &foreseen, &redactor.secrets());
         let secrets = Arc::clone(&writer.secrets);

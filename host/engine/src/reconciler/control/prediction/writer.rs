@@ -356,8 +356,14 @@ impl Writer {
                 Change::Refused
             }
             PlannedChange::Untried(why) => {
-                notes.push(why.clone());
-                Change::Create
+                notes.push(self.secrets.mask_text(&format!("untried: {why}")));
+                if before.is_some() {
+                    before =
+                        last.and_then(|last| rendered_last(last, target)).map(difference::without_traces).or(before);
+                    Change::Change
+                } else {
+                    Change::Create
+                }
             }
         };
         let change = match (change, not_applied) {
