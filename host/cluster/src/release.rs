@@ -52,6 +52,7 @@ pub(crate) use ownership::{
 };
 pub use pods::PodTrouble;
 
+use barbless_domain::release::forecast;
 use deploy::ReleaseRecorder;
 use waiter::{Ask, Goal};
 
@@ -343,20 +344,12 @@ impl ReleaseError {
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {
         match self {
-            Self::NotOurs { .. } => Some(
-                "remove or rename these objects, or import them: without an operator with --take-ownership; with one, use \
-                 kubectl to give each the label app.kubernetes.io/managed-by=Helm and the annotations meta.helm.sh/release-name \
-                 and meta.helm.sh/release-namespace. If Helm has taken one from this release, --take-ownership takes it back",
-            ),
+            Self::NotOurs { .. } => Some(forecast::NOT_OWNED_HINT),
             Self::FieldConflict { .. } => Some(
                 "overwrite the fields once with --force-conflicts, remove them from the templates, or take or yield them for \
                  good with the annotation packages.deckhouse.io/field-conflicts",
             ),
-            Self::Immutable { .. } => Some(
-                "annotate the object with werf.io/delete-policy: before-creation-if-immutable to have it deleted and \
-                 recreated, or give it another name; to grow the volumes of a StatefulSet, use the annotation \
-                 packages.deckhouse.io/resize-volumes instead",
-            ),
+            Self::Immutable { .. } => Some(forecast::IMMUTABLE_HINT),
             Self::UnsafeDefinition { source, .. } => Some(source.hint()),
             Self::Remaining { .. } => Some("find out why the controllers behind these finalizers do not release them"),
             Self::TimedOut { .. } => Some(

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use barbless_domain::reason::Code;
 use barbless_domain::release::scope::GuardedWrite;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -92,6 +93,15 @@ impl Review {
             }
         }
         review
+    }
+
+    /// The problems of the objects that are known to fail.
+    pub fn refusals(&self) -> impl Iterator<Item = &ProblemPart> {
+        let Document { objects, problems, .. } = &self.document;
+        problems.iter().filter(|problem| {
+            problem.reason == Code::FieldConflict
+                || objects.iter().any(|it| it.change == Change::Refused && it.reason.as_ref() == Some(&problem.reason))
+        })
     }
 }
 

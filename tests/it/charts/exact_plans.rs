@@ -55,3 +55,27 @@ async fn a_new_field_of_the_releases_own_crd_is_untried() {
     );
     fixture.upgrade("--set new=1 --plan plan.json", 0).await;
 }
+
+const DATABASE: (&str, &str) = (
+    "templates/database.yaml",
+    "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {replicas: 1, serviceName: db, \
+     persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}, selector: {matchLabels: {a: b}}, \
+     template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: '{{ .Values.image | default `db` }}'}]}}, \
+     volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], \
+     resources: {requests: {storage: '{{ .Values.size | default `2Gi` }}'}}}}]}}",
+);
+
+in_both_modes!(a_refused_object_stops_the_change_before_its_first_write);
+
+async fn a_refused_object_stops_the_change_before_its_first_write(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[DATABASE, MIGRATION]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set word=first", 0).await;
+
+    assert!(fixture.upgrade("--set size=1Gi", 1).await.contains("ImmutableField"));
+    if mode == Mode::Operator {
+        assert_eq!(env.ready("web").await["spec"]["settings"], json!({"word": "first"}));
+    }
+    assert!(env.config_map("migration").await.is_null());
+    assert_eq!(fixture.values().await, json!({"word": "first"}));
+}

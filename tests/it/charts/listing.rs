@@ -86,14 +86,15 @@ async fn the_health_of_a_standalone_release_is_that_of_its_live_objects() {
 async fn why_names_the_failure_of_a_standalone_release_and_redacts_its_details() {
     let (env, flags) = new_env().await;
     let _server = env.serve(env.api.router()).await;
-    let invalid = "{apiVersion: v1, kind: ConfigMap, metadata: {name: bad, annotations: {helm.sh/hook: post-install}}, \
-                   data: {'not a key': x}}";
+    let invalid = "{apiVersion: v1, kind: Pod, metadata: {name: bad, annotations: {helm.sh/hook: post-install, \
+                   devcluster.barbless.dev/run: fail}}, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}";
     chart(&env.path(""), "web", &[("templates/invalid.yaml", invalid)]);
     run(&env, &format!("install web web --yes {flags}"), 1).await;
     let redacted = document(&env, "why web").await["message"].to_string();
-    assert!(redacted.contains("see --show-secrets") && !redacted.contains("not a key"), "{redacted}");
+    assert!(redacted.contains("see --show-secrets"), "{redacted}");
     let whole = document(&env, "why web --show-secrets").await["message"].to_string();
-    assert!(whole.contains("not a key"), "{whole}");
+    let (_, details) = whole.trim_matches('"').split_once("failed: ").unwrap();
+    assert!(!redacted.contains(details), "{redacted}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

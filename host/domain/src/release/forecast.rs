@@ -3,8 +3,12 @@
 use serde_json::Value;
 
 use super::HookEvent;
+use super::YIELD_ANNOTATION;
 use super::conflict::Settlement;
+use crate::failure::Failure;
 use crate::identity::ObjectRef;
+use crate::reason::Code;
+use crate::request::FIELD_CONFLICTS;
 
 /// What an object is to a release.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,4 +79,39 @@ pub struct Foreseen {
     pub outlook: PlannedChange,
     /// Fields of other managers.
     pub fields: Vec<SettledField>,
+}
+
+/// The remedy for an object of somebody else.
+pub const NOT_OWNED_HINT: &str = "remove or rename these objects, or import them: without an operator with --take-ownership; with one, use \
+    kubectl to give each the label app.kubernetes.io/managed-by=Helm and the annotations meta.helm.sh/release-name \
+    and meta.helm.sh/release-namespace. If Helm has taken one from this release, --take-ownership takes it back";
+
+/// The remedy for a change of an immutable field.
+pub const IMMUTABLE_HINT: &str = "annotate the object with werf.io/delete-policy: before-creation-if-immutable to have it deleted and \
+    recreated, or give it another name; to grow the volumes of a StatefulSet, use the annotation \
+    packages.deckhouse.io/resize-volumes instead";
+
+/// Why the step of this object is known to fail.
+#[must_use]
+pub fn refusal(seen: &Foreseen) -> Option<Failure> {
+    match &seen.outlook {
+        PlannedChange::Refused { reason, message } => {
+            let hint = match Code::parse(reason) {
+                Some(Code::ObjectNotOwned) => Some(NOT_OWNED_HINT),
+                Some(Code::ImmutableField) => Some(IMMUTABLE_HINT),
+                _ => None,
+            };
+            Some(Failure { hint: hint.map(str::to_owned), ..Failure::new(reason, message) })
+        }
+        PlannedChange::Conflict => {
+            let open = seen.fields.iter().filter(|it| it.settlement.is_none());
+            let fields =
+                Vec::from_iter(open.map(|it| format!("field {} belongs to manager {:?}", it.field, it.manager)));
+            Some(Code::FieldConflict.failure(format!("{}: {}", seen.target, fields.join(", "))).hint(format!(
+                "leave the fields to it with annotation {YIELD_ANNOTATION} on the object, or take them with annotation \
+                 {FIELD_CONFLICTS} on the Application"
+            )))
+        }
+        _ => None,
+    }
 }

@@ -13,6 +13,7 @@ use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::PlanScope;
+use barbless_domain::release::scope::ReleaseOwner;
 use barbless_engine::bundle::Folder;
 use barbless_engine::reconciler::{
     ApprovalSource, AutoGrant, DeletionApproval, DraftSubject, Grants, InstallRole, Instance, Purpose, Role,
@@ -193,15 +194,16 @@ pub(super) async fn of(
     check(Box::pin(predict(cluster, request, draft, setup, settings, confirmed_deletion())).await?)
 }
 
-/// Fails with what would stop the reconciler before its first write. An object that the API server refuses is only shown: it
-/// may be accepted once the objects before it exist.
+/// Fails with what would stop the reconciler, and with an object that is refused.
 pub(super) fn check(mut preview: Preview) -> Result<Preview, Report> {
     let problems = &mut preview.review.document.problems;
     problems.retain(|it| it.reason != APPROVAL_REQUIRED || preview.data_loss.is_none());
-    let stops = problems
-        .iter()
-        .find(|it| it.denied || Some(&it.reason) == preview.failure.as_ref() || it.reason == Code::FieldConflict);
-    match stops {
+    let mut problems = preview.review.document.problems.iter();
+    let failure = problems.find(|it| it.denied || Some(&it.reason) == preview.failure.as_ref());
+    // The operator may write what its user may not.
+    let has_other_rights = preview.scope.applied_by == ReleaseOwner::Operator && !preview.is_from_operator();
+    let refusal = preview.review.refusals().find(|it| !(has_other_rights && it.reason == Code::Forbidden));
+    match failure.or(refusal) {
         Some(problem) => Err(report_of(problem)),
         None => Ok(preview),
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use barbless_domain::application::CommandRequest;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::install::answer::passes_by_itself;
 use barbless_domain::reason::Code;
 use barbless_domain::release::history::KEPT_REVISIONS;
 use barbless_domain::release::scope::{PlanScope, overtaken};
@@ -51,7 +52,12 @@ impl Backend for OperatorRollback<'_> {
             plan => plan?,
         };
         show(args, &plan)?;
-        if args.dry_run {
+        // A hook that fails in a plan may succeed with its HTTP requests, and the operator retries what passes by itself.
+        let is_refused = match &plan.review {
+            Some(review) => review.to_review().refusals().next().is_some(),
+            None => plan.problem.as_ref().is_some_and(|it| !passes_by_itself(&it.reason)),
+        };
+        if args.dry_run || is_refused {
             super::check(&plan)?;
         }
         Ok(plan.review.take().map(|it| it.scope))

@@ -6,11 +6,10 @@ use barbless_cluster::{Foreseen, PlannedChange, Record, Role};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::{Operation, OperationResult, Subresource};
-use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Settlement;
+use barbless_domain::release::forecast;
 use barbless_domain::release::scope::InputDigests;
 use barbless_domain::release::{digest, upgrade_needed};
-use barbless_domain::request::FIELD_CONFLICTS;
 use serde_json::{Value, json};
 
 use super::PlanSubject;
@@ -141,7 +140,7 @@ impl Writer {
                 run.hook
             )
         }));
-        let mut problems = self.problems(dry_run, &objects);
+        let mut problems = self.problems(dry_run, foreseen);
         for change in planned.iter().flat_map(|it| &it.changes) {
             let text = self.secrets.mask_text(&change.to_string());
             match objects.iter_mut().find(|it| it.target.gvk.kind == change.kind && it.target.name == change.name) {
@@ -202,7 +201,7 @@ impl Writer {
     }
 
     /// Everything that would stop the host, in the order in which it would meet it.
-    fn problems(&self, dry_run: &DryRun, objects: &[ObjectPart]) -> Vec<ProblemPart> {
+    fn problems(&self, dry_run: &DryRun, foreseen: &[Foreseen]) -> Vec<ProblemPart> {
         let mut problems = Vec::new();
         for run in &dry_run.runs {
             problems.extend(run.failure.iter().map(|failure| self.problem(failure)));
@@ -222,35 +221,9 @@ impl Writer {
                 }
             }
         }
-        for object in objects {
-            match object.change {
-                Change::Refused => {
-                    let message = object.notes.join(": ");
-                    let reason = object.reason.clone().unwrap_or_default();
-                    problems.push(ProblemPart { reason, message, hint: None, denied: false });
-                }
-                Change::Conflict => {
-                    let fields: Vec<String> = object
-                        .fields
-                        .iter()
-                        .filter(|field| field.settlement == "open")
-                        .map(|it| format!("field {} belongs to manager {:?}", it.field, it.manager))
-                        .collect();
-                    problems.push(ProblemPart {
-                        reason: Code::FieldConflict.as_str().to_owned(),
-                        message: format!("{}: {}", object.target, fields.join(", ")),
-                        hint: Some(format!(
-                            "leave the fields to it with annotation {} on the object, or take them with annotation {} \
-                             on the Application",
-                            barbless_domain::release::YIELD_ANNOTATION,
-                            FIELD_CONFLICTS
-                        )),
-                        denied: false,
-                    });
-                }
-                _ => {}
-            }
-        }
+        let written = foreseen.iter().filter(|it| dry_run.applies || dry_run.corrected.contains(&it.target));
+        problems
+            .extend(written.filter_map(forecast::refusal).map(|it| ProblemPart { denied: false, ..self.problem(&it) }));
         problems
     }
 
