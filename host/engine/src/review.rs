@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::GuardedWrite;
+use barbless_domain::release::scope::ObjectChanges;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -54,6 +55,9 @@ pub struct Review {
     /// The writes that a confirmation of this plan covers.
     #[serde(skip)]
     pub writes: BTreeSet<GuardedWrite>,
+    /// The changes that it covers. The plans of an uninstall and of an action have none.
+    #[serde(skip)]
+    pub changes: Option<ObjectChanges>,
 }
 
 impl Review {
@@ -70,6 +74,7 @@ impl Review {
             deleted_data: Vec::new(),
             bookkeeping: Vec::new(),
             source: None,
+            changes: None,
         };
         for write in writes {
             match write {

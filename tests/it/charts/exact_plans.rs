@@ -3,6 +3,7 @@
 use serde_json::Value;
 use serde_json::json;
 
+use super::standalone::chart;
 use super::standalone::run;
 use super::upgrade::{MIGRATION, in_both_modes};
 use super::upgrade::{Mode, ReleaseFixture};
@@ -75,7 +76,53 @@ async fn a_refused_object_stops_the_change_before_its_first_write(mode: Mode) {
     assert!(fixture.upgrade("--set size=1Gi", 1).await.contains("ImmutableField"));
     if mode == Mode::Operator {
         assert_eq!(env.ready("web").await["spec"]["settings"], json!({"word": "first"}));
+        env.change("web", json!({"settings": {"size": "1Gi"}})).await;
+        env.wait_for_application("web", "refused", |it| it["status"]["change"]["reason"] == "ImmutableField").await;
     }
     assert!(env.config_map("migration").await.is_null());
     assert_eq!(fixture.values().await, json!({"word": "first"}));
+}
+
+async fn scale_database(fixture: &ReleaseFixture) {
+    let patch = json!({"spec": {"replicas": 3}});
+    fixture.env.send("PATCH", "apis/apps/v1", "statefulsets/db?fieldManager=on-call", &patch).await.unwrap();
+}
+
+async fn replicas(fixture: &ReleaseFixture) -> Value {
+    fixture.env.object("apps/v1", "StatefulSet", "db").await["spec"]["replicas"].take()
+}
+
+in_both_modes!(a_saved_plan_changes_only_the_fields_that_it_shows);
+
+async fn a_saved_plan_changes_only_the_fields_that_it_shows(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[DATABASE]).await;
+    fixture.upgrade("", 0).await;
+    fixture.plan("--set image=new --force-conflicts --out plan.json", 3).await;
+    scale_database(&fixture).await;
+
+    let refusal = fixture.upgrade("--set image=new --force-conflicts --plan plan.json", 1).await;
+    assert!(refusal.contains("PlanOutdated") && refusal.contains("fields of StatefulSet"), "{refusal}");
+    assert_eq!(replicas(&fixture).await, 3);
+
+    fixture.plan("--set image=new --force-conflicts --out plan.json", 3).await;
+    fixture.upgrade("--set image=new --force-conflicts --plan plan.json", 0).await;
+    assert_eq!(replicas(&fixture).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_operator_changes_only_the_shown_fields_after_a_wait() {
+    let fixture = ReleaseFixture::start(Mode::Operator, &[DATABASE]).await;
+    let env = &fixture.env;
+    chart(&env.path("packages"), "base", &[]);
+    fixture.upgrade("", 0).await;
+
+    let meanwhile = async {
+        env.wait_for_application("web", "changed", |it| it["spec"]["dependsOn"].is_array()).await;
+        scale_database(&fixture).await;
+        env.install("base", "base", json!({})).await;
+    };
+    let (refusal, ()) =
+        tokio::join!(fixture.upgrade("--set image=new --force-conflicts --depends-on base", 1), meanwhile);
+    assert!(refusal.contains("PlanOutdated"), "{refusal}");
+    assert_eq!(replicas(&fixture).await, 3);
 }

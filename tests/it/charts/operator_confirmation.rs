@@ -130,6 +130,7 @@ async fn an_uninstall_leaves_an_object_that_became_part_of_the_release_after_its
         inputs: InputDigests::default(),
         permissions: [].into(),
         writes: [].into(),
+        changes: None,
     };
     let annotation = Confirmation::annotation(&input, &scope, jiff::Timestamp::now());
     env.cluster.annotate_application(&env.id("web"), CONFIRMED_PLAN, annotation.as_deref()).await.unwrap();

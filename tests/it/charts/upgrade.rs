@@ -67,6 +67,11 @@ impl ReleaseFixture {
         run(&self.env, &format!("upgrade web packages/web --install --yes {flags} {}", self.flags), code).await
     }
 
+    pub(super) async fn plan(&self, flags: &str, code: i32) -> String {
+        let connection = self.flags.replace("--repository local", "").replace("--repository=local", "");
+        run(&self.env, &format!("plan web packages/web {flags} {connection}"), code).await
+    }
+
     /// The values that the templates have got.
     pub(super) async fn values(&self) -> Value {
         serde_json::from_str(self.env.config_map("web-config").await["data"]["values"].as_str().unwrap()).unwrap()

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::ApplicationInput;
 use crate::release::digest;
+use crate::release::scope::with_changes;
 use crate::release::scope::{InputDigests, PlanScope, options_digest};
 
 #[cfg(test)]
@@ -59,6 +60,7 @@ impl ConfirmedRequest {
 #[derive(Serialize, Deserialize)]
 struct Annotation {
     request: ConfirmedRequest,
+    #[serde(flatten, with = "with_changes")]
     scope: PlanScope,
     /// Makes a repeated confirmation a new one.
     time: String,

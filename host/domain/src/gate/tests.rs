@@ -113,6 +113,7 @@ fn a_confirmed_plan_admits_only_the_deletions_that_it_has_shown() {
         inputs: scope::InputDigests::default(),
         permissions: BTreeSet::new(),
         writes: BTreeSet::new(),
+        changes: None,
     };
     assert_eq!(verdict(&removal, &Authority { confirmed: Some(&shown), ..authority(&grant) }), "PlanOutdated");
     shown.writes.extend(scope::deletions(&removal));

@@ -1,7 +1,7 @@
 //! Internal. What the confirmation of a plan covers, and whether a later plan stays within it.
 //!
-//! A confirmation covers the inputs, the revision that the plan starts from, and each write that cannot be undone by applying the
-//! earlier input again.
+//! A confirmation covers the inputs, the revision that the plan starts from, each write that cannot be undone by applying the
+//! earlier input again, and the [`ObjectChanges`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -20,8 +20,12 @@ use crate::identity::ObjectRef;
 use crate::reason::Code;
 use crate::request::CONFIRMED_PLAN;
 
+mod changes;
 #[cfg(test)]
 mod tests;
+pub mod with_changes;
+
+pub use changes::ObjectChanges;
 
 /// Differences that a failure lists.
 const LISTED_MAX: usize = 20;
@@ -137,6 +141,9 @@ pub struct PlanScope {
     pub permissions: BTreeSet<String>,
     /// The writes that cannot be undone.
     pub writes: BTreeSet<GuardedWrite>,
+    /// `None` if they are not known. See [`with_changes`] for their stored form.
+    #[serde(skip)]
+    pub changes: Option<ObjectChanges>,
 }
 
 impl PlanScope {
@@ -145,7 +152,7 @@ impl PlanScope {
     /// # Errors
     /// `PlanOutdated`, with each difference.
     pub fn covers(&self, current: &Self) -> Result<(), Failure> {
-        let Self { release, applied_by, base, inputs, permissions, writes } = current;
+        let Self { release, applied_by, base, inputs, permissions, writes, changes } = current;
         let mut differences = Vec::new();
         if *release != self.release {
             return Err(outdated(&[format!("it is the plan of {}", self.release)]));
@@ -159,6 +166,9 @@ impl PlanScope {
         differences.extend(self.inputs.differences(inputs).into_iter().map(str::to_owned));
         differences.extend(permissions.difference(&self.permissions).map(|it| format!("it would also allow: {it}")));
         differences.extend(self.not_shown(writes));
+        differences.extend(changes.iter().flat_map(|it| self.changes_not_shown(it)));
+        let mut listed = BTreeSet::new();
+        differences.retain(|it| listed.insert(it.clone()));
         if differences.is_empty() { Ok(()) } else { Err(outdated(&differences)) }
     }
 
@@ -170,6 +180,28 @@ impl PlanScope {
     pub fn allows(&self, writes: &BTreeSet<GuardedWrite>) -> Result<(), Failure> {
         let differences = Vec::from_iter(self.not_shown(writes));
         if differences.is_empty() || self.base.is_none() { Ok(()) } else { Err(self.exceeded(&differences)) }
+    }
+
+    /// Whether its [`ObjectChanges`] hold for an apply that follows this revision. They do not after an attempt that has changed
+    /// objects, or after a hook that had no preview.
+    #[must_use]
+    pub fn predicts_changes(&self, last_revision: Option<u32>) -> bool {
+        self.changes.is_some()
+            && self.base.as_ref().is_some_and(|it| Some(it.number) == last_revision)
+            && !self.writes.iter().any(|it| matches!(it, GuardedWrite::RunWithoutPreview { .. }))
+    }
+
+    /// Checks the changes that are about to be made.
+    ///
+    /// # Errors
+    /// `PlanOutdated`, with each that was not shown.
+    pub fn allows_changes(&self, changes: &ObjectChanges) -> Result<(), Failure> {
+        let differences = self.changes_not_shown(changes);
+        if differences.is_empty() { Ok(()) } else { Err(self.exceeded(&differences)) }
+    }
+
+    fn changes_not_shown(&self, changes: &ObjectChanges) -> Vec<String> {
+        self.changes.as_ref().map(|shown| changes.beyond(shown)).unwrap_or_default()
     }
 
     /// Whether the plan has shown what a hook does on this trigger. Only the plan of a render has inputs, and runs the hooks around

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use barbless_domain::grant::Permission;
 use barbless_domain::release::scope::PlanScope;
+use barbless_domain::release::scope::with_changes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -17,8 +18,16 @@ pub struct ScopedReview {
     #[serde(flatten)]
     #[schemars(with = "Review")]
     review: SerializedReview,
-    #[schemars(with = "Value")]
+    #[serde(flatten, with = "with_changes")]
+    #[schemars(with = "ScopeSchema")]
     pub scope: PlanScope,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct ScopeSchema {
+    scope: Value,
+    object_changes: Value,
 }
 
 impl ScopedReview {

@@ -18,7 +18,6 @@ use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::policy::Exemptions;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::scope::PlanScope;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{Plan, PlanInput, ReleaseAction};
@@ -186,21 +185,6 @@ pub(crate) fn confirmed_plan<'a>(
     action: ReleaseAction,
 ) -> Option<&'a Arc<PlanScope>> {
     env.instance.confirmed.as_ref().or_else(|| intent.confirmed_plan(action))
-}
-
-/// Fails if a plan would recreate an object, and the confirmed one has not shown that.
-pub(crate) async fn check_recreations(
-    env: &Environment,
-    intent: &Intent,
-    plan: &Plan,
-    rules: &[Rule],
-    take_over: bool,
-) -> Result<(), Failure> {
-    let confirmed = confirmed_plan(env, intent, plan.action);
-    let Some(confirmed) = confirmed.filter(|it| !it.possible_recreations(plan).is_empty()) else { return Ok(()) };
-    let dry_runs = env.cluster.for_dry_runs();
-    let foreseen = Box::pin(dry_runs.foresee_release(plan, rules, take_over)).await.map_err(cluster_failure)?;
-    confirmed.allows_recreations(plan, &foreseen)
 }
 
 /// What happens if an operation of this kind destroys data.

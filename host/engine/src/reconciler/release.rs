@@ -30,6 +30,7 @@ mod executor;
 mod generated;
 mod manifests;
 pub(crate) mod planning;
+mod preflight;
 mod progress;
 pub(crate) mod remaining;
 pub(crate) mod removal;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use barbless_domain::approval::PendingDeletion;
 use barbless_domain::grant::Permission;
+use barbless_domain::release::scope::with_changes;
 use barbless_domain::release::scope::{GuardedWrite, PlanScope};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
@@ -49,6 +50,7 @@ pub struct DraftPlan {
     #[serde(serialize_with = "serialize_review", deserialize_with = "deserialize_review")]
     pub review: Review,
     /// What its confirmation covers.
+    #[serde(flatten, with = "with_changes")]
     pub scope: PlanScope,
     /// The reason of the failure that ended the dry run.
     pub failure: Option<String>,
@@ -80,6 +82,7 @@ impl DraftPlan {
             object.notes = vec!["its data is not compared, because you may not read Secrets".to_owned()];
             if matches!(object.change, Change::Change | Change::Unchanged) {
                 object.change = Change::Unknown;
+                self.scope.changes.iter_mut().for_each(|it| it.conceal(&object.target));
             }
         }
         // They include the values that a release was adopted with.

@@ -11,7 +11,7 @@ use crate::output;
 
 /// Fails if `--plan` names another plan than this one.
 pub(super) fn check_saved(request: &Request<'_>, release: &release::Release, preview: &Preview) -> Result<(), Report> {
-    request.saved_plan.as_ref().map_or(Ok(()), |saved| saved.check(release, &preview.scope))
+    request.saved_plan.as_ref().map_or(Ok(()), |saved| saved.check(release, preview))
 }
 
 /// The Application as the operator reads it: with the version that an automatic update or rollback has selected.
@@ -33,10 +33,15 @@ pub(super) fn check_version(application: &Value, planned: &str) -> Result<(), Re
 
 /// The annotation that binds the operator to a plan. `application` is the object as it is about to be stored.
 pub(super) fn for_operator(application: &Value, shown: &PlanScope) -> Result<Option<String>, Report> {
-    let annotation = Confirmation::annotation(&operator_input(application)?, shown, jiff::Timestamp::now());
-    if annotation.is_none() {
-        output::tell("warning: the plan is too large for an annotation, so the operator is not bound to it");
+    let input = operator_input(application)?;
+    let annotate = |scope| Confirmation::annotation(&input, scope, jiff::Timestamp::now());
+    if let Some(annotation) = annotate(shown) {
+        return Ok(Some(annotation));
     }
+    let reduced = PlanScope { changes: None, ..shown.clone() };
+    let annotation = annotate(&reduced);
+    let extent = if annotation.is_some() { "bound only to its deletions and Secret keys" } else { "not bound to it" };
+    output::tell(&format!("warning: the plan is too large for an annotation, so the operator is {extent}"));
     Ok(annotation)
 }
 
@@ -61,6 +66,7 @@ mod tests {
             inputs: InputDigests::default(),
             permissions: [].into(),
             writes: [].into(),
+            changes: None,
         };
         let annotation = for_operator(&application, &shown).unwrap().unwrap();
         assert_eq!(Confirmation::read(&annotation).unwrap().scope_for(&updated).map(|it| &**it), Some(&shown));

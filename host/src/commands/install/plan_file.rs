@@ -2,30 +2,44 @@
 
 use std::path::Path;
 
+use barbless_domain::grant::difference::describe;
 use barbless_domain::reason::Code;
+use barbless_domain::release::scope::with_changes;
 use barbless_domain::release::scope::{PlanScope, outdated};
 use barbless_engine::report::{Exit, Report};
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::preview::Preview;
 use super::release::Release;
 
 const KIND: &str = "Plan";
-const FORMAT_VERSION: u64 = 1;
+/// Format 1 has no `objectChanges`.
+const FORMAT_VERSION: u64 = 2;
 
 /// The parts of the file that are compared.
 pub(super) struct SavedPlan {
     scope: PlanScope,
     application: Value,
+    is_first_format: bool,
     /// If not, applying it is no request for an upgrade.
     pub(super) makes_revision: bool,
 }
 
 impl SavedPlan {
     /// Fails unless it covers the plan that would be applied now.
-    pub(super) fn check(&self, release: &Release, current: &PlanScope) -> Result<(), Report> {
-        self.scope.covers(current)?;
+    pub(super) fn check(&self, release: &Release, preview: &Preview) -> Result<(), Report> {
+        let mut current = preview.scope.clone();
+        if self.is_first_format {
+            // It has wildcards for the objects that the same package and values now name.
+            for permission in preview.permissions.iter().filter(|it| it.names.is_some()) {
+                current.permissions.remove(&describe(&release.id, permission));
+            }
+            // Less was redacted in it. The digest of the whole values decides.
+            if self.scope.inputs.secrets.is_some() && self.scope.inputs.secrets == current.inputs.secrets {
+                current.inputs.values.clone_from(&self.scope.inputs.values);
+            }
+        }
+        self.scope.covers(&current)?;
         // A change of the spec has no revision while it waits or fails to render, or if it changes no object.
         if self.application != spec_version(release) {
             return Err(outdated(&["the Application has changed".to_owned()]).into());
@@ -58,6 +72,7 @@ pub(super) fn write(path: &Path, release: &Release, preview: &Preview) -> Result
         "formatVersion": FORMAT_VERSION,
         "application": spec_version(release),
         "scope": preview.scope,
+        "objectChanges": preview.scope.changes,
         "plan": preview.review,
     });
     std::fs::write(path, format!("{file:#}\n")).map_err(|error| not_writable(path, &error))
@@ -79,10 +94,19 @@ pub(super) fn read(path: &Path) -> Result<SavedPlan, Report> {
     if file["kind"] != KIND {
         return Err(refuse("this is not a saved plan".to_owned()));
     }
-    if file["formatVersion"] != FORMAT_VERSION {
+    let is_first_format = file["formatVersion"] == 1;
+    if !is_first_format && file["formatVersion"] != FORMAT_VERSION {
         return Err(refuse(format!("the plan has the format version {}, not {FORMAT_VERSION}", file["formatVersion"])));
     }
-    let scope = PlanScope::deserialize(&file["scope"])
-        .map_err(|error| refuse(format!("the plan is damaged: scope: {error}")))?;
-    Ok(SavedPlan { scope, application: file["application"].clone(), makes_revision: file["plan"]["action"] != "none" })
+    let scope =
+        with_changes::deserialize(&file).map_err(|error| refuse(format!("the plan is damaged: scope: {error}")))?;
+    if !is_first_format && file.get("objectChanges").is_none() {
+        return Err(refuse("the plan is damaged: objectChanges is missing".to_owned()));
+    }
+    Ok(SavedPlan {
+        scope,
+        is_first_format,
+        application: file["application"].clone(),
+        makes_revision: file["plan"]["action"] != "none",
+    })
 }

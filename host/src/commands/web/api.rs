@@ -11,6 +11,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::PlanScope;
+use barbless_domain::release::scope::with_changes;
 use barbless_engine::documents::{ApplicationRow, List};
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::actions;
@@ -49,6 +50,7 @@ enum Action {
     /// `id` is that of the request that the user has reviewed, and `scope` that of its plan.
     Approve {
         id: String,
+        #[serde(flatten, deserialize_with = "with_changes::optional")]
         scope: Option<PlanScope>,
     },
     Rollback(rollback::ReviewedRollback),

@@ -74,8 +74,8 @@ export async function request(path: string, options: { payload?: object; signal?
 export type Action =
   | { action: "retry" }
   | { action: "skip"; hooks: string[]; deleteHooks: boolean; undo: boolean }
-  | { action: "approve"; id: string; scope?: unknown }
-  | { action: "rollback"; revision: number; from: number; scope?: unknown }
+  | { action: "approve"; id: string; scope?: unknown; objectChanges?: unknown }
+  | { action: "rollback"; revision: number; from: number; scope?: unknown; objectChanges?: unknown }
   | { action: "replay" | "testCase"; run: number };
 
 export const perform = (subject: Subject, action: Action) =>

@@ -21,12 +21,13 @@ interface DecisionProps {
   id: string;
   /** What the confirmation of the plan covers. */
   scope?: unknown;
+  objectChanges?: unknown;
   consequence: string;
   danger?: boolean;
   children: ComponentChildren;
 }
 
-function Decision({ subject, id, scope, consequence, danger, children }: DecisionProps) {
+function Decision({ subject, id, scope, objectChanges, consequence, danger, children }: DecisionProps) {
   const [open, setOpen] = useState(false);
   const name = spelled(subject);
   const words = ["approve", name, "--id", id];
@@ -43,7 +44,7 @@ function Decision({ subject, id, scope, consequence, danger, children }: Decisio
         <Confirm
           title={`Approve the request of ${name}`}
           subject={subject}
-          action={{ action: "approve", id, scope }}
+          action={{ action: "approve", id, scope, objectChanges }}
           words={words}
           button={danger ? "Approve and delete" : "Approve"}
           danger={danger}
@@ -147,6 +148,7 @@ function Permissions({ subject, status, review }: { subject: Subject; status: St
         subject={subject}
         id={review.id}
         scope={review.plan.review?.scope}
+objectChanges={review.plan.review?.objectChanges}
         consequence={`${spec.packageName} ${review.version} will be installed with ${count(changes.added.length, "new permission")}${withAttachments}. The approval also covers later versions that request no more.`}
       >
         <Facts

@@ -19,6 +19,7 @@ fn shown(revisions: u32) -> PlanScope {
         },
         permissions: BTreeSet::new(),
         writes: (1..=revisions).map(|revision| GuardedWrite::PruneRevision { revision }).collect(),
+        changes: None,
     }
 }
 

@@ -128,6 +128,7 @@ fn a_confirmation_starts_one_reconciliation_which_removes_it() {
         inputs: InputDigests::default(),
         permissions: [].into(),
         writes: [].into(),
+        changes: None,
     };
     let text = Confirmation::annotation(world.app.input().unwrap(), &scope, jiff::Timestamp::UNIX_EPOCH).unwrap();
     world.send(input(desired("1.0.0"), |it| it.requests.confirmation = Confirmation::read(&text)));

@@ -26,6 +26,7 @@ fn shown() -> PlanScope {
         inputs: InputDigests { secrets: Some("keyed".to_owned()), ..InputDigests::default() },
         permissions: ["watch Secrets".to_owned()].into(),
         writes: [GuardedWrite::PruneRevision { revision: 1 }].into(),
+        changes: None,
     }
 }
 
@@ -126,6 +127,7 @@ fn only_shown_revisions_and_the_own_failed_attempts_are_pruned() {
         inputs: InputDigests::default(),
         permissions: BTreeSet::new(),
         writes: [GuardedWrite::PruneRevision { revision: 1 }].into(),
+        changes: None,
     };
     let allows = |number, status| scope.allows_pruning(&RevisionObjects { number, status, objects: Vec::new() });
     assert!(allows(1, ReleaseStatus::Superseded) && allows(4, ReleaseStatus::Failed));

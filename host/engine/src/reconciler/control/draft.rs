@@ -65,6 +65,7 @@ impl DraftSubject<'_> {
             },
             permissions: review.permissions.iter().chain(&review.attachments).cloned().collect(),
             writes: review.writes.clone(),
+            changes: review.changes.clone(),
         };
         DraftPlan {
             review,

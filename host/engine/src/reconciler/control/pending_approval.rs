@@ -72,6 +72,7 @@ impl Trial {
             inputs: InputDigests { options, ..inputs },
             permissions: review.permissions.iter().chain(&review.attachments).cloned().collect(),
             writes: review.writes.clone(),
+            changes: review.changes.clone(),
         };
         let failure = run.failure.as_ref().map(|it| format!("{}: {}", it.reason, it.message));
         ApprovalPlan {

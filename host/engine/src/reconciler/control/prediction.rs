@@ -9,6 +9,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::rejection;
+use barbless_domain::release::scope::ObjectChanges;
 use barbless_domain::release::scope::{GuardedWrite, InputDigests, live_secret_changes, possible_secret_changes};
 use tokio::sync::broadcast;
 
@@ -159,6 +160,8 @@ impl Prediction {
         }
         let mut review = Review::new(document, &writes);
         review.bookkeeping = bookkeeping(&run, &foreseen);
+        review.changes =
+            Some(ObjectChanges::of(foreseen.iter().filter(|it| run.applies || run.corrected.contains(&it.target))));
         let live = foreseen.iter().filter_map(|it| Some((&it.target, it.before.as_ref()?)));
         let last = run.planned.iter().flat_map(|it| &it.last);
         let objects = last.clone().flat_map(|it| &it.objects).map(|it| (&it.target, &it.object));

@@ -18,6 +18,7 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use super::planning::Planned;
+use super::preflight::Preflight;
 use super::progress::{MANAGER, reporting_options};
 use super::{Release, attempt, executor, lasting, repair, revision_hooks};
 use crate::reconciler::package::{transition, unrecorded};
@@ -32,6 +33,7 @@ pub(super) struct RevisionContent<'a> {
     pub(super) package_version: &'a str,
     pub(super) settings: &'a Value,
     pub(super) notes: &'a str,
+    pub(super) last_revision: Option<u32>,
     pub(super) rollback_of: Option<u32>,
     pub(super) set_aside: Option<&'a str>,
     pub(super) seed: Option<&'a str>,
@@ -66,8 +68,9 @@ async fn pass_gate(
 pub(crate) async fn admit(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<Answer, Answer> {
     let (planned, ..) = Box::pin(pass_gate(release, intent, token)).await?;
     let rules = planned.conflict_rules(intent)?;
-    Box::pin(gate::check_recreations(&release.env, intent, &planned.plan, &rules, intent.input.requests.take_over))
-        .await?;
+    let preflight =
+        Preflight { release, intent, plan: &planned.plan, rules: &rules, take_over: intent.input.requests.take_over };
+    Box::pin(preflight.check_recreations()).await?;
     Ok(Box::pin(revision_hooks::keep_rendered(release, intent, &planned)).await?)
 }
 
@@ -93,6 +96,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         settings: &settings,
         notes: &planned.notes,
         work: intent.apply_work(&planned.package_digest),
+        last_revision: planned.released.as_ref().map(|it| it.revision),
         rollback_of: None,
         set_aside: identity.hold.as_ref().map(|_| planned.plan.digest.as_str()),
         seed: planned.identity.seed.as_deref(),
@@ -135,7 +139,8 @@ pub(super) async fn deploy(
 ) -> Result<(), Answer> {
     let plan = admitted.plan();
     release.packages.data().next_revision = None;
-    Box::pin(gate::check_recreations(&release.env, intent, plan, &content.rules, content.take_over)).await?;
+    let preflight = Preflight { release, intent, plan, rules: &content.rules, take_over: content.take_over };
+    token.run_until_cancelled(Box::pin(preflight.check(content.last_revision))).await.ok_or(Answer::Cancelled)??;
     // Without `..`, so that a new field of `spec.release` does not compile until it is applied or ignored here.
     let ReleaseSpec { timeout, kept_revisions, name: _, skips_waiting: _, crds: _, skips_schema_validation: _ } =
         intent.input.release();

@@ -337,6 +337,7 @@ async fn apply_rollback(
         package_version: &target.package.1,
         settings: &target.settings,
         notes: &target.notes,
+        last_revision: Some(last.revision),
         rollback_of: Some(revision),
         work: Intent::rollback_work(revision),
         set_aside: holds.then(|| last.set_aside.as_deref().unwrap_or(&last.digest)),

@@ -40,7 +40,10 @@ pub(super) async fn write(
         require_planned_requests(&draft, &stored)?;
         if let Some(plan) = confirmed {
             confirmation::check_version(&stored, &plan.review.document.version)?;
-            if let Some(annotation) = confirmation::for_operator(&stored, &plan.scope)? {
+            let mut scope = plan.scope.clone();
+            // A local plan lacks the edits of required extensions.
+            scope.changes.take_if(|_| !plan.is_from_operator());
+            if let Some(annotation) = confirmation::for_operator(&stored, &scope)? {
                 draft.annotate(CONFIRMED_PLAN, annotation);
             }
         }

@@ -8,6 +8,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::install::answer::passes_by_itself;
 use barbless_domain::reason::Code;
 use barbless_domain::release::history::KEPT_REVISIONS;
+use barbless_domain::release::scope::with_changes;
 use barbless_domain::release::scope::{PlanScope, overtaken};
 use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, ROLLBACK_TO, UNDO_UPGRADE};
 use barbless_engine::documents::{RollbackPlan, RollbackResult};
@@ -131,6 +132,7 @@ pub(crate) struct ReviewedRollback {
     /// The last revision of the plan.
     from: u32,
     /// Absent if the operator is of 0.1.2 or earlier.
+    #[serde(flatten, deserialize_with = "with_changes::optional")]
     scope: Option<PlanScope>,
 }
 

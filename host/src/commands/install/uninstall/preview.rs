@@ -56,6 +56,7 @@ impl UninstallPlan {
             inputs: InputDigests::default(),
             permissions: BTreeSet::new(),
             writes: BTreeSet::new(),
+            changes: None,
         };
         Self { review: None, scope, is_complete: false }
     }

@@ -50,12 +50,12 @@ export function RollbackDialog({ subject, revision, onClose }: Props) {
   const path = apiPath(subject, `history?revision=${revision}&planRollback=true`);
   const resource = useResource<List<RollbackPlan>>(path, { once: true });
   const plan = resource.data?.items[0];
-  const scope = plan?.review?.scope;
+  const { scope, objectChanges } = plan?.review ?? {};
   return (
     <Confirm
       title={`Roll ${name} back to revision ${revision}`}
       subject={subject}
-      action={plan && isPossible(plan) ? { action: "rollback", revision, from: plan.from, scope } : undefined}
+      action={plan && isPossible(plan) ? { action: "rollback", revision, from: plan.from, scope, objectChanges } : undefined}
       words={["rollback", name, `${revision}`]}
       button="Roll back"
       danger

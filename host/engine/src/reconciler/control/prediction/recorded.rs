@@ -52,6 +52,7 @@ impl RecordedPlan<'_> {
             inputs: InputDigests::default(),
             permissions: BTreeSet::new(),
             writes: review.writes.clone(),
+            changes: review.changes.clone(),
         }
     }
 }

@@ -9,6 +9,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::{Permission, needs};
 use barbless_domain::pipeline::App;
 use barbless_domain::release::Plan;
+use barbless_domain::release::scope::ObjectChanges;
 use barbless_domain::release::scope::ReleaseOwner;
 
 use super::PlanSubject;
@@ -145,6 +146,7 @@ fn describe(
     }
     let mut review = Review::new(document, &writes);
     review.bookkeeping = resizes::state_secrets(&preview.plan, &preview.foreseen);
+    review.changes = Some(ObjectChanges::of(&preview.foreseen));
     let applied_by = match intent.mode {
         ReconcileMode::Continuous => ReleaseOwner::Operator,
         ReconcileMode::Once => ReleaseOwner::CommandLine,
