@@ -334,7 +334,7 @@ pub struct Render {
     #[doc(hidden)]
     #[command(flatten)]
     pub namespace_flag: NamespaceFlag,
-    /// Namespace of the release. Default: $HELM_NAMESPACE, or `default`.
+    /// Namespace of the release. Default: $HELM_NAMESPACE, then for `template` that of the context, then `default`.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default", hide_default_value = true)]
     pub namespace: String,
     /// Name of the release, which can also precede the chart. Default: the name of the package, or `release-name`.
@@ -456,6 +456,9 @@ pub struct Plan {
     /// Keep the values of the release, and merge the value flags into them. This is the default without value flags.
     #[arg(long)]
     pub reuse_values: bool,
+    /// Drop the values of the release, even without value flags.
+    #[arg(long)]
+    pub(crate) reset_values: bool,
     /// Plan the adoption of the release of this name that Helm or Flux installed, or that was installed without an operator.
     #[arg(long)]
     pub take_ownership: bool,

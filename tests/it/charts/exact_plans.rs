@@ -126,3 +126,16 @@ async fn the_operator_changes_only_the_shown_fields_after_a_wait() {
     assert!(refusal.contains("PlanOutdated"), "{refusal}");
     assert_eq!(replicas(&fixture).await, 3);
 }
+
+in_both_modes!(a_plan_succeeds_if_only_the_revision_would_advance);
+
+async fn a_plan_succeeds_if_only_the_revision_would_advance(mode: Mode) {
+    let template = "{{ if .Release.IsInstall }}{apiVersion: v1, kind: ConfigMap, metadata: {name: bootstrap}}{{ end }}";
+    let fixture = ReleaseFixture::start(mode, &[("templates/bootstrap.yaml", template)]).await;
+    fixture.upgrade("--set word=first", 0).await;
+    assert!(fixture.plan("", 3).await.contains("delete ConfigMap/bootstrap"));
+
+    fixture.upgrade("", 0).await;
+    assert!(fixture.plan("", 0).await.contains("only the revision would advance"));
+    assert!(fixture.plan("--reset-values", 3).await.contains("-word: first"));
+}

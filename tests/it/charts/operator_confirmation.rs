@@ -101,15 +101,15 @@ async fn a_saved_plan_does_not_undo_a_change_that_has_no_revision() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_setting_without_effect_is_no_upgrade_in_the_plan_either() {
+async fn the_plan_of_a_setting_without_effect_shows_the_next_revision() {
     let (env, _running) = with_operator(&[PER_REVISION]).await;
     let upgrade = format!("upgrade web packages/web --install --yes {}", operator_flags(&env));
     run(&env, &upgrade, 0).await;
-    for value in ["first", "second"] {
-        let shown = run(&env, &format!("plan web packages/web --set unused={value} --out plan.json"), 0).await;
-        run(&env, &format!("{upgrade} --set unused={value} --plan plan.json"), 0).await;
-        assert!(shown.contains("revision 1 is unchanged"), "{shown}");
-        assert_eq!(env.config_map("web-config").await["data"]["revision"], "1");
+    for revision in ["2", "3"] {
+        let shown = run(&env, &format!("plan web packages/web --set unused={revision} --out plan.json"), 3).await;
+        run(&env, &format!("{upgrade} --set unused={revision} --plan plan.json"), 0).await;
+        assert!(shown.contains(&format!("+  revision: {revision:?}")), "{shown}");
+        assert_eq!(env.config_map("web-config").await["data"]["revision"], revision);
     }
 }
 

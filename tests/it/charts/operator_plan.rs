@@ -224,7 +224,7 @@ async fn a_repository_is_read_before_it_exists_and_a_pinned_archive_is_what_the_
 
     publish("hotfix.tgz", &archive("1.0.0", "hotfix"));
     let shown = fixture.planned(&format!("plan {source} --name web"), 1).await;
-    assert!(shown.contains("nothing to apply") && shown.contains("TagMoved") && !shown.contains("hotfix"), "{shown}");
+    assert!(shown.contains("0 to change") && shown.contains("TagMoved") && !shown.contains("hotfix"), "{shown}");
     let refused = fixture.planned(&format!("upgrade web {source} --repository {name} --set a=b --yes"), 1).await;
     assert!(refused.contains("TagMoved"), "{refused}");
     assert_eq!(env.object("deckhouse.io/v1alpha1", "Application", "web").await["metadata"]["generation"], 1);

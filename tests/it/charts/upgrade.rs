@@ -43,6 +43,15 @@ pub(super) struct ReleaseFixture {
 
 impl ReleaseFixture {
     pub(super) async fn start(mode: Mode, files: &[(&str, &str)]) -> Self {
+        Self::with_operator_flags(mode, files, &[]).await
+    }
+
+    /// An operator makes the plans itself.
+    pub(super) async fn with_inspect_api(mode: Mode, files: &[(&str, &str)]) -> Self {
+        Self::with_operator_flags(mode, files, &["--secure-listen=127.0.0.1:0"]).await
+    }
+
+    async fn with_operator_flags(mode: Mode, files: &[(&str, &str)], more: &[&str]) -> Self {
         let env = match mode {
             Mode::Operator => OperatorEnv::new().await,
             Mode::Standalone => new_env().await.0,
@@ -56,7 +65,7 @@ impl ReleaseFixture {
         if mode == Mode::Operator {
             env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "attachments": "Allowed"}]));
             // A rollback on failure begins before the next attempt.
-            let operator = env.operator(&["--retry-first=8s", "--retry-max=8s"]).await;
+            let operator = env.operator(&[&["--retry-first=8s", "--retry-max=8s"], more].concat()).await;
             operator.leads().await;
             running.push(Box::new(operator));
         }
@@ -68,8 +77,13 @@ impl ReleaseFixture {
     }
 
     pub(super) async fn plan(&self, flags: &str, code: i32) -> String {
-        let connection = self.flags.replace("--repository local", "").replace("--repository=local", "");
-        run(&self.env, &format!("plan web packages/web {flags} {connection}"), code).await
+        let mut program = self.env.program();
+        program.env("BARBLESS_OPERATOR_NAMESPACE", self.env.api.namespace()).current_dir(self.env.path(""));
+        let output =
+            program.args(["plan", "web", "packages/web"]).args(flags.split_whitespace()).output().await.unwrap();
+        let said = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{flags}: {said}");
+        said
     }
 
     /// The values that the templates have got.
@@ -124,7 +138,8 @@ async fn an_unchanged_upgrade_runs_hooks_restarts_pods_and_waits(mode: Mode) {
     let first = rollme().await;
     assert_eq!(fixture.deployment().await["metadata"]["labels"]["heritage"], "Helm");
 
-    run(&fixture.env, "plan web packages/web --set a=1", 0).await;
+    let plan = fixture.plan("--set a=1", 3).await;
+    assert!(plan.contains("change Deployment") && plan.contains("pre-upgrade hook"), "{plan}");
     fixture.upgrade("--set a=1 --wait", 0).await;
     assert_eq!(fixture.deployed_revision().await, 2);
     assert_eq!(fixture.env.config_map("migration").await["data"]["revision"], "2");

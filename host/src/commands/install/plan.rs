@@ -2,10 +2,12 @@
 
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::reason::Code;
-use barbless_domain::request::UPGRADE;
+use barbless_domain::release::ReleaseStatus;
 use barbless_engine::reconciler::{self, DeletionApproval};
+use barbless_engine::report::Exit;
 use barbless_engine::report::Report;
-use barbless_engine::review::{PlanSource, Review};
+use barbless_engine::review::Document;
+use barbless_engine::review::Review;
 
 use super::application::Draft;
 use super::operator_plan::{OperatorPlan, PlanQuery, fall_back};
@@ -21,7 +23,7 @@ use crate::local_platform::LocalPlatform;
 use crate::source::Resolved;
 use crate::{local_package, output};
 
-const REPEATED_UPGRADE: &str = "`barbless upgrade` makes a revision even so; its --dry-run shows what that runs";
+const ONLY_REVISION: &str = "only the revision would advance";
 
 pub(in crate::commands) async fn review(
     plan: &Plan,
@@ -32,7 +34,11 @@ pub(in crate::commands) async fn review(
     release::check_name(&name).map_err(|report| report.hint("use another --name"))?;
     plan.out.as_deref().map(plan_file::clear).transpose()?;
     let args = Install::of_plan(plan, name, connection);
-    let values_policy = if plan.reuse_values { ValuesPolicy::Reuse } else { ValuesPolicy::ReuseUnlessGiven };
+    let values_policy = match (plan.reuse_values, plan.reset_values) {
+        (true, _) => ValuesPolicy::Reuse,
+        (false, true) => ValuesPolicy::Reset,
+        (false, false) => ValuesPolicy::ReuseUnlessGiven,
+    };
     let request = Request::of_chart(&args, chart, args.attachments.read()?, values_policy, RequestPurpose::Plan)?;
     let check = |_: &Release, reconciler| match reconciler {
         Reconciler::Operator if args.pod_security.is_some() => {
@@ -42,7 +48,8 @@ pub(in crate::commands) async fn review(
         _ => Ok(()),
     };
     let Target { session, release, reconciler, mut draft } = Box::pin(Target::resolve(&request, check)).await?;
-    let preview = Box::pin(of_changes(plan, &session, &request, &release, reconciler, &mut draft)).await?;
+    let mut preview = Box::pin(predict(plan, &session, &request, &release, reconciler, &mut draft)).await?;
+    note_repetition(&mut preview.review.document, &release, reconciler);
     if let Some(path) = plan.out.as_deref().filter(|_| preview.review.document.problems.is_empty()) {
         plan_file::write(path, &release, &preview)?;
         if preview.scope.inputs.secrets.is_none() {
@@ -54,34 +61,24 @@ pub(in crate::commands) async fn review(
     Ok(preview.review)
 }
 
-/// The plan of the upgrade, unless it would only repeat the deployed revision. `plan` says then that nothing has changed.
-async fn of_changes(
-    plan: &Plan,
-    session: &Session,
-    request: &Request<'_>,
-    release: &Release,
-    reconciler: Reconciler,
-    draft: &mut Draft,
-) -> Result<Preview, Report> {
-    let may_be_unchanged = release.exists() && release.held_rollback().is_none();
-    if may_be_unchanged && let Some(id) = &request.upgrade_id {
-        draft.annotate(UPGRADE, String::new());
-        let mut preview = Box::pin(predict(plan, session, request, release, reconciler, draft)).await?;
-        let document = &mut preview.review.document;
-        if document.action == "none" && !document.problems.iter().any(|it| it.reason == Code::RolledBack) {
-            document.notes.extend(document.problems.is_empty().then(|| REPEATED_UPGRADE.to_owned()));
-            return Ok(preview);
+/// A new revision alone is no difference, so such a plan loses the reason that would make it exit with 3.
+fn note_repetition(document: &mut Document, release: &Release, reconciler: Reconciler) {
+    let last = release.history.last().filter(|it| it.status == ReleaseStatus::Deployed && !it.written_by_helm);
+    // Without an operator, the record is the only place of the version and the values.
+    let is_repeated = match reconciler {
+        Reconciler::Operator => last.is_some() && release.application.is_some(),
+        Reconciler::ThisProcess => {
+            last.is_some_and(|it| it.package.1 == document.version) && document.settings.is_empty()
         }
-        // It has already said that the plan is a local one.
-        let source = preview.review.source.filter(|it| *it != PlanSource::Operator);
-        draft.annotate(UPGRADE, id.clone());
-        if source.is_some() {
-            let mut preview = Box::pin(local(plan, session, request, draft, reconciler)).await?;
-            preview.review.source = source;
-            return Ok(preview);
-        }
+    };
+    if !is_repeated || release.held_rollback().is_some() || document.reason.is_none() {
+        return;
     }
-    Box::pin(predict(plan, session, request, release, reconciler, draft)).await
+    let reason = document.reason.take();
+    match document.exit() {
+        Exit::Ok => document.notes.push(ONLY_REVISION.to_owned()),
+        _ => document.reason = reason,
+    }
 }
 
 async fn predict(
