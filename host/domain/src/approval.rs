@@ -149,6 +149,12 @@ impl DeletionRequest {
             }
             text += if index == 0 { "" } else { ", " };
             match self.narrowed.get(object) {
+                Some(keys) if object.gvk.is_core("Secret") => {
+                    text += &format!(
+                        "generate a new {} in {object}, although its volumes may need the old one",
+                        keys.join(" and ")
+                    );
+                }
                 Some(fields) => {
                     let (shown, rest) = fields.split_at(fields.len().min(FIELDS_SHOWN));
                     let more = if rest.is_empty() { String::new() } else { format!(" and {} more fields", rest.len()) };

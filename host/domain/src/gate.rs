@@ -69,7 +69,7 @@ pub struct PlanFindings {
 pub struct DataAtRisk {
     /// The objects that it deletes, with their UIDs.
     pub deleted: BTreeMap<ObjectRef, String>,
-    /// The shared CRDs that lose schema fields, with their UIDs and those fields.
+    /// The shared CRDs that lose schema fields and the Secrets that lose passwords, each with its identity and those fields or keys.
     pub narrowed: BTreeMap<ObjectRef, (String, Vec<String>)>,
     /// The value of [`crate::approval::APPROVE_DELETION`], read after the objects.
     pub annotation: String,

@@ -42,7 +42,7 @@ pub struct Review {
     /// The keys of Secrets that get another value or are removed, each as `Secret/NAME: KEY`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changed_secret_keys: Vec<String>,
-    /// The PVCs, Namespaces and CRDs that are deleted, and the CRDs that lose fields.
+    /// The PVCs, Namespaces and CRDs that are deleted, the CRDs that lose fields, and the passwords that are generated again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deleted_data: Vec<String>,
     /// Who made it. Only the plan of a draft for the operator has one.
@@ -82,6 +82,10 @@ impl Review {
                 GuardedWrite::ChangeSecretKey { object, key } => {
                     review.changed_secret_keys.push(format!("{}: {key}", short(object)));
                 }
+                // The gate guards a Secret for its passwords unless it is deleted.
+                GuardedWrite::DeleteData { object }
+                    if object.gvk.is_core("Secret")
+                        && !writes.contains(&GuardedWrite::Delete { object: object.clone() }) => {}
                 GuardedWrite::DeleteData { object } => review.deleted_data.push(object.to_string()),
                 GuardedWrite::Delete { object } => {
                     let is_restored = |it: &ObjectPart| {

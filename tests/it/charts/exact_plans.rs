@@ -139,3 +139,58 @@ async fn a_plan_succeeds_if_only_the_revision_would_advance(mode: Mode) {
     assert!(fixture.plan("", 0).await.contains("only the revision would advance"));
     assert!(fixture.plan("--reset-values", 3).await.contains("-word: first"));
 }
+
+const CLAIM: (&str, &str) = (
+    "templates/claim.yaml",
+    "{{ if .Values.claim }}{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}{{ end }}",
+);
+const PASSWORD: (&str, &str) = (
+    "templates/password.yaml",
+    "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: { \
+     login: '{{ .Values.given | default (randAlphaNum (.Values.length | default 16 | int)) }}', \
+     file: 'word={{ .Values.word }} token={{ randAlphaNum 20 }}'}}",
+);
+
+async fn password(fixture: &ReleaseFixture) -> String {
+    fixture.env.object("v1", "Secret", "db").await["data"]["login"].as_str().unwrap().to_owned()
+}
+
+async fn create_claim(fixture: &ReleaseFixture) -> Value {
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "2Gi"}}});
+    let claim = json!({"metadata": {"name": "data-db-0", "labels": {"a": "b"}}, "spec": spec});
+    fixture.env.send("POST", "api/v1", "persistentvolumeclaims", &claim).await.unwrap()
+}
+
+in_both_modes!(a_new_password_for_existing_data_needs_a_decision);
+
+async fn a_new_password_for_existing_data_needs_a_decision(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[CLAIM, PASSWORD]).await;
+    fixture.upgrade("--set length=12", 0).await;
+    fixture.upgrade("--set claim=1", 0).await;
+    fixture.upgrade("--set claim=1,word=other", 0).await;
+    assert!(fixture.upgrade("--set claim=1,length=32", 1).await.contains("Secret/db: login gets a generated value"));
+
+    fixture.upgrade("--set claim=1,given=correct-horse", 0).await;
+    let given = password(&fixture).await;
+    assert!(fixture.upgrade("--set claim=1", 1).await.contains("--allow-data-loss"));
+    if mode == Mode::Operator {
+        fixture.env.change("web", json!({"settings": {"given": null}})).await;
+        let waiting =
+            fixture.env.wait_for_application("web", "waiting", |it| it["status"]["pendingDeletion"].is_object()).await;
+        assert!(waiting["status"].to_string().contains("generate a new login in Secret"), "{waiting}");
+    }
+    assert_eq!(password(&fixture).await, given);
+
+    fixture.upgrade("--set claim=1 --allow-data-loss", 0).await;
+    assert_ne!(password(&fixture).await, given);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_that_is_switched_on_gets_no_new_password_for_its_old_volume() {
+    let template = ["{{ if .Values.database }}", DATABASE.1, "\n---\n", PASSWORD.1, "{{ end }}"].concat();
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[(DATABASE.0, &template)]).await;
+    fixture.upgrade("", 0).await;
+    create_claim(&fixture).await;
+    assert!(fixture.upgrade("--set database=1", 1).await.contains("Secret/db: login gets a generated value"));
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use super::data_loss::is_claim_of;
 use super::data_loss::{claim_ordinal, claim_templates};
 use super::rendering::{VALUES_LOST, rotation_target};
 use crate::failure::Failure;
@@ -28,6 +29,17 @@ pub fn would_use(application: &ApplicationId, manifests: &[&Value], claim: &Valu
     };
     let is_foreign = metadata["labels"][INSTANCE_LABEL].as_str().is_some_and(|it| it != application.label());
     !is_foreign && manifests.iter().any(declares)
+}
+
+/// Whether a live PVC belongs to the release with these manifests, or one of its Pods mounts it.
+#[must_use]
+pub fn has_data_of(application: &ApplicationId, manifests: &[&Value], claim: &Value) -> bool {
+    let mounts = |manifest: &&Value| {
+        let mut volumes = manifest["spec"]["template"]["spec"]["volumes"].as_array().into_iter().flatten();
+        volumes.any(|it| it["persistentVolumeClaim"]["claimName"] == claim["metadata"]["name"])
+    };
+    manifests.iter().any(mounts)
+        || manifests.iter().any(|it| is_claim_of(application, std::slice::from_ref(it), &BTreeSet::new(), claim))
 }
 
 /// Whether the items of [`ROTATE_SECRETS`] ask for a new value of this key.

@@ -29,6 +29,7 @@ pub(crate) mod drift;
 mod executor;
 mod generated;
 mod manifests;
+mod passwords;
 pub(crate) mod planning;
 mod preflight;
 mod progress;

@@ -29,6 +29,28 @@ pub struct GeneratedValues {
     pub(super) replacements: Vec<Replacement>,
 }
 
+/// Internal. A generated string in a key of a Secret. It has no `Debug`, because it is secret.
+#[doc(hidden)]
+pub struct Password<'a> {
+    /// The name of the Secret.
+    pub secret: &'a str,
+    /// The key.
+    pub key: &'a str,
+    /// Whether the earlier values did not have it for this key.
+    pub is_new: bool,
+    label: &'a str,
+    /// `None` if the key has it in another form, such as a hash.
+    text: Option<&'a str>,
+}
+
+impl Password<'_> {
+    /// Whether it takes the place of another password in the old content of its key. It may also be a new line of a file.
+    pub fn replaces(&self, old: &[u8]) -> bool {
+        let old = String::from_utf8_lossy(old);
+        !old.is_empty() && old.contains(self.label) && self.text.map_or(self.is_new, |it| !old.contains(it))
+    }
+}
+
 /// A new value for a key of a Secret. Both values are in base64.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Replacement {
@@ -111,6 +133,29 @@ impl GeneratedValues {
     pub fn secret_keys(&self) -> BTreeSet<String> {
         let fields = self.entries.iter().filter(|entry| !entry.dormant).flat_map(Entry::field_names);
         fields.filter_map(Field::secret_key).map(|(secret, key)| format!("{secret}/{key}")).collect()
+    }
+
+    /// Internal. The random strings that are in Secrets. `earlier` are the values of the deployed revision.
+    #[doc(hidden)]
+    pub fn passwords<'a>(&'a self, earlier: &Self) -> Vec<Password<'a>> {
+        let is_password =
+            |it: &&Entry| !it.dormant && (it.function.starts_with("rand") || it.function.starts_with("uuid"));
+        let mut passwords = Vec::new();
+        for entry in self.entries.iter().filter(is_password) {
+            let Output::Text(text) = &entry.value else { continue };
+            for landing in entry.landings().iter().filter(|it| it.field.is_secret()) {
+                let had_it =
+                    |it: &Entry| it.value == entry.value && it.field_names().any(|field| *field == landing.field);
+                passwords.push(Password {
+                    secret: &landing.field.object.name,
+                    key: landing.field.data_key().unwrap_or_default(),
+                    label: &landing.label,
+                    text: landing.verbatim.then_some(text),
+                    is_new: !earlier.entries.iter().any(had_it),
+                });
+            }
+        }
+        passwords
     }
 
     /// When the next certificate is due for renewal, in milliseconds since 1970.

@@ -160,6 +160,12 @@ impl Prediction {
         }
         let mut review = Review::new(document, &writes);
         review.bookkeeping = bookkeeping(&run, &foreseen);
+        for (secret, keys) in run.planned.iter().filter(|_| run.applies).flat_map(|it| &it.replaced_passwords) {
+            let describe = |key| {
+                format!("Secret/{}: {key} gets a generated value, and existing PVCs may need the old one", secret.name)
+            };
+            review.deleted_data.extend(keys.iter().map(describe));
+        }
         review.changes =
             Some(ObjectChanges::of(foreseen.iter().filter(|it| run.applies || run.corrected.contains(&it.target))));
         let live = foreseen.iter().filter_map(|it| Some((&it.target, it.before.as_ref()?)));

@@ -1,5 +1,6 @@
 //! Makes the plan of the next revision: `stored` reads the records, `manifests` renders, and the domain's `revision` decides.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -25,6 +26,7 @@ use barbless_domain::values::orphan_kinds;
 use serde_json::json;
 
 use super::manifests::ReleaseRenderer;
+use super::passwords;
 use super::stored::{self, StoredRelease};
 use super::{Release, adoption, generated, lasting, rename};
 use crate::reconciler::environment::cluster_failure;
@@ -57,6 +59,8 @@ pub struct Planned {
     pub(super) has_earlier_values: bool,
     /// The objects that the plan drops because the package looks incomplete.
     pub(super) without_template: Vec<ObjectRef>,
+    /// See [`passwords::replaced`].
+    pub(crate) replaced_passwords: BTreeMap<ObjectRef, BTreeSet<String>>,
     /// What the Helm hooks of earlier attempts mean for its apply.
     pub(crate) hook_notes: Vec<String>,
     /// When a generated certificate is due for renewal.
@@ -125,6 +129,11 @@ impl Planned {
     pub(crate) async fn assess(&self, release: &Release, intent: &Intent) -> Result<Assessment, Failure> {
         let mut identity = self.whole_identity();
         let mut at_risk = DataAtRisk::default();
+        for (secret, keys) in &self.replaced_passwords {
+            // A Helm hook gives its Secret another UID in each attempt.
+
+            at_risk.narrowed.insert(secret.clone(), (secret.to_string(), keys.iter().cloned().collect()));
+        }
         let incomplete = Vec::from_iter(&self.without_template);
         // A module has applied its CRDs before its first hook.
         for definition in
@@ -320,7 +329,12 @@ pub(crate) async fn planned(
     let pruned_revisions =
         history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
     let journal = last.map(Record::hook_journal).unwrap_or_default();
+    let replaced_passwords = match deployed.or(last).filter(|_| !made.generated.is_empty()) {
+        Some(in_use) => Box::pin(passwords::replaced(env, &plan, &made.generated, in_use)).await?,
+        None => BTreeMap::new(),
+    };
     Ok(Planned {
+        replaced_passwords,
         hook_notes: journal.notes(&intent.apply_work(&package.package.digest), &plan),
         without_template: without_template.into_iter().flatten().cloned().collect(),
         has_earlier_values: made.earlier_values.is_some(),

@@ -282,6 +282,7 @@ pub(crate) async fn restoration(
         proposal,
         restoring_rules,
         without_template: Vec::new(),
+        replaced_passwords: Default::default(),
         ..rendered
     })
 }

@@ -1,0 +1,77 @@
+//! Finds the generated passwords with which a plan would lock a release out of its volumes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use barbless_cluster::Record;
+use barbless_domain::event::Failure;
+use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::Plan;
+use barbless_domain::release::lost_values::{declares_claims, has_data_of, would_use};
+use barbless_domain::release::rendering::secret_data;
+use barbless_template::GeneratedValues;
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::reconciler::environment::{Environment, cluster_failure};
+
+/// Whether the release has a PVC. If they cannot be listed, its manifests decide.
+pub(super) async fn has_volumes(env: &Environment, manifests: &[&Value]) -> Result<bool, Failure> {
+    Ok(match env.cluster.claims_in(env.id.namespace()).await.map_err(cluster_failure)? {
+        Some(claims) => claims.iter().any(|it| has_data_of(&env.id, manifests, it)),
+        None => manifests.iter().any(|it| declares_claims(it)),
+    })
+}
+
+/// The keys of each Secret that get a generated password which existing data does not know. A rotation is not among them.
+pub(super) async fn replaced(
+    env: &Environment,
+    plan: &Plan,
+    generated: &GeneratedValues,
+    in_use: &Record,
+) -> Result<BTreeMap<ObjectRef, BTreeSet<String>>, Failure> {
+    let earlier =
+        in_use.identity().and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok()).unwrap_or_default();
+    let rotated = BTreeSet::from_iter(generated.rotated_since(&earlier).filter_map(|it| it.split_once('/')));
+    let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
+    let recorded = BTreeMap::from_iter(hooks.chain(in_use.objects.iter().map(|it| (&it.target, &it.object))));
+    let hooks = plan.running_hooks().map(|(_, it)| (&it.target, &it.object));
+    let planned = BTreeMap::from_iter(hooks.chain(plan.objects.iter().map(|it| (&it.target, &it.object))));
+
+    let mut replaced = Vec::new();
+    let mut added = Vec::new();
+    for password in generated.passwords(&earlier).iter().filter(|it| !rotated.contains(&(it.secret, it.key))) {
+        let secret = planned.iter().find(|(it, _)| it.gvk.is_core("Secret") && it.name == password.secret);
+        let Some((&target, manifest)) = secret else { continue };
+        let content = |secret: &Value| secret_data(secret).remove(password.key);
+        let is_replaced = |old: &Vec<u8>| password.replaces(old) && content(manifest).as_ref() != Some(old);
+        let old = recorded.get(target).and_then(|it| content(it));
+        if !old.as_ref().map_or(password.is_new, is_replaced) {
+            continue;
+        }
+        let live = env.cluster.get(target).await.map_err(cluster_failure)?;
+        match live.as_ref().and_then(content).or(old) {
+            Some(old) if is_replaced(&old) => replaced.push((target, password.key)),
+            Some(_) => {}
+            None => added.push((target, password.key)),
+        }
+    }
+
+    let manifests = Vec::from_iter(planned.into_values());
+    if !replaced.is_empty() && !has_volumes(env, &manifests).await? {
+        replaced.clear();
+    }
+    if !added.is_empty() && takes_volumes(env, &Vec::from_iter(recorded.into_values()), &manifests).await? {
+        replaced.extend(added);
+    }
+    let mut keys: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for (secret, key) in replaced {
+        keys.entry(secret.clone()).or_default().insert(key.to_owned());
+    }
+    Ok(keys)
+}
+
+/// Whether the new manifests begin to use a PVC that exists, as when a database is switched on.
+async fn takes_volumes(env: &Environment, old: &[&Value], new: &[&Value]) -> Result<bool, Failure> {
+    let claims = env.cluster.claims_in(env.id.namespace()).await.map_err(cluster_failure)?.unwrap_or_default();
+    Ok(claims.iter().any(|it| would_use(&env.id, new, it) && !would_use(&env.id, old, it)))
+}
