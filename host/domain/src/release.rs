@@ -102,7 +102,7 @@ pub use digest::digest;
 pub use execution::{CleanUp, Execution, Outcome, StepState};
 pub use failures::{PodFailures, failures_allowed};
 pub use graph::{DeleteCause, Step, StepId, Work};
-pub use helm::{HelmHook, is_kept, sort_hooks};
+pub use helm::{HelmHook, is_kept, outlives_uninstall, sort_hooks};
 pub use identity::ReleaseIdentity;
 #[doc(hidden)]
 pub use identity::{AppliedAttachments, Hold, RecordedChange};

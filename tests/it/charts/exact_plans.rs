@@ -194,3 +194,37 @@ async fn a_database_that_is_switched_on_gets_no_new_password_for_its_old_volume(
     create_claim(&fixture).await;
     assert!(fixture.upgrade("--set database=1", 1).await.contains("Secret/db: login gets a generated value"));
 }
+
+const FAILING_HOOK: (&str, &str) = (
+    "templates/check.yaml",
+    "{{ if .Values.fails }}{apiVersion: v1, kind: Pod, metadata: {name: check, annotations: {helm.sh/hook: post-install, \
+     devcluster.barbless.dev/run: fail}}, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}{{ end }}",
+);
+
+in_both_modes!(
+    the_leftovers_of_a_failed_installation_do_not_block_the_next,
+    a_failed_installation_deletes_no_earlier_volume
+);
+
+async fn the_leftovers_of_a_failed_installation_do_not_block_the_next(mode: Mode) {
+    let secret = PASSWORD.1.replace("name: db", "name: db, annotations: {helm.sh/hook: pre-install}");
+    let claim = CLAIM.1.replace("name: data", "name: data, annotations: {helm.sh/resource-policy: keep}");
+    let fixture = ReleaseFixture::start(mode, &[(PASSWORD.0, &secret), (CLAIM.0, &claim), FAILING_HOOK]).await;
+    assert!(fixture.upgrade("--set claim=1,fails=1 --atomic", 1).await.contains("was uninstalled"));
+    let first = password(&fixture).await;
+
+    fixture.upgrade("--set claim=1 --atomic", 0).await;
+    assert_eq!(password(&fixture).await, first);
+}
+
+async fn a_failed_installation_deletes_no_earlier_volume(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[DATABASE, FAILING_HOOK]).await;
+    let restored = create_claim(&fixture).await;
+
+    let said = fixture.upgrade("--set fails=1 --atomic", 1).await;
+    assert!(said.contains("data-db-0, which existed before"), "{said}");
+    let claim = fixture.env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
+    assert!(
+        claim["metadata"]["uid"] == restored["metadata"]["uid"] && claim["metadata"]["deletionTimestamp"].is_null()
+    );
+}

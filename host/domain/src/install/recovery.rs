@@ -1,6 +1,7 @@
 //! What `--rollback-on-failure` does after a failure.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use barbless_api::crd::{ChangeKind, ChangePhase};
 use jiff::Timestamp;
@@ -10,24 +11,26 @@ use super::Progress;
 use super::answer::{CommandAnswer, request_of, status_of};
 use crate::application::{CommandRequest, UndoExtent};
 use crate::event::Failure;
+use crate::identity::ObjectRef;
 use crate::reason::Code;
 use crate::release::ReleaseStatus;
+use crate::release::scope::{GuardedWrite, PlanScope};
 use crate::request::{COMMAND, ROLLBACK_TO, ROTATE_SECRETS, UNDO_UPGRADE};
 
 /// How a command undoes its failed work.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Recovery {
-    /// The command has created the release, and uninstalls it.
-    Uninstall,
+    /// The command has created the release, and uninstalls it unless that would delete one of these earlier objects.
+    Uninstall(BTreeSet<ObjectRef>),
     /// It returns to the last revision that succeeded before it.
     RollBack,
 }
 
 /// What the cluster has before the command.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PriorState {
-    /// Nothing that an uninstall would delete.
-    Empty,
+    /// No release, and only these of the objects that an uninstall could delete.
+    KnownObjects(BTreeSet<ObjectRef>),
     /// A release or an Application of this name.
     Release,
     /// No release, but objects that the command may import, or records that the user cannot see.
@@ -41,7 +44,7 @@ impl Recovery {
     /// If an uninstall could delete what the command has not created.
     pub fn after(state: PriorState) -> Result<Self, Failure> {
         match state {
-            PriorState::Empty => Ok(Self::Uninstall),
+            PriorState::KnownObjects(objects) => Ok(Self::Uninstall(objects)),
             PriorState::Release => Ok(Self::RollBack),
             PriorState::ExistingObjects => Err(Code::BadArguments
                 .failure(
@@ -53,12 +56,33 @@ impl Recovery {
 
     /// The line of a plan.
     #[must_use]
-    pub fn describe(self) -> &'static str {
+    pub fn describe(&self) -> &'static str {
         match self {
-            Self::Uninstall => "uninstall the release, with the PVCs that it has created",
+            Self::Uninstall(_) => "uninstall the release, unless that would delete something that exists now",
             Self::RollBack => "roll back to the last revision that has succeeded",
         }
     }
+}
+
+/// Checks the plan of a [`Recovery::Uninstall`].
+///
+/// # Errors
+/// If it deletes one of the `earlier` objects.
+pub fn check_uninstall(plan: &PlanScope, earlier: &BTreeSet<ObjectRef>) -> Result<(), Failure> {
+    for write in &plan.writes {
+        if let GuardedWrite::Delete { object }
+        | GuardedWrite::DeleteData { object }
+        | GuardedWrite::HookDelete { object, .. } = write
+            && earlier.contains(object)
+        {
+            let message =
+                format!("the release stays, because an uninstall would delete {object}, which existed before");
+            return Err(Code::ApprovalRequired
+                .failure(message)
+                .hint("correct the cause and upgrade it, or run barbless uninstall"));
+        }
+    }
+    Ok(())
 }
 
 /// The revision to return to, if one was made after `base`, which was the last before the command. `history` is oldest first.

@@ -142,7 +142,7 @@ impl<'a> Backend for OperatorApply<'a> {
             "for the operator",
             repository.describe(request).into_iter().chain(approvals.describe()).chain([application]).chain(unknown),
         )?;
-        let recovery = recovery::announce(request, release, preview.as_ref())?;
+        let recovery = Box::pin(recovery::announce(session, request, release, preview.as_ref())).await?;
         let on_failure = match recovery {
             Some(_) => Box::pin(recovery::for_operator(session, request, release)).await?,
             None => None,

@@ -1,12 +1,15 @@
 //! `--rollback-on-failure`: undoes an install or an upgrade that has failed, with the code of `rollback` and `uninstall`.
 
+use std::collections::BTreeSet;
+
 use barbless_cluster::Record;
 use barbless_domain::application::{RollbackOnFailure, UndoExtent};
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::recovery::{
     PriorState, Recovery, has_applied_spec, last_success, rollback_target, undo_request,
 };
 use barbless_domain::reason::Code;
-use barbless_domain::release::{ReleaseStatus, data_loss};
+use barbless_domain::release::ReleaseStatus;
 use barbless_domain::request::{FORCE_CONFLICTS, RESET_VALUES, UPGRADE};
 use barbless_engine::format::text_of;
 use barbless_engine::report::{Exit, Report};
@@ -34,7 +37,8 @@ pub(super) struct Attempt<'a> {
 }
 
 /// Adds to the plan what follows a failure. `None` without the flag.
-pub(super) fn announce(
+pub(super) async fn announce(
+    session: &Session,
     request: &Request<'_>,
     release: &Release,
     preview: Option<&Preview>,
@@ -42,23 +46,28 @@ pub(super) fn announce(
     if !request.args.rollback_on_failure {
         return Ok(None);
     }
-    let mut objects = preview.iter().flat_map(|it| &it.review.document.objects);
-    let imports_data = objects.any(|it| {
-        it.change != Change::Create
-            && it.change != Change::Unknown
-            && data_loss::holds_data(&it.target.gvk)
-            && !it.target.gvk.is_definition()
-    });
     let state = if release.exists() {
         PriorState::Release
-    } else if imports_data || request.args.take_ownership || release.unreadable.is_some() {
+    } else if request.args.take_ownership || release.unreadable.is_some() {
         PriorState::ExistingObjects
     } else {
-        PriorState::Empty
+        PriorState::KnownObjects(earlier_objects(session, release, preview).await?)
     };
     let recovery = Recovery::after(state).map_err(|failure| Report::from(failure).exit(Exit::Usage))?;
     terminal::section("if it fails", [recovery.describe().to_owned()])?;
     Ok(Some(recovery))
+}
+
+/// The objects that an installation imports, and the PVCs that its StatefulSets or operators could take.
+async fn earlier_objects(
+    session: &Session,
+    release: &Release,
+    preview: Option<&Preview>,
+) -> Result<BTreeSet<ObjectRef>, Report> {
+    let claims = ask(session, session.cluster.claims_in(release.id.namespace())).await?.unwrap_or_default();
+    let objects = preview.iter().flat_map(|it| &it.review.document.objects);
+    let imported = objects.filter(|it| it.change != Change::Create && it.events.is_empty()).map(|it| it.target.clone());
+    Ok(claims.iter().filter_map(|it| ObjectRef::of(it).ok()).chain(imported).collect())
 }
 
 /// What lets the operator undo the upgrade without the command. Fails if the user cannot find the revision to go back to.
@@ -104,8 +113,8 @@ pub(super) async fn in_this_process(
         if last_request.is_none() || last_request != request.upgrade_id {
             return Ok("the command has made no revision, or another has followed it, so nothing was undone".to_owned());
         }
-        if recovery == Recovery::Uninstall {
-            return Box::pin(remove(session, request, &current)).await;
+        if let Recovery::Uninstall(earlier) = &recovery {
+            return Box::pin(remove(session, request, &current, earlier)).await;
         }
         let statuses = Vec::from_iter(current.history.iter().map(|it| (it.revision, it.status)));
         let Some(revision) = rollback_target(&statuses, base) else { return Ok(NO_TARGET.to_owned()) };
@@ -151,8 +160,8 @@ pub(super) async fn through_operator(
         else {
             return Ok("somebody else has changed the Application, so nothing was undone".to_owned());
         };
-        match recovery {
-            Recovery::Uninstall => Box::pin(remove(session, request, &current)).await,
+        match &recovery {
+            Recovery::Uninstall(earlier) => Box::pin(remove(session, request, &current, earlier)).await,
             Recovery::RollBack => Box::pin(restore(session, request, release, live, base)).await,
         }
     };
@@ -203,7 +212,12 @@ async fn restore(
         .map_or_else(|| "nothing was applied, and the Application has its earlier spec again".to_owned(), rolled_back))
 }
 
-async fn remove(session: &Session, request: &Request<'_>, release: &Release) -> Result<String, Report> {
+async fn remove(
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    earlier: &BTreeSet<ObjectRef>,
+) -> Result<String, Report> {
     let args = request.args;
     let uninstall = Uninstall {
         name: args.name.clone(),
@@ -222,7 +236,7 @@ async fn remove(session: &Session, request: &Request<'_>, release: &Release) -> 
         connection: args.connection.clone(),
     };
     output::tell("\nuninstalling");
-    Box::pin(uninstall::remove(session, &uninstall, release)).await?;
+    Box::pin(uninstall::remove(session, &uninstall, release, earlier)).await?;
     Ok("the release was uninstalled".to_owned())
 }
 

@@ -117,7 +117,7 @@ impl Backend for LocalApply<'_> {
         }
         terminal::show(request, &preview)?;
         terminal::section("hooks that will not run on schedules and events", skipped.into_iter().map(str::to_owned))?;
-        let recovery = recovery::announce(request, release, Some(&preview))?;
+        let recovery = Box::pin(recovery::announce(session, request, release, Some(&preview))).await?;
         if args.dry_run {
             terminal::end_dry_run(Some(&preview))?;
         }

@@ -1,11 +1,13 @@
 //! `barbless uninstall`: deletes the Application, or reconciles its deletion in this process.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Record, crd};
 use barbless_domain::application::CommandRequest;
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::install::recovery::check_uninstall;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::{self, GuardedWrite, PlanScope};
 use barbless_domain::release::{HelmHook, HookEvent};
@@ -31,19 +33,24 @@ pub(crate) async fn command(args: &Uninstall) -> Result<Exit, Report> {
     let session = Session::open(&args.connection).await?;
     let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
     let release = Box::pin(Release::find(&session, namespace, &args.name, args.no_operator)).await?;
-    Box::pin(remove(&session, args, &release)).await.map(|()| Exit::Ok)
+    Box::pin(remove(&session, args, &release, &BTreeSet::new())).await.map(|()| Exit::Ok)
 }
 
-/// Uninstalls a release that has been found.
-pub(super) async fn remove(session: &Session, args: &Uninstall, release: &Release) -> Result<(), Report> {
+/// Uninstalls a release that has been found, unless that would delete an object in `spared`.
+pub(super) async fn remove(
+    session: &Session,
+    args: &Uninstall,
+    release: &Release,
+    spared: &BTreeSet<ObjectRef>,
+) -> Result<(), Report> {
     release.require_known()?;
     let reconciler = release.reconciler(args.no_operator, false)?;
     let done = match (&release.application, release.history.last()) {
         (Some(application), _) => {
-            flow::run(&OperatorUninstall { session, args, release, live: application }, consent(args)).await
+            flow::run(&OperatorUninstall { session, args, release, live: application, spared }, consent(args)).await
         }
         (None, Some(last)) if reconciler == Reconciler::ThisProcess => {
-            Box::pin(in_this_process(session, args, release, last)).await
+            Box::pin(in_this_process(session, args, release, last, spared)).await
         }
         (None, Some(_)) => {
             Err(Report::new(Code::BadArguments.as_str(), "the release was kept when its Application was deleted")
@@ -104,6 +111,7 @@ struct OperatorUninstall<'a> {
     args: &'a Uninstall,
     release: &'a Release,
     live: &'a Value,
+    spared: &'a BTreeSet<ObjectRef>,
 }
 
 /// The plan, and what the Application gets before it is deleted.
@@ -117,8 +125,9 @@ impl Backend for OperatorUninstall<'_> {
     type Plan = Deletion;
 
     async fn review(&self) -> Result<Deletion, Report> {
-        let Self { session, args, release, live } = *self;
+        let Self { session, args, release, live, .. } = *self;
         let plan = Box::pin(preview::of_application(session, args, release)).await?;
+        check_uninstall(&plan.scope, self.spared)?;
         let is_unadopted = release.is_standalone() || release.is_of_helm;
         if live["spec"]["deletionPolicy"] == "Orphan" {
             output::print(&format!("delete the Application of {release}; its deletionPolicy keeps the release\n"))?;
@@ -154,7 +163,7 @@ impl Backend for OperatorUninstall<'_> {
     }
 
     async fn carry_out(&self, Deletion { plan, spec, annotations }: Deletion) -> Result<(), Report> {
-        let Self { session, args, release, live } = *self;
+        let Self { session, args, release, live, .. } = *self;
         if spec != live["spec"] || !annotations.is_empty() {
             ask(session, session.cluster.replace_spec(live, &spec, &annotations)).await?;
         }
@@ -218,7 +227,13 @@ async fn bind_operator(
     Ok(())
 }
 
-async fn in_this_process(session: &Session, args: &Uninstall, release: &Release, last: &Record) -> Result<(), Report> {
+async fn in_this_process(
+    session: &Session,
+    args: &Uninstall,
+    release: &Release,
+    last: &Record,
+    spared: &BTreeSet<ObjectRef>,
+) -> Result<(), Report> {
     let (name, version) = &last.package;
     let identity = last.identity();
     let package = Box::pin(installed::package(args.package.as_ref(), &args.source, last)).await?;
@@ -239,7 +254,7 @@ async fn in_this_process(session: &Session, args: &Uninstall, release: &Release,
         grants: standalone::grants(args.grants.as_deref(), args.pod_security)?,
         runs_hooks,
     };
-    flow::run(&StandaloneUninstall { session, args, release, local: &local }, consent(args)).await
+    flow::run(&StandaloneUninstall { session, args, release, local: &local, spared }, consent(args)).await
 }
 
 struct StandaloneUninstall<'a> {
@@ -247,6 +262,7 @@ struct StandaloneUninstall<'a> {
     args: &'a Uninstall,
     release: &'a Release,
     local: &'a LocalUninstall<'a>,
+    spared: &'a BTreeSet<ObjectRef>,
 }
 
 impl Backend for StandaloneUninstall<'_> {
@@ -254,6 +270,7 @@ impl Backend for StandaloneUninstall<'_> {
 
     async fn review(&self) -> Result<UninstallPlan, Report> {
         let plan = Box::pin(self.local.plan(self.session, self.args, self.release)).await?;
+        check_uninstall(&plan.scope, self.spared)?;
         plan.show(self.args)?;
         if !self.args.dry_run {
             plan.require_granted_hooks()?;
@@ -262,13 +279,13 @@ impl Backend for StandaloneUninstall<'_> {
     }
 
     async fn check_again(&self, shown: &UninstallPlan) -> Result<(), Report> {
-        let Self { session, args, release, local } = *self;
+        let Self { session, args, release, local, .. } = *self;
         let plan_again = async |current: &Release| local.plan(session, args, current).await;
         check_unchanged(session, args, release, &shown.scope, plan_again).await
     }
 
     async fn carry_out(&self, plan: UninstallPlan) -> Result<(), Report> {
-        let Self { session, args, release, local } = *self;
+        let Self { session, args, release, local, .. } = *self;
         let application = installed::application(release);
         let input = local.input(args, release)?;
         let instance = local.instance(&session.cluster, release).within(plan.scope);

@@ -8,12 +8,14 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, lost_values, rendering};
+use barbless_domain::release::{HOOK_ANNOTATION, outlives_uninstall};
 use barbless_domain::request::ROTATE_SECRETS;
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::manifests::{Manifests, ReleaseRenderer};
+use super::passwords;
 use crate::reconciler::environment::seed::Seed;
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::package::unrecorded;
@@ -202,13 +204,20 @@ async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState)
     if lost.is_empty() {
         return Ok(manifests);
     }
-    let keeps = renderer.intent.input.requests.keeps_secrets;
+    let is_installation = renderer.history.is_empty() && state.suspended.is_empty();
+    let is_hook = |secret: &Value| secret["metadata"]["annotations"][HOOK_ANNOTATION].is_string();
+    // An uninstall leaves these, so they do not show that the records of a release are missing.
+    let are_leftovers = is_installation && secrets.iter().all(|it| is_hook(it) || outlives_uninstall(it));
+    let keeps = renderer.intent.input.requests.keeps_secrets || are_leftovers;
     if keeps {
         state.import_from.retain(|old| !secrets.iter().any(|live| old["kind"] == "Secret" && name(old) == name(live)));
         state.import_from.extend(secrets);
         let manifests = Box::pin(renderer.manifests(&state)).await?;
-        (lost, _) = lost_values(renderer, &state, &manifests).await?;
-        if lost.is_empty() {
+        let overwritten;
+        (lost, overwritten) = lost_values(renderer, &state, &manifests).await?;
+        let objects = Vec::from_iter(manifests.objects.iter().map(|it| &it.object));
+        let are_replaceable = are_leftovers && overwritten.iter().all(is_hook);
+        if lost.is_empty() || (are_replaceable && !passwords::has_volumes(&renderer.release.env, &objects).await?) {
             return Ok(manifests);
         }
     }
@@ -327,8 +336,9 @@ async fn lost_values(
         let is_ours = |it: &Value| has_values_of(it, id, intent) || release.env.cluster.imports(id, &target, it);
         let Some(live) = live.filter(is_ours) else { continue };
         let keys = rendering::overwritten_keys(manifest, &live).into_iter().filter(is_suspect);
-        lost.extend(keys.map(|key| format!("{}/{key}", target.name)));
-        secrets.push(live);
+        let keys = Vec::from_iter(keys.map(|key| format!("{}/{key}", target.name)));
+        secrets.extend((!keys.is_empty()).then_some(live));
+        lost.extend(keys);
     }
     Ok((lost, secrets))
 }
