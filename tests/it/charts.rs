@@ -6,6 +6,7 @@ mod commands;
 mod confirmation;
 mod exact_plans;
 mod helm_flags;
+mod helm_meaning;
 mod listing;
 mod operator;
 mod operator_confirmation;

@@ -199,7 +199,7 @@ impl Cluster {
         let plan = plan_removal(&RemovalInput {
             application: &seen.id,
             package: &last.package.0,
-            inventory: &self.inventory_of(&history).await?,
+            inventory: &self.inventory_for_removal(&history).await?,
             defined: &last.defined(),
             hooks: &last.hooks(),
             skip_hooks: false,

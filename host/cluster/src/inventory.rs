@@ -7,6 +7,7 @@ use barbless_domain::grant::{INSTANCE_LABEL, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use barbless_domain::reason::Code;
+use barbless_domain::release::outlives_uninstall;
 use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{Directives, InventoryItem, ReleaseStatus};
 use futures::future::BoxFuture;
@@ -122,6 +123,21 @@ impl Cluster {
         });
         let items: Vec<_> = futures::stream::iter(Vec::from_iter(items)).buffered(PARALLEL).try_collect().await?;
         Ok(items.into_iter().flatten().collect())
+    }
+
+    /// Internal. [`Self::inventory_of`] for an uninstall, which keeps more objects than an upgrade.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn inventory_for_removal(&self, history: &[Record]) -> Result<Vec<InventoryItem>, Error> {
+        let objects = history.iter().flat_map(|it| &it.objects);
+        let newest = BTreeMap::from_iter(objects.map(|it| (hook_identity(&it.target), &it.object)));
+        let mut items = self.inventory_of(history).await?;
+        for item in &mut items {
+            item.keep |= newest.get(&hook_identity(&item.target)).is_some_and(|it| outlives_uninstall(it));
+        }
+        Ok(items)
     }
 
     /// The item under a served version of its API, unless it does not count.

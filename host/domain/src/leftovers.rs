@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::grant::INSTANCE_LABEL;
 use crate::identity::ObjectRef;
-use crate::release::is_kept;
+use crate::release::outlives_uninstall;
 use crate::release::spec::is_create_only;
 
 /// The objects that remain after an uninstall.
@@ -46,7 +46,7 @@ impl Leftovers {
 fn why_kept(target: &ObjectRef, object: &Value, stateful_sets: &[Value]) -> Option<&'static str> {
     let metadata = &object["metadata"];
     let is_provisioned = target.gvk.is_core("PersistentVolume") && metadata["labels"][INSTANCE_LABEL].is_null();
-    if is_kept(object) {
+    if outlives_uninstall(object) {
         Some("resource policy keep")
     } else if target.gvk.is_definition() {
         Some("CRD")

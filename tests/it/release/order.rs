@@ -217,15 +217,11 @@ async fn a_rollback_brings_back_what_was() {
     assert!(release.has(&config_map("kept")).await);
 }
 
-/// Ours: an unknown policy is an error before anything is written; with Helm the object is an orphan that nobody reports.
 #[tokio::test]
 async fn a_removal_keeps_what_says_keep() {
     let release = TestRelease::new().await;
     let keep = config_map("keep1").resource_policy("  Keep ");
-    let odd = chart().put("a.yaml", [keep.clone(), config_map("weird").resource_policy("whatever")]);
-    let failed = release.install(&odd).await.unwrap_err();
-    assert!(failed.message.contains("weird") && failed.message.contains("whatever"), "{failed:?}");
-    assert_eq!(release.recorder.writes(), 0);
+
     release.install(&chart().put("a.yaml", [keep, config_map("norm")])).await.unwrap();
     release.changes();
     let left = release.uninstall().await.unwrap();

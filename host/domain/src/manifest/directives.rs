@@ -272,18 +272,21 @@ impl Directives {
     }
 
     fn take(&mut self, name: &str, text: &str) -> Result<(), (String, &'static str)> {
-        if RESOURCE_POLICY.contains(&name) {
+        if name == RESOURCE_POLICY[0] {
+            // Helm accepts any value.
+            let keeps = text.to_lowercase().split(',').any(|it| matches!(it.trim(), "keep" | "skip-delete"));
+            self.resource_policies.extend(keeps.then_some(ResourcePolicy::SkipDelete));
+            return Ok(());
+        }
+        if name == RESOURCE_POLICY[1] {
             return words(text, &mut self.resource_policies, |word| match word {
                 "keep" | "skip-delete" => Some(ResourcePolicy::SkipDelete),
-                "skip-create" if name == RESOURCE_POLICY[1] => Some(ResourcePolicy::SkipCreate),
-                "skip-update" if name == RESOURCE_POLICY[1] => Some(ResourcePolicy::SkipUpdate),
-                "skip-recreate" if name == RESOURCE_POLICY[1] => Some(ResourcePolicy::SkipRecreate),
+                "skip-create" => Some(ResourcePolicy::SkipCreate),
+                "skip-update" => Some(ResourcePolicy::SkipUpdate),
+                "skip-recreate" => Some(ResourcePolicy::SkipRecreate),
                 _ => None,
             })
-            .map_err(|why| match name == RESOURCE_POLICY[1] {
-                true => (why, "the policies are skip-create, skip-update, skip-recreate, skip-delete and keep"),
-                false => (why, "the only policy is 'keep'"),
-            });
+            .map_err(|why| (why, "the policies are skip-create, skip-update, skip-recreate, skip-delete and keep"));
         }
         if name.starts_with(DEPLOY_DEPENDENCY) {
             let states = &[("ready", DependencyState::Ready), ("present", DependencyState::Present)];

@@ -210,7 +210,7 @@ fn everything_that_is_wrong_is_reported_at_once() {
             object("v1", "ConfigMap", "../../nodes/x"),
             object("example.org/v1", "Mystery", "x"),
             bad_labels,
-            annotated(object("v1", "ConfigMap", "policy"), json!({"helm.sh/resource-policy": "whatever"})),
+            annotated(object("v1", "ConfigMap", "policy"), json!({"werf.io/resource-policy": "whatever"})),
         ],
         &[],
     )

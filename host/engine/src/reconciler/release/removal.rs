@@ -34,7 +34,7 @@ async fn removal_plan(env: &Environment, history: &[Record], last: &Record, skip
     Ok(plan_removal(&RemovalInput {
         application: &env.id,
         package: &last.package.0,
-        inventory: &env.cluster.inventory_of(history).await.map_err(cluster_failure)?,
+        inventory: &env.cluster.inventory_for_removal(history).await.map_err(cluster_failure)?,
         defined: &last.defined(),
         hooks: &last.hooks(),
         skip_hooks,
@@ -130,7 +130,7 @@ pub(crate) async fn uninstall(
     let plan = make_plan(&RemovalInput {
         application: id,
         package: &record.package.0,
-        inventory: &cluster.inventory_of(&history).await.map_err(cluster_failure)?,
+        inventory: &cluster.inventory_for_removal(&history).await.map_err(cluster_failure)?,
         defined: &record.defined(),
         hooks: &hooks,
         skip_hooks,

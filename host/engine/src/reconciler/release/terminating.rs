@@ -61,7 +61,7 @@ async fn delete_outside(release: &Release, intent: &Intent, token: &Cancellation
         Err(error) if error.reason() == FORBIDDEN => Vec::new(),
         history => history.map_err(cluster_failure)?,
     };
-    let mut inventory = cluster.inventory_of(&history).await.map_err(cluster_failure)?;
+    let mut inventory = cluster.inventory_for_removal(&history).await.map_err(cluster_failure)?;
     let planned = release.cache().planned.clone();
     // Any of the records may be gone. An object is deleted only if it is marked as this application's.
     let (package, defined) = match (planned, history.last()) {
