@@ -307,6 +307,7 @@ impl Rule {
     fn trust(self, enforcement: Enforcement, default_limits: LimitOverrides, granted_limits: LimitOverrides) -> Trust {
         Trust {
             policy: Policy {
+                permits_neighbours: false,
                 enforcement,
                 pod_security: self.pod_security,
                 external_ips: self.external_ips,

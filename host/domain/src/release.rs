@@ -65,6 +65,8 @@ pub mod revision;
 #[doc(hidden)]
 pub mod revisions;
 #[doc(hidden)]
+pub mod rules;
+#[doc(hidden)]
 pub mod schema_fields;
 #[doc(hidden)]
 pub mod scope;

@@ -26,6 +26,8 @@ pub struct ChangeAttempt {
     pub is_follow_up: bool,
     /// Whether no attempt at its change has failed, so that one before it was only interrupted.
     pub is_first_try: bool,
+    /// Whether failing containers end the wait for a workload that has no annotation about it.
+    pub fails_early: bool,
     /// When it times out.
     pub deadline: Time,
     /// A revision that it must not prune.

@@ -5,6 +5,7 @@ use std::fmt;
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::json::{Selector, SelectorMatch};
+use barbless_domain::release::Directives;
 use barbless_domain::release::{PodFailures, failures_allowed};
 use serde_json::Value;
 
@@ -80,6 +81,8 @@ pub(super) struct Failures {
     /// When the workload was created, if this operation created it: its Pods are new too.
     born: Option<String>,
     allowed: Option<u32>,
+    /// See [`crate::ChangeAttempt::fails_early`].
+    fails_early: bool,
     /// By time of creation and by what was seen first, so that the newest is the last.
     pods: BTreeMap<(String, u64), Counted>,
     seen: u64,
@@ -94,14 +97,17 @@ struct Counted {
 }
 
 impl Failures {
-    pub(super) fn new(workload: &Value, is_created: bool) -> Self {
+    pub(super) fn new(workload: &Value, is_created: bool, fails_early: bool) -> Self {
         let born = metadata(workload, "creationTimestamp").filter(|_| is_created).map(str::to_owned);
-        Self { born, allowed: failures_allowed(workload), ..Self::default() }
+        let mut failures = Self { born, fails_early, ..Self::default() };
+        failures.of(workload);
+        failures
     }
 
     /// The workload has changed.
     pub(super) fn of(&mut self, workload: &Value) {
-        self.allowed = failures_allowed(workload);
+        self.allowed = failures_allowed(workload)
+            .filter(|_| self.fails_early || Directives::of(workload).failures_per_replica.is_some());
     }
 
     /// Looks at a Pod of the workload. What happened to it before this operation does not count: `is_new` says that it

@@ -186,7 +186,10 @@ impl<'a> Waiter<'a> {
             if may_have_pods(seen) {
                 self.watch_pods(&wanted.target.namespace);
             }
-            self.failures.entry(wanted.target.clone()).or_insert_with(|| Failures::new(seen, wanted.is_created));
+            let fails_early = self.run.cluster.attempt.as_ref().is_none_or(|it| it.fails_early);
+            self.failures
+                .entry(wanted.target.clone())
+                .or_insert_with(|| Failures::new(seen, wanted.is_created, fails_early));
             if let Some(selector) = wanted.seen.as_ref().and_then(selector_of) {
                 self.selectors.insert(wanted.target.clone(), selector);
                 self.look_at_all();

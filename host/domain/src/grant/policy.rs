@@ -98,7 +98,7 @@ enum Rule {
     AllPods(String),
     /// A search reaches this object of somebody else. If that `came_later` than the reference, the write changes nothing
     /// for it, and a denial would let a neighbour stop the application's upgrades.
-    Affects { key: String, effect: &'static str, target: ObjectRef, came_later: bool },
+    Affects { key: String, effect: &'static str, target: ObjectRef, came_later: bool, takes_it: bool },
     /// A search cannot read the objects of this kind.
     Unchecked { key: String, gvk: Gvk, namespace: String, risks_data: bool },
 }
@@ -128,6 +128,19 @@ impl Need {
             }
             _ => None,
         }
+    }
+
+    /// Whether it leaves its subject to the owner. A controller changes and deletes the Pods and PVCs that it adopts.
+    fn is_reference(&self) -> bool {
+        matches!(self, Self::Use(_) | Self::Other(Requirement(Rule::Affects { takes_it: false, .. })))
+    }
+
+    /// Internal. The line of a plan, if this refers to a live object of another application.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn neighbour(&self, application: &ApplicationId, source: &ObjectRef, live: &Value) -> Option<String> {
+        let target = self.subject().filter(|it| self.is_reference() && !is_own(application, it, live))?;
+        Some(format!("{source} refers to {target}, which belongs to the release '{}'", instance_of(live)?))
     }
 
     /// Its name in stored [`Exemptions`]. Never change these strings.
@@ -291,6 +304,9 @@ pub struct Policy {
     pub external_ips: bool,
     /// Whether `allowedPackages` keeps the package out of the application's namespace.
     pub is_excluded: bool,
+    /// Internal. Whether a permission is enough to refer to an object of another application.
+    #[doc(hidden)]
+    pub permits_neighbours: bool,
 }
 
 impl Policy {
@@ -364,7 +380,7 @@ impl Policy {
             let consent = format!("annotate the {} with {USABLE_BY}={}", gvk.kind, consent_name(application, target));
             match live {
                 Some(live) if is_own(application, target, live) || consents(application, target, live) => return None,
-                Some(live) if instance_of(live).is_some() => {
+                Some(live) if instance_of(live).is_some() && !(self.permits_neighbours && need.is_reference()) => {
                     let what = what("belongs to another application or module");
                     return Some(violation(Code::ForeignObject.as_str(), denied_by, what, &consent));
                 }

@@ -193,7 +193,8 @@ impl<'a> Searcher<'a> {
             };
             let Ok(target) = ObjectRef::of(affected) else { continue };
             let came_later = self.in_effect_since(&key, source).is_some_and(|since| since <= created(affected));
-            rules.push(Rule::Affects { key: key.clone(), effect, target, came_later });
+            let takes_it = matches!(search, Search::Claims { .. } | Search::Adopts(..));
+            rules.push(Rule::Affects { key: key.clone(), effect, target, came_later, takes_it });
         }
         rules
     }

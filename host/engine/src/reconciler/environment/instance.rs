@@ -36,6 +36,7 @@ use crate::redaction::Redactor;
 
 /// What the operator grants.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "a released type, of which an application has one")]
 pub enum Grants {
     /// All that the package asks for: the choice of an author who runs a package of their own.
     AsAsked,

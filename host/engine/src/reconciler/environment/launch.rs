@@ -13,6 +13,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::pipeline::{App, Intervals};
 use barbless_domain::queue::Time;
+use barbless_domain::release::rules::Actor;
 use barbless_domain::release::scope::PlanScope;
 use barbless_domain::requirement::AbsentModules;
 use tokio::sync::watch;
@@ -293,6 +294,11 @@ impl Instance {
             }
         };
         App::with_intervals(self.id.clone(), self.intervals).with_mode(mode)
+    }
+
+    /// The actor for a check that also holds between changes.
+    pub(crate) fn least_trusted_actor(&self) -> Actor {
+        if matches!(self.runner, Runner::Standalone) { Actor::User } else { Actor::UnattendedOperator }
     }
 
     /// Whether it runs the attachments of an application, and not its package.

@@ -101,13 +101,19 @@ async fn violations(env: &Environment, grant: &Grant, mut review: Review<'_>) ->
         review = review.on_kubernetes(version.major, version.minor);
     }
     let needs = env.cluster.policy_needs(&env.id, &review).await.map_err(cluster_failure)?;
-    let policy = env.instance.grants.policy();
+    let mut policy = env.instance.grants.policy();
+    policy.permits_neighbours = !env.instance.least_trusted_actor().rules().isolates_releases;
     let mut violations = Vec::new();
     for (need, source) in needs {
         let live = match need.subject() {
             Some(subject) => live_object(env, subject, !matches!(need, Need::Overwrite(_))).await?,
             None => None,
         };
+        if policy.permits_neighbours
+            && let Some(line) = live.as_ref().and_then(|it| need.neighbour(&env.id, source, it))
+        {
+            env.progress(line);
+        }
         violations.extend(policy.violation((&env.id, grant), &source.to_string(), &need, live.as_ref()));
     }
     Ok(violations)

@@ -10,6 +10,7 @@ use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
 use barbless_domain::release::access::ReleaseAccess;
+use barbless_domain::release::rules::Actor;
 use barbless_domain::release::spec::ReleaseSpec;
 use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history, scope};
 use barbless_domain::values::Patches;
@@ -190,7 +191,8 @@ pub(super) async fn deploy(
     let cluster = cluster.with_confirmed_plan(gate::confirmed_plan(&release.env, intent, plan.action).cloned());
     unrecorded::begin_release(&release.packages).await;
     Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;
-    let (attempt, forwarded) = attempt::begin(&release.env, intent, content.work, deadline);
+    let (mut attempt, forwarded) = attempt::begin(&release.env, intent, content.work, deadline);
+    attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
     let result =
         Box::pin(executor::deploy(&cluster.with_attempt(attempt), admitted, revision, identity, options)).await;
     forwarded.await;

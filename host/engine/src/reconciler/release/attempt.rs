@@ -23,6 +23,7 @@ pub(super) fn begin(
         change: intent.change.clone(),
         is_follow_up: intent.is_follow_up,
         is_first_try: intent.is_first_try,
+        fails_early: true,
         deadline: env.instance.now().after(timeout),
         protected_revision: intent.input.observed.healthy_revision,
         progress,

@@ -16,6 +16,7 @@ use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
 use barbless_domain::release::revisions::ComparedRender;
+use barbless_domain::release::rules::Actor;
 use barbless_domain::release::scope::{self, GuardedWrite};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::uninstall_work::UninstallWork;
@@ -321,9 +322,9 @@ pub(crate) async fn planned(
         let settings = release.packages.documents().settings;
         released = released.map(|it| revision::compared_once(it, &recorded_input(last), &source, &settings));
     }
-    // The user of a command sees each deletion in its plan.
+
     let without_template = last
-        .filter(|_| intent.mode == ReconcileMode::Continuous)
+        .filter(|_| Actor::of(intent).rules().guards_missing_templates)
         .map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
     let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
     let pruned_revisions =

@@ -155,8 +155,8 @@ impl StandaloneRollback<'_> {
         if self.runs_hooks() {
             permissions.extend(installed::permissions(self.release));
         }
-        // Helm's records do not say what their objects need.
-        let auto_grant = target.identity().is_none().then(|| AutoGrant::new(Purpose::Preview));
+        // A chart declares no permissions, and its objects may have got neighbours since.
+        let auto_grant = target.identity().is_none_or(|it| it.has_helm_marks).then(|| AutoGrant::new(Purpose::Preview));
         let instance = self.instance(&cluster, target, &permissions, auto_grant);
         let sandbox = plan::sandbox(&self.grants, LimitOverrides::default())?;
         let (_platform, facts) = watch::channel(standalone::platform(session).await?.platform);
