@@ -46,3 +46,32 @@ async fn a_user_can_refer_to_a_neighbour_but_not_write_its_objects() {
     run(env, "rollback web --yes", 0).await;
     assert!(fixture.upgrade("--set writes=1", 1).await.contains("ObjectNotOwned"));
 }
+
+in_both_modes!(an_upgrade_draws_job_names_and_pod_labels_again_but_no_selector);
+
+async fn an_upgrade_draws_job_names_and_pod_labels_again_but_no_selector(mode: Mode) {
+    let template = "{{ $id := randAlpha 6 }}{apiVersion: batch/v1, kind: Job, metadata: {name: 'run-{{ randAlphaNum 6 | lower }}'}, \
+        spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}}}\n---\n\
+        {apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {id: '{{ $id }}'}}, \
+        template: {metadata: {labels: {id: '{{ $id }}', roll: '{{ randAlpha 6 }}'}}, spec: {containers: [{name: c, image: c}]}}}}";
+    let fixture = ReleaseFixture::start(mode, &[("templates/random.yaml", template)]).await;
+    let env = &fixture.env;
+    let drawn = async || {
+        let record = env.cluster.latest_release(&env.id("web")).await.unwrap().unwrap();
+        let job = &record.objects.iter().find(|it| it.target.gvk.kind == "Job").unwrap().target.name;
+        let labels = env.object("apps/v1", "Deployment", "web").await["spec"]["template"]["metadata"]["labels"].take();
+        json!({"job": job, "id": labels["id"], "roll": labels["roll"]})
+    };
+    fixture.upgrade("", 0).await;
+    let first = drawn().await;
+
+    fixture.upgrade("", 0).await;
+    let second = drawn().await;
+    assert!(
+        second["job"] != first["job"] && second["roll"] != first["roll"] && second["id"] == first["id"],
+        "{first} {second}"
+    );
+
+    run(env, "rollback web --yes --wait", 0).await;
+    assert_eq!(drawn().await, first);
+}

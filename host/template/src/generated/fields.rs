@@ -67,6 +67,15 @@ impl Field {
         self.path.starts_with("/spec/") && PARENTS.iter().any(|parent| self.path.contains(parent))
     }
 
+    /// Whether a new value restarts Pods or runs a Job again.
+    pub(super) fn is_trigger(&self) -> bool {
+        const LABELS: [&str; 4] =
+            ["/template/metadata/labels/", "/podTemplate/metadata/labels/", "/podMetadata/labels/", "/podLabels/"];
+        self.is_pod_annotation()
+            || (self.object.kind == "Job" && self.path == "/metadata/name")
+            || (self.path.starts_with("/spec/") && LABELS.iter().any(|parent| self.path.contains(parent)))
+    }
+
     pub(super) fn secret_key(&self) -> Option<(String, String)> {
         Some((self.object.name.clone(), self.data_key().filter(|_| self.is_secret())?.to_owned()))
     }

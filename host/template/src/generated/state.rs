@@ -200,11 +200,17 @@ impl GeneratedValues {
         self.entries.retain(|entry| !is_for_pod_annotations(entry));
     }
 
+    /// Internal. Also forgets those in labels of Pods and in names of Jobs.
+    #[doc(hidden)]
+    pub fn forget_triggers(&mut self) {
+        self.entries.retain(|entry| !is_trigger(entry));
+    }
+
     /// Internal. Replaces those values with the ones of an earlier state.
     #[doc(hidden)]
-    pub fn restore_pod_annotations(&mut self, earlier: Self) {
-        self.forget_pod_annotations();
-        self.entries.extend(earlier.entries.into_iter().filter(is_for_pod_annotations));
+    pub fn restore_triggers(&mut self, earlier: Self) {
+        self.forget_triggers();
+        self.entries.extend(earlier.entries.into_iter().filter(is_trigger));
     }
 
     pub(super) fn count_rotations<'a>(&mut self, entries: impl IntoIterator<Item = &'a Entry>) {
@@ -306,4 +312,14 @@ impl Output {
 
 fn is_for_pod_annotations(entry: &Entry) -> bool {
     !entry.landings().is_empty() && entry.field_names().all(Field::is_pod_annotation)
+}
+
+/// A value that is also in a selector, a Secret or the name of a PVC has to stay.
+fn is_trigger(entry: &Entry) -> bool {
+    let may_change = |field: &Field| {
+        field.is_trigger()
+            || field.object.kind == "Job"
+            || ["/metadata/labels/", "/metadata/annotations/"].iter().any(|it| field.path.starts_with(it))
+    };
+    entry.field_names().any(Field::is_trigger) && entry.field_names().all(may_change)
 }

@@ -143,11 +143,11 @@ pub(super) fn rotated_since(history: &[Record], revision: u32, current: Option<R
     Vec::from_iter(all)
 }
 
-/// Gives an identity the random annotations of the Pods of an earlier revision. Values that cannot be read stay as they are.
-pub(super) fn restore_pod_annotations(identity: &mut ReleaseIdentity, target: &Record) {
+/// Gives an identity the random Job names and Pod metadata of an earlier revision. Values that cannot be read stay as they are.
+pub(super) fn restore_triggers(identity: &mut ReleaseIdentity, target: &Record) {
     let values = |identity: &ReleaseIdentity| GeneratedValues::deserialize(identity.generated_values.as_ref()?).ok();
     if let Some((mut current, earlier)) = values(identity).zip(target.identity().as_ref().and_then(values)) {
-        current.restore_pod_annotations(earlier);
+        current.restore_triggers(earlier);
         identity.generated_values = Some(serde_json::json!(current));
     }
 }

@@ -322,7 +322,7 @@ async fn apply_rollback(
     };
     let mut identity = identity.map(|it| restored_identity(it, restored, intent));
     if let Some(identity) = identity.as_mut().filter(|it| restores_inputs(intent) || it.change.is_some()) {
-        generated::restore_pod_annotations(identity, target);
+        generated::restore_triggers(identity, target);
         if !generated::rotated_since(history, revision, Some(identity.clone())).is_empty() {
             // The restored objects have newer passwords than that render had.
             identity.render.iter_mut().for_each(|it| it.output = None);

@@ -74,7 +74,10 @@ pub(super) async fn read(
         state.frozen = false;
         // Only the first attempt draws them, so that retries do not keep restarting Pods.
         if identity.upgrade_request != intent.input.requests.upgrade {
-            state.values.forget_pod_annotations();
+            match package.package.source.is_bare_chart() {
+                true => state.values.forget_triggers(),
+                false => state.values.forget_pod_annotations(),
+            }
         }
     }
     let has_render_hook =
