@@ -233,8 +233,8 @@ impl Gvk {
         if kind.is_empty() {
             return bad("kind", kind, "it is empty");
         }
-        if kind.len() > 63 || !kind.chars().all(|c| c.is_ascii_alphanumeric()) {
-            return bad("kind", kind, "only up to 63 letters and digits are allowed");
+        if kind.len() > 63 || !kind.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') {
+            return bad("kind", kind, "only up to 63 letters, digits and hyphens are allowed");
         }
         let (group, version) = match api_version.split_once('/') {
             Some((group, version)) if !group.is_empty() => (group, version),

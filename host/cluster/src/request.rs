@@ -7,11 +7,13 @@ use std::collections::BTreeSet;
 
 use barbless_domain::external::Selectors;
 use barbless_domain::grant::Scope;
+use barbless_domain::grant::bad_name;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use kube::api::{
     DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy,
 };
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use crate::Cluster;
@@ -35,6 +37,12 @@ impl Target<'_> {
             .then_some("the kind is cluster-scoped, but the object names a namespace")
     }
 
+    /// The name of the object in a URL.
+    fn path_segment(&self) -> String {
+        const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b':');
+        utf8_percent_encode(&self.object.name, ESCAPED).to_string()
+    }
+
     /// The request builder of the collection, for a request that changes something.
     fn writes(&self, action: &'static str) -> Result<kube::core::Request, Error> {
         match self.misplaced() {
@@ -46,7 +54,8 @@ impl Target<'_> {
     /// The request builder of the collection.
     pub(crate) fn requests(&self, action: &'static str) -> Result<kube::core::Request, Error> {
         let ObjectRef { namespace, name, .. } = self.object;
-        for part in [namespace, name] {
+        let odd_name = bad_name(&self.object.gvk, name).map(|_| name);
+        for part in [namespace].into_iter().chain(odd_name) {
             check_segment(part).map_err(|why| Error::BadRequest {
                 action,
                 object: self.object.to_string(),
@@ -110,7 +119,7 @@ impl Cluster {
         if let Some(prediction) = self.prediction(target.object) {
             return Ok(prediction.into_object());
         }
-        let request = target.requests(ACTION)?.get(&target.object.name, &GetParams::default());
+        let request = target.requests(ACTION)?.get(&target.path_segment(), &GetParams::default());
         match self.send(ACTION, target.object, request).await {
             Ok(object) => Ok(Some(object)),
             Err(error) if error.is_not_found() => Ok(None),
@@ -289,7 +298,7 @@ impl Cluster {
         let params = PostParams { dry_run: false, field_manager: Some(manager.to_owned()) };
         let requests = target.writes(ACTION)?;
         let body = Self::body(ACTION, target.object, object)?;
-        let name = &target.object.name;
+        let name = &target.path_segment();
         let request = match subresource {
             None => requests.replace(name, &params, body),
             Some(subresource) => requests.replace_subresource(subresource, name, &params, body),
@@ -307,7 +316,7 @@ impl Cluster {
         if let Some(prediction) = self.prediction(target.object).filter(|_| subresource == "scale") {
             return Ok(prediction.into_object().as_ref().map(scale_of));
         }
-        let request = target.requests(ACTION)?.get_subresource(subresource, &target.object.name);
+        let request = target.requests(ACTION)?.get_subresource(subresource, &target.path_segment());
         match self.send(ACTION, target.object, request).await {
             Ok(object) => Ok(Some(object)),
             Err(error) if error.is_not_found() => Ok(None),
@@ -362,7 +371,7 @@ impl Cluster {
         const ACTION: &str = "patch";
         let params = PatchParams { field_manager: Some(manager.to_owned()), ..PatchParams::default() };
         // The client has this kind of patch for operations of a type of its own only; the header is the difference.
-        let request = target.writes(ACTION)?.patch(&target.object.name, &params, &Patch::Merge(operations));
+        let request = target.writes(ACTION)?.patch(&target.path_segment(), &params, &Patch::Merge(operations));
         let request = request.map(|mut request| {
             let kind = http::HeaderValue::from_static("application/json-patch+json");
             request.headers_mut().insert(http::header::CONTENT_TYPE, kind);
@@ -380,7 +389,7 @@ impl Cluster {
         patch: &Patch<&Value>,
     ) -> Result<Value, Error> {
         let requests = target.writes(action)?;
-        let name = &target.object.name;
+        let name = &target.path_segment();
         let request = match subresource {
             None => requests.patch(name, params, patch),
             Some(subresource) => requests.patch_subresource(subresource, name, params, patch),
@@ -409,7 +418,7 @@ impl Cluster {
             preconditions: uid.map(|uid| Preconditions { uid: Some(uid.to_owned()), resource_version: None }),
             ..DeleteParams::default()
         };
-        let request = target.writes(ACTION)?.delete(&target.object.name, &params);
+        let request = target.writes(ACTION)?.delete(&target.path_segment(), &params);
         Self::was_removed(self.send(ACTION, target.object, request).await)
     }
 

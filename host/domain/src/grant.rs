@@ -320,7 +320,10 @@ pub fn allows(application: &ApplicationId, grant: &Grant, request: Request<'_>) 
                 return deny(Code::BadBinding.as_str(), &what, why, "select by label");
             }
             // A name becomes part of a field selector, where `,` and `=` would select something else.
-            if let Some(why) = names.iter().find_map(|name| bad_name(name)) {
+            if let Some(why) = names.iter().find_map(|name| {
+                bad_name(gvk, name)
+                    .or(name.contains([',', '=', '\\']).then_some("a field selector cannot have this name"))
+            }) {
                 return deny(Code::BadBinding.as_str(), &what, why, "use valid object names");
             }
             if let Some(namespace) = namespaces.iter().find(|it| !application.may_enter(it)) {
@@ -361,7 +364,7 @@ pub fn allows_hook_read(application: &ApplicationId, grant: &Grant, request: Req
 fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
     let Wanted { application, gvk, name, place, .. } = *wanted;
     let what = name.map_or_else(|| format!("list of {gvk}"), |name| format!("read of {gvk} {name:?}"));
-    if let Some(why) = kinds::malformed(gvk).or_else(|| bad_name(name?)) {
+    if let Some(why) = kinds::malformed(gvk).or_else(|| bad_name(gvk, name?)) {
         return deny(Code::BadBinding.as_str(), &what, why, "spell apiVersion, kind and name as the API server does");
     }
     if let Some(why) = kinds::unreadable(application, gvk, name) {
@@ -495,7 +498,7 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
         named if application.may_enter(named) => Place::Namespace(named),
         named => return out_of_reach(application, operation, named),
     };
-    if let Some(why) = bad_name(&target.name) {
+    if let Some(why) = bad_name(&target.gvk, &target.name) {
         return deny(Code::BadOperation.as_str(), operation, why, "use a valid object name");
     }
     let takes_none =
@@ -538,8 +541,21 @@ fn verbs_of(action: &Action) -> &'static [Verb] {
     }
 }
 
-fn bad_name(name: &str) -> Option<&'static str> {
-    let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_' | ':');
+/// Whether the API server takes any path segment as a name of this kind.
+pub(crate) fn has_free_names(gvk: &Gvk) -> bool {
+    matches!(gvk.group.as_str(), "rbac.authorization.k8s.io" | "certificates.k8s.io" | "policy")
+        || gvk.kind == "IPAddress"
+}
+
+/// Internal. Why no object of this kind can have this name.
+#[doc(hidden)]
+#[must_use]
+pub fn bad_name(gvk: &Gvk, name: &str) -> Option<&'static str> {
+    let is_free_form = has_free_names(gvk);
+    let plain = |c: char| match is_free_form {
+        true => !matches!(c, '/' | '%'),
+        false => c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_' | ':'),
+    };
     if name.is_empty() {
         Some("the name is empty")
     } else if name.len() > 253 {

@@ -43,9 +43,9 @@ async fn a_removed_template_is_a_loss_of_data_only_if_its_object_holds_some() {
 async fn a_new_field_of_the_releases_own_crd_is_untried() {
     let template = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, \
         metadata: {name: 'things.{{ .Release.Namespace }}.test'}, spec: {group: '{{ .Release.Namespace }}.test', scope: Namespaced, \
-        names: {kind: Thing, plural: things}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: \
+        names: {kind: Odd-Thing, plural: things}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: \
         {type: object, properties: {size: {type: string}, {{ if .Values.new }}colour: {type: string}{{ end }} }}}}]}}\n---\n\
-        {apiVersion: '{{ .Release.Namespace }}.test/v1', kind: Thing, metadata: {name: one}, {{ if .Values.new }}colour: red{{ end }} }";
+        {apiVersion: '{{ .Release.Namespace }}.test/v1', kind: Odd-Thing, metadata: {name: one}, {{ if .Values.new }}colour: red{{ end }} }";
     let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/thing.yaml", template)]).await;
     fixture.upgrade("", 0).await;
 

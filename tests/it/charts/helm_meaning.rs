@@ -75,3 +75,13 @@ async fn an_upgrade_draws_job_names_and_pod_labels_again_but_no_selector(mode: M
     run(env, "rollback web --yes --wait", 0).await;
     assert_eq!(drawn().await, first);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn names_are_as_free_as_the_api_server_leaves_them() {
+    let template = "{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: 'read (all)?', annotations: \
+        {found: '{{ len (lookup `v1` `Secret` .Release.Namespace (quote `login`)) }}'}}}";
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/role.yaml", template)]).await;
+    fixture.upgrade("", 0).await;
+    let role = fixture.env.object("rbac.authorization.k8s.io/v1", "Role", "read (all)?").await;
+    assert_eq!(role["metadata"]["annotations"]["found"], "0");
+}

@@ -54,7 +54,7 @@ fn a_good_declaration_is_kept() {
 fn all_problems_are_reported_with_hook_and_binding() {
     let mut bad = objects("bad name");
     bad.api_version = "apps/v1/x".to_owned();
-    bad.kind = "config-map".to_owned();
+    bad.kind = "config_map".to_owned();
     bad.name_selector = vec!["a".to_owned(), "a".to_owned(), "b*".to_owned(), String::new()];
     bad.label_selector = Some(LabelSelector {
         match_labels: vec![
@@ -80,7 +80,7 @@ fn all_problems_are_reported_with_hook_and_binding() {
     let mut other = objects("other");
     other.filter = Projection::Jq(" ".to_owned());
     let mut third = objects("third");
-    third.kind = "config-map".to_owned();
+    third.kind = "config_map".to_owned();
     third.filter = Projection::Component;
     let mut wrong = hook(
         "wrong",
@@ -106,8 +106,8 @@ fn all_problems_are_reported_with_hook_and_binding() {
          the week 7 is not between 0 and 6",
         "BadName: hooks/a.wasm: wrong.bindings[1].name: the name 'bad name' of the kubernetes binding may contain \
          only letters, digits, '-', '_', '.' and '/'",
-        "BadKind: hooks/a.wasm: wrong.bindings[1].kind: 'config-map' is not a valid kind: only up to 63 letters and \
-         digits are allowed",
+        "BadKind: hooks/a.wasm: wrong.bindings[1].kind: 'config_map' is not a valid kind: only up to 63 letters, digits and \
+         hyphens are allowed",
         "BadNameSelector: hooks/a.wasm: wrong.bindings[1].nameSelector: 'a' is listed twice",
         "BadNameSelector: hooks/a.wasm: wrong.bindings[1].nameSelector: 'b*' is not a valid object name",
         "BadNameSelector: hooks/a.wasm: wrong.bindings[1].nameSelector: '' is not a valid object name",
@@ -134,8 +134,8 @@ fn all_problems_are_reported_with_hook_and_binding() {
         "JqBadProgram: hooks/a.wasm: wrong.bindings[2].filter: the jq program is empty",
         "DuplicateBinding: hooks/a.wasm: wrong.bindings[4]: the stage 'afterHelm' is declared twice",
         "DuplicateBinding: hooks/a.wasm: wrong.bindings[5]: the schedule 's' is declared twice",
-        "BadKind: hooks/a.wasm: wrong.bindings[6].kind: 'config-map' is not a valid kind: only up to 63 letters and \
-         digits are allowed",
+        "BadKind: hooks/a.wasm: wrong.bindings[6].kind: 'config_map' is not a valid kind: only up to 63 letters, digits and \
+         hyphens are allowed",
         "FilterMissing: hooks/a.wasm: wrong.bindings[6].filter: the component exports no filter",
         "BadName: hooks/a.wasm: em pty.name: the name 'em pty' of the hook may contain only letters, digits, '-', \
          '_', '.' and '/'",

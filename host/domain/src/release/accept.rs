@@ -389,7 +389,7 @@ fn describe(object: &Value) -> String {
 fn bad_object_name(target: &ObjectRef) -> Option<&'static str> {
     let (name, group) = (target.name.as_str(), target.gvk.group.as_str());
     let own = !group.contains('.') || group.ends_with(".k8s.io");
-    let free = group == "rbac.authorization.k8s.io" || target.gvk.kind == "ClusterTrustBundle";
+    let free = crate::grant::has_free_names(&target.gvk);
     let edge = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
     if name.len() > 253 {
         Some("the name is longer than 253 characters")

@@ -643,7 +643,7 @@ hooks/bindings/shop.yaml:10:3: kubernetes[1].kind: 'Widget' is not a built-in ki
 hooks/bindings/shop.yaml:11:3: kubernetes[1].keepFullObjectsInMemory: without a jqFilter nothing of the objects would be kept [add a jqFilter, or remove keepFullObjectsInMemory]
 hooks/bindings/shop.yaml:12:15: kubernetes[1].namespace.nameSelector: must be an object, not a list
 hooks/bindings/shop.yaml:13:3: kubernetes[1].includeSnapshotsFrom: must be a list, not a string [a list is written [a, b]]
-hooks/bindings/shop.yaml:16:3: kubernetes[2].kind: 'widgets/status' is not a valid kind: only up to 63 letters and digits are allowed [for example Deployment]
+hooks/bindings/shop.yaml:16:3: kubernetes[2].kind: 'widgets/status' is not a valid kind: only up to 63 letters, digits and hyphens are allowed [for example Deployment]
 hooks/bindings/shop.yaml:17:33: kubernetes[2].labelSelector.matchLabels["a b"]: 'a b' is not a valid label key [for example app.kubernetes.io/name]
 hooks/bindings/shop.yaml:17:33: kubernetes[2].labelSelector.matchLabels["a b"]: 'c d' is not a valid label value [up to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends]
 hooks/bindings/shop.yaml:17:67: kubernetes[2].labelSelector.matchExpressions[0]: Exists takes no values [use In or NotIn]

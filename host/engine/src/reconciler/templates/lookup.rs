@@ -97,7 +97,7 @@ impl ClusterLookup {
             named => named,
         };
         // Charts build such names by mistake. In Helm they find nothing, and only a name that is no path segment fails.
-        if name.contains(char::is_whitespace) && !name.contains(['/', '%']) {
+        if grant::bad_name(gvk, name).is_some() && !matches!(name, "" | "." | "..") && !name.contains(['/', '%']) {
             return Ok(json!({}));
         }
         let wanted = (!name.is_empty()).then_some(name);
