@@ -107,6 +107,13 @@ pub fn has_cluster() -> bool {
     }
 }
 
+/// The namespace of a context, or of the current one. As in `helm template`, a kubeconfig that cannot be read has none.
+#[must_use]
+pub fn context_namespace(path: Option<&Path>, context: Option<&str>) -> Option<String> {
+    let kubeconfig = Kubeconfig::read(&files(path)).ok()?;
+    kubeconfig.context(context.or(kubeconfig.current_context())?).ok()??.value.namespace.filter(|it| !it.is_empty())
+}
+
 fn kubeconfig_variable() -> Option<std::ffi::OsString> {
     std::env::var_os("KUBECONFIG").filter(|it| !it.is_empty())
 }

@@ -11,7 +11,7 @@ use tower::ServiceBuilder;
 #[doc(hidden)]
 pub use crate::kubeconfig::client::{Authentication, authenticate, client};
 #[doc(hidden)]
-pub use crate::kubeconfig::{ConfigOverrides, LoadedConfig, Override, has_cluster, load_config};
+pub use crate::kubeconfig::{ConfigOverrides, LoadedConfig, Override, context_namespace, has_cluster, load_config};
 use crate::report::Report;
 
 /// A sandbox whose compiler is this program again, as a child with nothing but its standard streams.

@@ -11,7 +11,7 @@ pub fn not_found(scope: &Scope) -> Report {
         true => Report::new(Code::ModuleNotFound.as_str(), "there is no such Module")
             .hint("barbless get module/ lists them"),
         false => Report::new(Code::ApplicationNotFound.as_str(), "there is no such release")
-            .hint("check the name and --namespace; barbless list -A lists all releases"),
+            .hint("check the name and --namespace; barbless list -A lists all releases, and helm status shows one that Helm manages"),
     };
     report.at(spelled(scope.namespace(), scope.name().unwrap_or_default()))
 }

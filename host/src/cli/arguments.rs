@@ -9,6 +9,7 @@ use std::path::Path;
 use barbless_domain::identity::dns_label;
 use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
+use barbless_engine::setup::context_namespace;
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
 
 use super::Cli;
@@ -103,6 +104,12 @@ impl Arguments {
             let Some(arity) = arity(root, command, &spelling) else {
                 if command.get_name() == "test" && matches!(&*spelling, "--logs" | "--timeout") {
                     return Err(use_helm("test"));
+                }
+                if matches!(command.get_name(), "render" | "plan" | "dev") && arguments.positionals.len() == 2 {
+                    // Without the name of the release, so that clap reports the flag and not the chart.
+                    arguments.positionals.remove(0);
+                    arguments.flags.push(Flag { spelling, value, id: None });
+                    return Ok(Some(arguments));
                 }
                 return Ok(None);
             };
@@ -217,6 +224,9 @@ impl Arguments {
             && (self.value_of("name").is_some()
                 || (typed_name == "template" && self.positionals.iter().any(names_chart)))
         {
+            if typed_name == "template" {
+                self.add_context_namespace()?;
+            }
             // As in Helm, a chart is rendered without the cluster.
             self.flags
                 .retain(|it| !matches!(it.id.as_deref(), Some("context" | "kubeconfig" | "as_user" | "as_group")));
@@ -230,6 +240,21 @@ impl Arguments {
             _ => None,
         };
         name.and_then(take_namespace).map_or(Ok(()), |namespace| self.set_namespace(namespace))
+    }
+
+    fn add_context_namespace(&mut self) -> Result<(), Report> {
+        let is_in_name = self.value_of("name").is_some_and(|it| it.as_encoded_bytes().contains(&b'/'));
+        let variable = |name| std::env::var(name).ok().filter(|it| !it.is_empty());
+        if is_in_name
+            || self.value_of("namespace").is_some()
+            || variable("BARBLESS_NAMESPACE").or(variable("HELM_NAMESPACE")).is_some()
+        {
+            return Ok(());
+        }
+        let context =
+            self.value_of("context").map(|it| it.to_string_lossy().into_owned()).or(variable("HELM_KUBECONTEXT"));
+        let namespace = context_namespace(self.value_of("kubeconfig").map(Path::new), context.as_deref());
+        namespace.map_or(Ok(()), |it| self.set_namespace(it))
     }
 
     fn set_namespace(&mut self, namespace: String) -> Result<(), Report> {

@@ -85,3 +85,23 @@ async fn names_are_as_free_as_the_api_server_leaves_them() {
     let role = fixture.env.object("rbac.authorization.k8s.io/v1", "Role", "read (all)?").await;
     assert_eq!(role["metadata"]["annotations"]["found"], "0");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn template_takes_the_namespace_of_the_context_and_names_a_mistyped_flag() {
+    let template = "{apiVersion: v1, kind: ConfigMap, metadata: {name: 'in-{{ .Release.Namespace }}'}}";
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/a.yaml", template)]).await;
+    let env = &fixture.env;
+    let context = |name: &str| json!({"name": name, "context": {"cluster": "none", "namespace": name}});
+    let kubeconfig = json!({"current-context": "staging", "contexts": [context("staging"), context("other")]});
+    std::fs::write(env.path("contexts"), kubeconfig.to_string()).unwrap();
+
+    for (flags, code, expected) in [
+        ("", 0, "in-staging"),
+        ("--kube-context other", 0, "in-other"),
+        ("-n given", 0, "in-given"),
+        ("--vaules a", 2, "'--vaules'"),
+    ] {
+        let said = run(env, &format!("template web packages/web --kubeconfig contexts {flags}"), code).await;
+        assert!(said.contains(expected), "{flags}: {said}");
+    }
+}
