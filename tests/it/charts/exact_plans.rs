@@ -228,3 +228,18 @@ async fn a_failed_installation_deletes_no_earlier_volume(mode: Mode) {
         claim["metadata"]["uid"] == restored["metadata"]["uid"] && claim["metadata"]["deletionTimestamp"].is_null()
     );
 }
+
+in_both_modes!(the_value_of_a_variable_with_a_secret_name_is_redacted);
+
+async fn the_value_of_a_variable_with_a_secret_name_is_redacted(mode: Mode) {
+    let variables = "name: c, env: [{name: API_TOKEN, value: canary-fixed}, {name: MODE, value: visible}, {{ toJson .Values.env }}],";
+    let fixture = ReleaseFixture::start(mode, &[(DATABASE.0, &DATABASE.1.replace("name: c,", variables))]).await;
+    let env = &fixture.env;
+    let mut shown = fixture.upgrade("--set env.name=DB_PASSWORD,env.value=canary-first", 0).await;
+    shown += &fixture.plan("--set env.name=DB_PASSWORD,env.value=canary-second --out plan.json", 3).await;
+    shown += &std::fs::read_to_string(env.path("plan.json")).unwrap();
+    for command in ["get values web", "get manifest web", "history web --revision 1"] {
+        shown += &run(env, command, 0).await;
+    }
+    assert!(!shown.contains("canary") && shown.contains("visible") && shown.contains("(redacted: after)"), "{shown}");
+}

@@ -120,7 +120,8 @@ impl Secrets {
     /// Two versions of an object, ready to be shown.
     #[must_use]
     pub fn mask_objects(&self, before: Option<&Value>, after: Option<&Value>) -> (Option<Value>, Option<Value>) {
-        let places: Vec<Place> = [before, after].into_iter().flatten().flat_map(places).collect();
+        let places: Vec<Place> =
+            [before, after].into_iter().flatten().flat_map(places).chain([Place::Variables]).collect();
         self.mask(before, after, &places)
     }
 
@@ -329,6 +330,8 @@ enum Place {
     Pointer(String),
     /// In fields whose names say so.
     SecretNames,
+    /// In entries such as `{name: DB_PASSWORD, value: …}`.
+    Variables,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -406,7 +409,7 @@ impl Place {
             }
             Self::Path(segments) => texts_along(document, segments, act),
             Self::Pointer(pointer) => document.pointer(pointer).into_iter().for_each(|value| texts(value, act)),
-            Self::SecretNames => named_texts(document, act),
+            Self::SecretNames | Self::Variables => named_texts(document, act),
         }
     }
 
@@ -419,7 +422,11 @@ impl Place {
             }
             Self::Path(segments) => along(document, segments, act),
             Self::Pointer(pointer) => document.pointer_mut(pointer).into_iter().for_each(|value| leaves(value, act)),
-            Self::SecretNames => named(document, act),
+            Self::SecretNames => {
+                named(document, act);
+                variables(document, act);
+            }
+            Self::Variables => variables(document, act),
         }
     }
 }
@@ -465,6 +472,7 @@ pub(crate) fn named_texts(value: &Value, act: &mut dyn FnMut(&str)) {
     match value {
         Value::Object(map) => map.iter().for_each(|(key, value)| match value {
             Value::String(_) | Value::Number(_) if is_secret_name(key) => texts(value, act),
+            value if key == "value" && is_secret_variable(map) => texts(value, act),
             value => named_texts(value, act),
         }),
         Value::Array(items) => items.iter().for_each(|item| named_texts(item, act)),
@@ -517,6 +525,28 @@ fn named_in(map: &mut Map<String, Value>, act: &mut dyn FnMut(&mut Value)) {
             value => named(value, act),
         }
     }
+}
+
+fn variables(value: &mut Value, act: &mut dyn FnMut(&mut Value)) {
+    match value {
+        Value::Object(entry) if is_secret_variable(entry) => entry.get_mut("value").into_iter().for_each(act),
+        Value::Object(map) => map.values_mut().for_each(|it| variables(it, act)),
+        Value::Array(items) => items.iter_mut().for_each(|it| variables(it, act)),
+        _ => {}
+    }
+}
+
+/// A switch such as `ALLOW_EMPTY_PASSWORD` and a reference to another variable are no secrets.
+fn is_secret_variable(entry: &Map<String, Value>) -> bool {
+    let is_secret = match entry.get("value") {
+        Some(Value::String(text)) => {
+            let is_reference = text.starts_with("$(") && text.ends_with(')');
+            !is_reference && !["", "true", "false", "yes", "no"].contains(&text.to_lowercase().as_str())
+        }
+        value => value.is_some_and(Value::is_number),
+    };
+    let name = entry.get("name").and_then(Value::as_str).unwrap_or_default();
+    is_secret && (is_secret_name(name) || ["_PASS", "_PWD"].iter().any(|it| name.ends_with(it)))
 }
 
 /// Whether the name of a field says that it is secret.
