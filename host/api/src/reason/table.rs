@@ -460,6 +460,8 @@ reasons! {
         PermissionsWidened(Denied,
             "A warning: `asRequested` grants a new version more than the installed one had.")
             .fix("Use `asApproved` to review such versions first."),
+        PermissionTooWide(Denied, "A warning: the approval of a chart has a wildcard that its release does not need.")
+            .fix("List the objects in `names` of the ApplicationApproval."),
         PodSecurityNotGranted(Denied, "A Pod or Pod template exceeds the Pod Security level of the grant.")
             .fix("Change the Pod, or set `podSecurity` in the grant."),
         PolicyNotEnforced(Denied,

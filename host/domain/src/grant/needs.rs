@@ -245,6 +245,20 @@ pub fn unused(declared: &[Permission], needed: &[Permission]) -> Vec<Permission>
     declared.iter().filter(|line| !needed.iter().any(|need| overlaps(line, need))).cloned().collect()
 }
 
+/// Internal. The approved permissions of a chart without hooks that reach more objects than it can need. It uses objects only by
+/// name, and reads all objects only of the kinds that `lookup` has `listed`.
+#[doc(hidden)]
+pub fn unneeded_wildcards<'a>(
+    approved: &'a [Permission],
+    listed: &BTreeSet<String>,
+) -> impl Iterator<Item = &'a Permission> {
+    approved.iter().filter(|line| {
+        let has_pattern = line.names.iter().flatten().any(|it| it.contains('*'));
+        let reads_by_name = line.verbs.contains(&Verb::Watch) && line.kinds.iter().any(|it| !listed.contains(it));
+        (has_pattern && line.verbs.contains(&Verb::Use)) || (reads_by_name && (has_pattern || line.names.is_none()))
+    })
+}
+
 /// The part of a package's permissions that `asRequested` grants: not reading CRDs, and no other namespace for an
 /// application.
 #[must_use]

@@ -58,6 +58,10 @@ pub struct ReleaseIdentity {
     /// The permissions that its package requested. Absent in a release of 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_permissions: Option<Vec<Permission>>,
+    /// Internal. A warning for each of them that has a wildcard which the release does not need.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub permission_warnings: Vec<String>,
     /// The PackageRepository of a module. It protects the release if its Module is lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub module_repository: Option<String>,
@@ -202,6 +206,7 @@ impl ReleaseIdentity {
             render: None,
             exemptions: None,
             requested_permissions: None,
+            permission_warnings: Vec::new(),
             module_repository: None,
             own_definitions: BTreeMap::new(),
             claim_templates: BTreeSet::new(),

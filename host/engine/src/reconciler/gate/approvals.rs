@@ -1,12 +1,16 @@
 //! Holds back a package whose permissions are not approved, and reports permissions that `asRequested` widens.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::approval::{PendingDecision, PendingPermissions, PendingSubject};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest, widened};
+use barbless_domain::grant::difference::describe;
+use barbless_domain::grant::needs::unneeded_wildcards;
 use barbless_domain::package::{Manifest, Package};
 use barbless_domain::reason::Code;
 
@@ -85,4 +89,25 @@ pub(crate) async fn report_widening(
     if let Some(warning) = widened(&instance.id, &version, &manifest.permissions, &before) {
         env.warn(warning).await;
     }
+}
+
+/// Points out the wildcards in the approval of a chart that its render has not needed.
+pub(crate) fn wildcard_warnings(
+    env: &Environment,
+    intent: &Intent,
+    package: &Package,
+    approved: &[Permission],
+    listed_kinds: &BTreeSet<String>,
+) -> Vec<String> {
+    let source = &package.source;
+    if intent.mode == ReconcileMode::Once || !source.is_bare_chart() || source.has_components() {
+        return Vec::new();
+    }
+    let warning = |permission| {
+        let words = describe(&env.id, permission);
+        format!(
+            "its approval allows more than it needs: {words}; list the objects in `names` of the ApplicationApproval"
+        )
+    };
+    unneeded_wildcards(approved, listed_kinds).map(warning).collect()
 }

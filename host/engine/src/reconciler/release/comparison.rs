@@ -30,6 +30,11 @@ pub(crate) async fn render(
         let superseded = release.env.cluster.supersede(last, Timestamp::now()).await;
         superseded.map_err(|error| Failure::new(error.reason(), error.chain()))?;
     }
+    for warning in &planned.identity.permission_warnings {
+        if last.as_ref().and_then(Record::identity).is_none_or(|it| !it.permission_warnings.contains(warning)) {
+            release.env.warn(Code::PermissionTooWide.failure(warning)).await;
+        }
+    }
     let rendered = planned.facts();
     let standing = Standing::of(&rendered);
     if standing == Standing::Unchanged {

@@ -1,5 +1,6 @@
 //! Renders the manifests of a release: as its deployed revision again if that gives the same objects, otherwise as the next one.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
@@ -44,6 +45,8 @@ pub(super) struct Manifests {
     pub(super) warnings: Vec<String>,
     /// What `lookup` lacked.
     pub(super) missing: Vec<MissingPermission>,
+    /// The kinds that `lookup` has listed.
+    pub(super) listed_kinds: BTreeSet<String>,
     pub(super) generated: GeneratedValues,
     pub(super) new_secret_keys: SecretKeys,
     pub(super) context: Option<RenderContext>,
@@ -386,10 +389,11 @@ impl ReleaseRenderer<'_> {
             (
                 render_with_own_crds(&package.package, view, &spec, &lookup, &state),
                 lookup.has_failed(),
+                lookup.listed_kinds(),
                 lookup.into_missing(),
             )
         });
-        let (result, lookup_failed, missing) =
+        let (result, lookup_failed, listed_kinds, missing) =
             rendering.await.map_err(|error| Code::InternalError.failure(format!("rendering: {error}")))?;
         let output = match result {
             Ok(output) => output,
@@ -420,6 +424,7 @@ impl ReleaseRenderer<'_> {
             notes: rendered.notes.unwrap_or_default(),
             warnings: rendered.warnings,
             missing,
+            listed_kinds,
             generated: output.values,
             new_secret_keys: output.new_secret_keys,
             context: Some(at),

@@ -254,6 +254,8 @@ pub(crate) async fn planned(
     let mut identity = revision::rendered_identity(identity, lineage, &source, result, intent);
     let continued = stored::deployed(&history).filter(|_| !is_upgrade_requested).and_then(|it| it.identity()?.change);
     identity.change = Some(revision::recorded_change(intent, &package.package.digest, continued));
+    identity.permission_warnings =
+        gate::approvals::wildcard_warnings(env, intent, &package.package, &package.requested, &made.listed_kinds);
     revision::mark_objects(&env.id, &identity, &mut made.objects);
     let chart_values = release.packages.chart_values(&package.package);
 

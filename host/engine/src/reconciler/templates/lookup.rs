@@ -4,6 +4,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,6 +30,7 @@ pub(crate) struct ClusterLookup {
     grant: Grant,
     grants_on_demand: bool,
     missing: RefCell<Vec<MissingPermission>>,
+    listed_kinds: RefCell<BTreeSet<String>>,
     has_failed: Cell<bool>,
     redactor: Arc<Redactor>,
     runtime: Handle,
@@ -46,6 +48,7 @@ impl ClusterLookup {
             grant,
             grants_on_demand: env.purpose().is_some_and(|it| it != Purpose::Request),
             missing: RefCell::default(),
+            listed_kinds: RefCell::default(),
             has_failed: Cell::default(),
             redactor: Arc::clone(&env.instance.redactor),
             runtime: Handle::current(),
@@ -68,6 +71,11 @@ impl ClusterLookup {
     /// them all. The render must not be used unless the gate accepts these.
     pub(crate) fn into_missing(self) -> Vec<MissingPermission> {
         self.missing.into_inner()
+    }
+
+    /// The kinds of which the templates have read all objects.
+    pub(crate) fn listed_kinds(&self) -> BTreeSet<String> {
+        self.listed_kinds.borrow().clone()
     }
 
     /// Whether a question to the cluster had no answer.
@@ -114,6 +122,7 @@ impl ClusterLookup {
         }
         let sees = |object: &Value| grant::sees(&self.application, &grant, gvk, object);
         let Some(name) = wanted else {
+            self.listed_kinds.borrow_mut().insert(gvk.kind.clone());
             let space = (!namespace.is_empty()).then_some(namespace);
             let mut items = self.cluster.list(gvk, space, "").await.map_err(|error| error.chain())?;
             items.retain(sees);
