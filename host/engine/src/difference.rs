@@ -103,18 +103,22 @@ pub fn of(before: Option<&Value>, after: Option<&Value>, budget: &mut Budget) ->
         return Difference::default();
     }
     let text = |document: Option<&Value>| document.map(yaml).unwrap_or_default();
-    let (old, new) = (text(before), text(after));
+    of_texts(&text(before), &text(after), budget)
+}
+
+/// The difference of two texts.
+pub(crate) fn of_texts(old: &str, new: &str, budget: &mut Budget) -> Difference {
     let too_large = |text: &str| {
         text.len() > COMPARED_BYTES_MAX || text.lines().take(COMPARED_LINES_MAX + 1).count() > COMPARED_LINES_MAX
     };
-    let lines: Vec<String> = if too_large(&old) || too_large(&new) {
+    let lines: Vec<String> = if too_large(old) || too_large(new) {
         vec![format!("@@ too large to compare: {} bytes before, {} bytes after @@", old.len(), new.len())]
     } else if old.is_empty() {
         new.lines().map(|line| format!("+{line}")).collect()
     } else if new.is_empty() {
         old.lines().map(|line| format!("-{line}")).collect()
     } else {
-        let difference = TextDiff::from_lines(&old, &new);
+        let difference = TextDiff::from_lines(old, new);
         let mut unified = difference.unified_diff();
         unified
             .context_radius(CONTEXT)

@@ -146,6 +146,10 @@ pub struct ReviewedAttachment {
     pub summary: String,
     /// The patch, the script or the settings.
     pub text: String,
+    /// `new`, `changed` or `unchanged`, compared with the deployed revision. Empty if that is not known.
+    pub change: String,
+    /// The diff of the summary and the text, if it has changed.
+    pub difference: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]

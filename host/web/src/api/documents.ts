@@ -394,6 +394,10 @@ export interface RenderedObject {
 
 /** A patch, inline hook or extension that waits for approval. */
 export interface ReviewedAttachment {
+  /** `new`, `changed` or `unchanged`, compared with the deployed revision. Empty if that is not known. */
+  change: string;
+  /** The diff of the summary and the text, if it has changed. */
+  difference: string[];
   /** Its name, kind and permissions. */
   summary: string;
   /** The patch, the script or the settings. */
@@ -573,8 +577,9 @@ export interface ScopedReview {
   bookkeeping?: string[];
   /** The keys of Secrets that get another value or are removed, each as `Secret/NAME: KEY`. */
   changedSecretKeys?: string[];
-  /** The PVCs, Namespaces and CRDs that are deleted, and the CRDs that lose fields. */
+  /** The PVCs, Namespaces and CRDs that are deleted, the CRDs that lose fields, and the passwords that are generated again. */
   deletedData?: string[];
+  objectChanges: unknown;
   /** The permissions that the package gets, in words. Only a release in a cluster has them. */
   permissions?: string[];
   /** The revisions whose records are deleted. */

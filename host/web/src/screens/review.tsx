@@ -12,6 +12,7 @@ import { Disclosure } from "../components/disclosure";
 import { Card, Empty, Facts, None, Notice, PageHeader } from "../components/layout";
 import { Loaded } from "../components/loaded";
 import { Losses } from "../components/losses";
+import { ObjectDiffs } from "../components/object-diffs";
 import { Truncated } from "../components/paging";
 import { State } from "../components/state";
 import { count } from "../format";
@@ -86,6 +87,7 @@ function Plan({ plan }: { plan: PermissionReview["plan"] }) {
           </ul>
         )}
       </Truncated>
+      {plan.review && <ObjectDiffs review={plan.review} />}
     </Card>
   );
 }
@@ -105,9 +107,12 @@ function Attachments({ attachments }: { attachments: ReviewedAttachment[] }) {
       count={attachments.length}
       aside={<span class="muted">They can change every object of the release</span>}
     >
-      {attachments.map(({ summary, text }, index) => (
+      {attachments.map(({ summary, text, change, difference }, index) => (
         <div key={index}>
-          <p class="card-body message">{visible(summary)}</p>
+          <p class="card-body message">
+            {change && <span class="tag">{change}</span>} {visible(summary)}
+          </p>
+          {difference.length > 0 && <DiffLines lines={difference.map(visible)} />}
           <Lines lines={text.trimEnd().split(LINE_END).map(visible)} />
         </div>
       ))}
@@ -128,6 +133,7 @@ function Permissions({ subject, status, review }: { subject: Subject; status: St
             <p>It could get any permission that the operator has, unless its grant names a ServiceAccount.</p>
           </Notice>
         )}
+        {attachments.length > 0 && <Attachments attachments={attachments} />}
         <Card
           title="Permissions"
           aside={
@@ -141,14 +147,14 @@ function Permissions({ subject, status, review }: { subject: Subject; status: St
             <Yaml value={{ spec }} />
           </Disclosure>
         </Card>
-        {attachments.length > 0 && <Attachments attachments={attachments} />}
+
         <Plan plan={review.plan} />
       </div>
       <Decision
         subject={subject}
         id={review.id}
         scope={review.plan.review?.scope}
-objectChanges={review.plan.review?.objectChanges}
+        objectChanges={review.plan.review?.objectChanges}
         consequence={`${spec.packageName} ${review.version} will be installed with ${count(changes.added.length, "new permission")}${withAttachments}. The approval also covers later versions that request no more.`}
       >
         <Facts
@@ -161,13 +167,9 @@ objectChanges={review.plan.review?.objectChanges}
           ]}
         />
         <p class="muted">
-          {status.currentVersion ? (
-            <>
-              To decline, set <code>spec.packageVersion</code> back. Until then, no changes are applied.
-            </>
-          ) : (
-            "To decline, delete the Application."
-          )}
+          {status.currentVersion
+            ? "To decline, undo the change of the Application. Until then, no changes are applied."
+            : "To decline, delete the Application."}
         </p>
       </Decision>
     </div>

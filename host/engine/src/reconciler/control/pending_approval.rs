@@ -4,22 +4,27 @@ use std::sync::Arc;
 
 use barbless_cluster::Record;
 use barbless_domain::application::{ApplicationInput, Intent};
+use barbless_domain::attachment::Resolved;
 use barbless_domain::attachment::policy::{AttachmentRequest, references};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
 use barbless_domain::grant::difference::describe;
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::Package;
 use barbless_domain::reason::Code;
+use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner, options_digest};
 
 use super::Parts;
 use super::dry_run::dry_run;
 use super::handle::Handle;
 use super::prediction::{PlanSubject, Prediction};
+use crate::difference::{self, Budget, Difference};
 use crate::documents::{ApprovalPlan, PlannedObject, PlannedOperation, ReviewedAttachment, ScopedReview};
 use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::auto_grant::Purpose;
+use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::environment::instance::{ApprovalSource, Grants, Instance};
 use crate::reconciler::environment::services::Services;
 use crate::reconciler::gate;
@@ -175,11 +180,32 @@ impl Handle {
         let trial = Trial::new(&parts, &app.intent(), &assumed, None).ok_or_else(nothing)?;
         // Not redacted: a tenant chooses what counts as secret, and could hide code from the review that way.
         let attachments = unapproved.iter().filter(|it| !it.attachment.is_required());
-        let attachments = attachments.map(|it| ReviewedAttachment { summary: it.summary(id), text: it.text() });
-        let attachments = attachments.collect();
+        let history = parts.env.cluster.release_history(id).await.map_err(cluster_failure)?;
+        let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed).filter(|it| it.is_authentic());
+        let deployed = deployed.and_then(Record::identity).map(|it| it.attachments.all).unwrap_or_default();
+        let attachments = attachments.map(|it| compared(id, it, &deployed)).collect();
         let plan = Box::pin(trial.plan(package_permissions.as_ref().unwrap_or(&pending.permissions))).await;
         Ok(ApprovalPlan { id: pending.id, attachments, package_permissions, ..plan })
     }
+}
+
+fn compared(id: &ApplicationId, pending: &Resolved, deployed: &[Resolved]) -> ReviewedAttachment {
+    let mut reviewed = ReviewedAttachment {
+        summary: pending.summary(id),
+        text: pending.text(),
+        change: "new".to_owned(),
+        difference: Vec::new(),
+    };
+    if let Some(earlier) = deployed.iter().find(|it| it.attachment.name == pending.attachment.name) {
+        let whole = |it: &Resolved| format!("{}\n{}\n", it.summary(id), it.text().trim_end());
+        let Difference { lines, lines_cut } =
+            difference::of_texts(&whole(earlier), &whole(pending), &mut Budget::default());
+        let is_same = references(std::slice::from_ref(earlier)) == references(std::slice::from_ref(pending));
+        reviewed.change = if is_same { "unchanged" } else { "changed" }.to_owned();
+        reviewed.difference = lines;
+        reviewed.difference.extend((lines_cut > 0).then(|| format!("@@ {lines_cut} more lines @@")));
+    }
+    reviewed
 }
 
 /// The permissions that the package would request once its attachments are approved. `None` if they need no approval.

@@ -123,6 +123,14 @@ pub(super) fn text(review: &PermissionReview, is_dry_run: bool) -> String {
             std::iter::once(it.summary.clone()).chain(text)
         });
         section("Attachments, which can change every object of the release:", attachments.collect());
+        let compared = plan.attachments.iter().filter(|it| !it.change.is_empty()).flat_map(|it| {
+            let lines = it.difference.iter().map(|line| format!("  {line}"));
+            std::iter::once(format!("{}: {}", it.change, it.summary)).chain(lines)
+        });
+        let compared = Vec::from_iter(compared);
+        if !compared.is_empty() {
+            section("Compared with the deployed revision:", compared);
+        }
     }
     let whole = plan.review.as_ref().map(|it| text::print_for(&it.to_review(), is_dry_run));
     if whole.is_none() {

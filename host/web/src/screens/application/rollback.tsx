@@ -55,7 +55,9 @@ export function RollbackDialog({ subject, revision, onClose }: Props) {
     <Confirm
       title={`Roll ${name} back to revision ${revision}`}
       subject={subject}
-      action={plan && isPossible(plan) ? { action: "rollback", revision, from: plan.from, scope, objectChanges } : undefined}
+      action={
+        plan && isPossible(plan) ? { action: "rollback", revision, from: plan.from, scope, objectChanges } : undefined
+      }
       words={["rollback", name, `${revision}`]}
       button="Roll back"
       danger
