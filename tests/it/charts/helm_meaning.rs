@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::standalone::chart;
+use super::chart;
 use super::standalone::run;
 use super::upgrade::{Mode, ReleaseFixture};
 use super::upgrade::{WORKLOAD, in_both_modes};
@@ -24,7 +24,7 @@ async fn any_resource_policy_outlives_an_uninstall_and_only_keep_an_upgrade() {
 in_both_modes!(restarting_containers_are_waited_for_until_the_timeout);
 
 async fn restarting_containers_are_waited_for_until_the_timeout(mode: Mode) {
-    let fixture = ReleaseFixture::start(mode, &[WORKLOAD]).await;
+    let fixture = ReleaseFixture::with_inspect_api(mode, &[WORKLOAD]).await;
     let said = fixture.upgrade("--set run=crash --wait --timeout 20s", 4).await;
     assert!(!said.contains("its Pods failed"), "{said}");
 }
@@ -54,7 +54,7 @@ async fn an_upgrade_draws_job_names_and_pod_labels_again_but_no_selector(mode: M
         spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}}}\n---\n\
         {apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {id: '{{ $id }}'}}, \
         template: {metadata: {labels: {id: '{{ $id }}', roll: '{{ randAlpha 6 }}'}}, spec: {containers: [{name: c, image: c}]}}}}";
-    let fixture = ReleaseFixture::start(mode, &[("templates/random.yaml", template)]).await;
+    let fixture = ReleaseFixture::with_inspect_api(mode, &[("templates/random.yaml", template)]).await;
     let env = &fixture.env;
     let drawn = async || {
         let record = env.cluster.latest_release(&env.id("web")).await.unwrap().unwrap();

@@ -10,8 +10,8 @@ use super::write;
 /// With `broken`, a hook fails after the objects are applied.
 const CHECK: (&str, &str) = (
     "templates/check.yaml",
-    "{{ if .Values.broken }}{apiVersion: v1, kind: ConfigMap, data: {'not a key': x}, \
-     metadata: {name: check, annotations: {helm.sh/hook: 'post-install,post-upgrade'}}}{{ end }}",
+    "{{ if .Values.broken }}{apiVersion: v1, kind: Pod, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}, \
+     metadata: {name: check, annotations: {helm.sh/hook: 'post-install,post-upgrade', devcluster.barbless.dev/run: fail}}}{{ end }}",
 );
 const CLAIM: (&str, &str) = (
     "templates/claim.yaml",
@@ -65,7 +65,7 @@ async fn a_failed_upgrade_is_rolled_back_and_a_failed_install_is_removed(mode: M
     assert_eq!(fixture.values().await, json!({"word": "good"}));
     assert_eq!(pods().await, before);
     assert!(env.object("v1", "PersistentVolumeClaim", "data").await.is_object());
-    run(env, "plan web packages/web", 0).await;
+    assert!(!fixture.plan("", 3).await.contains("change ConfigMap/web-config"));
     fixture.upgrade("--set more=1 --reuse-values", 0).await;
     assert_eq!(fixture.values().await, json!({"word": "good", "more": 1}));
 }
@@ -97,9 +97,9 @@ async fn without_an_operator_a_rollback_passes_the_gate() {
     let env = &fixture.env;
     fixture.upgrade("--set host=true --pod-security privileged", 0).await;
     fixture.upgrade("--set host=false", 0).await;
-    assert!(run(env, "rollback web --yes", 6).await.contains("--pod-security privileged"));
+    assert!(run(env, "rollback web --yes --pod-security baseline", 6).await.contains("--pod-security privileged"));
     assert_eq!(fixture.deployed_revision().await, 2);
-    run(env, "rollback web --yes --pod-security privileged", 0).await;
+    assert!(run(env, "rollback web --yes", 0).await.contains("run privileged Pods of Deployment"));
     assert_eq!(fixture.values().await, json!({"host": true}));
 }
 

@@ -12,6 +12,7 @@ use barbless_domain::attachment::{self, AttachmentSpec};
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::difference::describe;
 use barbless_domain::grant::needs::consolidate;
+use barbless_domain::grant::policy::{Need, PodSecurity, needs_of};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::package::PackageSource;
@@ -29,6 +30,7 @@ use barbless_inspect::history::rollback_plan;
 use serde_json::json;
 use tokio::sync::watch;
 
+use crate::cli::PodSecurityLevel;
 use crate::cli::{Rollback, whole_seconds};
 use crate::commands::debug::Session;
 use crate::commands::install::flow::{self, Backend, Consent};
@@ -85,7 +87,10 @@ pub(super) async fn run(
         release: &release,
         revision,
         package: package.as_ref().map(|it| it.path.as_path()),
-        grants: standalone::grants(args.grants.as_deref(), args.pod_security)?,
+        grants: standalone::grants(
+            args.grants.as_deref(),
+            args.pod_security.or_else(|| confirmed_level(&release, revision)),
+        )?,
         settings: ReleaseSettings {
             wait: Some(args.wait),
             history_limit: args.history.history_max,
@@ -96,6 +101,23 @@ pub(super) async fn run(
         cause: None,
     };
     flow::run(&LocalRollback { session, args, rollback }, consent).await
+}
+
+/// Privileged Pods of a revision have been confirmed with it. The plan of the rollback lists them again.
+fn confirmed_level(release: &Release, revision: u32) -> Option<PodSecurityLevel> {
+    let target = release.history.iter().find(|it| it.revision == revision && !it.written_by_helm)?;
+    privileged_pods(target).next().map(|_| PodSecurityLevel::Privileged)
+}
+
+/// A line for each object of a revision whose Pods exceed the level `baseline`.
+fn privileged_pods(record: &Record) -> impl Iterator<Item = String> {
+    let hooks = record.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
+    let objects = record.objects.iter().map(|it| (&it.target, &it.object)).chain(hooks);
+    objects
+        .filter(|(target, object)| {
+            needs_of(target, object).iter().any(|it| matches!(it, Need::Pod(PodSecurity::Baseline, _)))
+        })
+        .map(|(target, _)| format!("run privileged Pods of {target}"))
 }
 
 struct LocalRollback<'a> {
@@ -175,7 +197,7 @@ impl StandaloneRollback<'_> {
 
         let mut review = prediction.review.to_review();
         review.document.cluster = terminal::cluster_name(session, "without an operator");
-        review.permissions = permissions.iter().map(|it| describe(id, it)).collect();
+        review.permissions = permissions.iter().map(|it| describe(id, it)).chain(privileged_pods(target)).collect();
         let attachments = target.identity().map(|it| it.attachments.all).unwrap_or_default();
         review.attachments = attachments.iter().map(|it| it.summary(id)).collect();
         let scope =
