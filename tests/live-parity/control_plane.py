@@ -17,6 +17,7 @@ from typing import Any
 Object = dict[str, Any]
 
 START_SECONDS = 600
+BARBLESS_USER = "barbless"
 # No workload controller runs, so the only Pods and Jobs are those of the charts.
 CONTROLLERS = "garbage-collector-controller,persistentvolumeclaim-protection-controller,serviceaccount-controller"
 
@@ -36,6 +37,14 @@ class ControlPlane:
     @property
     def kubeconfig(self) -> Path:
         return self.folder / "kubeconfig"
+
+    @property
+    def barbless_kubeconfig(self) -> Path:
+        return self.folder / "barbless-kubeconfig"
+
+    @property
+    def audit_log(self) -> Path:
+        return self.folder / "audit.log"
 
 
 class Client:
@@ -102,6 +111,7 @@ def start() -> Iterator[ControlPlane]:
             "authorization-mode": "RBAC", "service-account-issuer": f"https://127.0.0.1:{port}",
             "service-account-key-file": "server.key", "service-account-signing-key-file": "server.key",
             "egress-selector-config-file": "egress.json",
+            "audit-policy-file": "audit.json", "audit-log-path": plane.audit_log, "audit-log-maxsize": 0,
         })
         wait_until_ready(plane, server)
         launch("kube-controller-manager", {
@@ -115,18 +125,32 @@ def free_ports(count: int) -> list[int]:
         return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
 
 
+def add_administrator(plane: ControlPlane, user: str, token: str, kubeconfig: Path) -> None:
+    with (plane.folder / "tokens.csv").open("a") as tokens:
+        tokens.write(f"{token},{user},{user},system:masters\n")
+    cluster = {"server": f"https://127.0.0.1:{plane.port}", "certificate-authority": str(plane.folder / "server.crt")}
+    kubeconfig.touch(0o600)
+    kubeconfig.write_text(json.dumps({
+        "apiVersion": "v1", "kind": "Config", "current-context": "parity",
+        "clusters": [{"name": "parity", "cluster": cluster}],
+        "users": [{"name": user, "user": {"token": token}}],
+        "contexts": [{"name": "parity", "context": {"cluster": "parity", "user": user}}],
+    }))
+
+
 def write_configuration(plane: ControlPlane) -> None:
     certificate = "req -x509 -newkey rsa:2048 -nodes -subj /CN=server -keyout server.key -out server.crt"
     extensions = ["-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"]
     subprocess.run(["openssl", *certificate.split(), *extensions], cwd=plane.folder, check=True, capture_output=True)
-    (plane.folder / "tokens.csv").write_text(f"{plane.token},admin,admin,system:masters\n")
-    cluster = {"server": f"https://127.0.0.1:{plane.port}", "certificate-authority": str(plane.folder / "server.crt")}
-    plane.kubeconfig.touch(0o600)
-    plane.kubeconfig.write_text(json.dumps({
-        "apiVersion": "v1", "kind": "Config", "current-context": "parity",
-        "clusters": [{"name": "parity", "cluster": cluster}],
-        "users": [{"name": "admin", "user": {"token": plane.token}}],
-        "contexts": [{"name": "parity", "context": {"cluster": "parity", "user": "admin"}}],
+    add_administrator(plane, "admin", plane.token, plane.kubeconfig)
+    add_administrator(plane, BARBLESS_USER, secrets.token_hex(16), plane.barbless_kubeconfig)
+    verbs = ["create", "update", "patch", "delete", "deletecollection"]
+    (plane.folder / "audit.json").write_text(json.dumps({
+        "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": ["RequestReceived"],
+        "rules": [
+            {"level": "RequestResponse", "verbs": verbs, "users": [BARBLESS_USER]},
+            {"level": "Metadata", "verbs": verbs},
+        ],
     }))
     # Calls to webhooks and APIServices go to a socket that nothing listens on, so they never leave this machine.
     proxy = {"proxyProtocol": "HTTPConnect", "transport": {"uds": {"udsName": str(plane.folder / "egress.sock")}}}

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import yaml
+from bookkeeping import RECORD_PREFIX
 from control_plane import Object
 
 FieldPath = tuple[str | int, ...]
@@ -65,13 +66,15 @@ class RandomFields:
 
 
 def is_release_record(item: Object) -> bool:
-    return bool(item.get("type") == "helm.sh/release.v1")
+    return bool(item["kind"] == "Secret" and item["metadata"]["name"].startswith(RECORD_PREFIX))
 
 
 def history(snapshot: Object) -> list[tuple[str, str]]:
     """The name and status of each release record. tests/helm-records compares their contents."""
     records = [item["metadata"] for item in snapshot.values() if is_release_record(item)]
-    return sorted((record["name"], record["labels"]["status"]) for record in records)
+    # This record is no revision. It keeps generated values: see docs/operating/deletion.md.
+    revisions = [record for record in records if not record["name"].endswith(".suspended")]
+    return sorted((record["name"], record["labels"]["status"]) for record in revisions)
 
 
 def without_server_fields(item: Object) -> Object:

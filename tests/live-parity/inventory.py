@@ -34,10 +34,12 @@ def is_automatic(item: Object) -> bool:
     return is_default_account or "kube-aggregator.kubernetes.io/automanaged" in metadata.get("labels", {})
 
 
-def snapshot(client: Client, known: frozenset[str] = frozenset()) -> dict[str, Object]:
-    """All objects by API path, except those whose path is known."""
+def snapshot(client: Client, known: frozenset[str] = frozenset(), only: set[str] | None = None) -> dict[str, Object]:
+    """All objects by API path, except those whose path is known. `only` limits the resources to list."""
     objects = {}
     for api, resource, kind in list(collections(client)):
+        if only is not None and resource not in only:
+            continue
         try:
             items = client.request("GET", f"{api}/{resource}")["items"]
         except ApiError as error:
