@@ -75,6 +75,8 @@ struct Request<'a> {
     attachments: Option<AttachmentSpec>,
     /// The plan of `--plan`.
     saved_plan: Option<plan_file::SavedPlan>,
+    /// The namespace of `--create-namespace`, unless it is known to exist.
+    new_namespace: Option<String>,
 }
 
 impl<'a> Request<'a> {
@@ -117,6 +119,7 @@ impl<'a> Request<'a> {
             upgrade_id: args.output.is_none().then(|| jiff::Timestamp::now().to_string()),
             attachments,
             saved_plan: None,
+            new_namespace: None,
         })
     }
 
@@ -174,7 +177,7 @@ pub(crate) async fn upgrade(args: &Upgrade) -> Result<Exit, Report> {
     Box::pin(run(request, check)).await
 }
 
-async fn run(request: Request<'_>, check: impl Fn(&Release) -> Result<(), Report>) -> Result<Exit, Report> {
+async fn run(mut request: Request<'_>, check: impl Fn(&Release) -> Result<(), Report>) -> Result<Exit, Report> {
     let args = request.args;
     if let Some(format) = args.output {
         return Box::pin(manifests::print(&request, format)).await;
@@ -186,6 +189,9 @@ async fn run(request: Request<'_>, check: impl Fn(&Release) -> Result<(), Report
     let Target { session, release, reconciler, draft } = Box::pin(Target::resolve(&request, checks)).await?;
     if !args.create_namespace && !args.dry_run {
         release::require_namespace(&session, release.id.namespace()).await?;
+    }
+    if args.create_namespace && release::namespace_uid(&session, release.id.namespace()).await?.is_none() {
+        request.new_namespace = Some(release.id.namespace().to_owned());
     }
     match reconciler {
         Reconciler::Operator => Box::pin(operator::apply(&session, &request, &release, draft)).await?,

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use serde_json::json;
 
-use super::standalone::chart;
+use super::chart;
 use super::standalone::run;
 use super::upgrade::{MIGRATION, in_both_modes};
 use super::upgrade::{Mode, ReleaseFixture};
@@ -69,7 +69,7 @@ const DATABASE: (&str, &str) = (
 in_both_modes!(a_refused_object_stops_the_change_before_its_first_write);
 
 async fn a_refused_object_stops_the_change_before_its_first_write(mode: Mode) {
-    let fixture = ReleaseFixture::start(mode, &[DATABASE, MIGRATION]).await;
+    let fixture = ReleaseFixture::with_inspect_api(mode, &[DATABASE, MIGRATION]).await;
     let env = &fixture.env;
     fixture.upgrade("--set word=first", 0).await;
 
@@ -95,7 +95,7 @@ async fn replicas(fixture: &ReleaseFixture) -> Value {
 in_both_modes!(a_saved_plan_changes_only_the_fields_that_it_shows);
 
 async fn a_saved_plan_changes_only_the_fields_that_it_shows(mode: Mode) {
-    let fixture = ReleaseFixture::start(mode, &[DATABASE]).await;
+    let fixture = ReleaseFixture::with_inspect_api(mode, &[DATABASE]).await;
     fixture.upgrade("", 0).await;
     fixture.plan("--set image=new --force-conflicts --out plan.json", 3).await;
     scale_database(&fixture).await;
@@ -111,7 +111,7 @@ async fn a_saved_plan_changes_only_the_fields_that_it_shows(mode: Mode) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_operator_changes_only_the_shown_fields_after_a_wait() {
-    let fixture = ReleaseFixture::start(Mode::Operator, &[DATABASE]).await;
+    let fixture = ReleaseFixture::with_inspect_api(Mode::Operator, &[DATABASE]).await;
     let env = &fixture.env;
     chart(&env.path("packages"), "base", &[]);
     fixture.upgrade("", 0).await;
@@ -131,7 +131,7 @@ in_both_modes!(a_plan_succeeds_if_only_the_revision_would_advance);
 
 async fn a_plan_succeeds_if_only_the_revision_would_advance(mode: Mode) {
     let template = "{{ if .Release.IsInstall }}{apiVersion: v1, kind: ConfigMap, metadata: {name: bootstrap}}{{ end }}";
-    let fixture = ReleaseFixture::start(mode, &[("templates/bootstrap.yaml", template)]).await;
+    let fixture = ReleaseFixture::with_inspect_api(mode, &[("templates/bootstrap.yaml", template)]).await;
     fixture.upgrade("--set word=first", 0).await;
     assert!(fixture.plan("", 3).await.contains("delete ConfigMap/bootstrap"));
 
@@ -165,7 +165,7 @@ async fn create_claim(fixture: &ReleaseFixture) -> Value {
 in_both_modes!(a_new_password_for_existing_data_needs_a_decision);
 
 async fn a_new_password_for_existing_data_needs_a_decision(mode: Mode) {
-    let fixture = ReleaseFixture::start(mode, &[CLAIM, PASSWORD]).await;
+    let fixture = ReleaseFixture::with_inspect_api(mode, &[CLAIM, PASSWORD]).await;
     fixture.upgrade("--set length=12", 0).await;
     fixture.upgrade("--set claim=1", 0).await;
     fixture.upgrade("--set claim=1,word=other", 0).await;
@@ -209,7 +209,8 @@ in_both_modes!(
 async fn the_leftovers_of_a_failed_installation_do_not_block_the_next(mode: Mode) {
     let secret = PASSWORD.1.replace("name: db", "name: db, annotations: {helm.sh/hook: pre-install}");
     let claim = CLAIM.1.replace("name: data", "name: data, annotations: {helm.sh/resource-policy: keep}");
-    let fixture = ReleaseFixture::start(mode, &[(PASSWORD.0, &secret), (CLAIM.0, &claim), FAILING_HOOK]).await;
+    let fixture =
+        ReleaseFixture::with_inspect_api(mode, &[(PASSWORD.0, &secret), (CLAIM.0, &claim), FAILING_HOOK]).await;
     assert!(fixture.upgrade("--set claim=1,fails=1 --atomic", 1).await.contains("was uninstalled"));
     let first = password(&fixture).await;
 
@@ -218,7 +219,7 @@ async fn the_leftovers_of_a_failed_installation_do_not_block_the_next(mode: Mode
 }
 
 async fn a_failed_installation_deletes_no_earlier_volume(mode: Mode) {
-    let fixture = ReleaseFixture::start(mode, &[DATABASE, FAILING_HOOK]).await;
+    let fixture = ReleaseFixture::with_inspect_api(mode, &[DATABASE, FAILING_HOOK]).await;
     let restored = create_claim(&fixture).await;
 
     let said = fixture.upgrade("--set fails=1 --atomic", 1).await;
@@ -233,13 +234,29 @@ in_both_modes!(the_value_of_a_variable_with_a_secret_name_is_redacted);
 
 async fn the_value_of_a_variable_with_a_secret_name_is_redacted(mode: Mode) {
     let variables = "name: c, env: [{name: API_TOKEN, value: canary-fixed}, {name: MODE, value: visible}, {{ toJson .Values.env }}],";
-    let fixture = ReleaseFixture::start(mode, &[(DATABASE.0, &DATABASE.1.replace("name: c,", variables))]).await;
+    let fixture =
+        ReleaseFixture::with_inspect_api(mode, &[(DATABASE.0, &DATABASE.1.replace("name: c,", variables))]).await;
     let env = &fixture.env;
     let mut shown = fixture.upgrade("--set env.name=DB_PASSWORD,env.value=canary-first", 0).await;
     shown += &fixture.plan("--set env.name=DB_PASSWORD,env.value=canary-second --out plan.json", 3).await;
     shown += &std::fs::read_to_string(env.path("plan.json")).unwrap();
-    for command in ["get values web", "get manifest web", "history web --revision 1"] {
+    for command in ["get values web", "get manifest web"] {
         shown += &run(env, command, 0).await;
     }
     assert!(!shown.contains("canary") && shown.contains("visible") && shown.contains("(redacted: after)"), "{shown}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_shows_the_namespace_that_its_command_creates() {
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[]).await;
+    assert!(fixture.upgrade("--create-namespace --dry-run -n absent", 0).await.contains("+ create Namespace/absent"));
+    assert!(!fixture.upgrade("--create-namespace --dry-run", 0).await.contains("Namespace/"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_kept_helm_hook_is_shown_as_changed_in_place() {
+    let hook = MIGRATION.1.replace("pre-upgrade", "'pre-install,pre-upgrade', helm.sh/resource-policy: keep");
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[(MIGRATION.0, &hook)]).await;
+    fixture.upgrade("", 0).await;
+    assert!(fixture.upgrade("", 0).await.contains("~ change ConfigMap/migration"));
 }

@@ -2,11 +2,14 @@
 
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::difference::describe;
+use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
+use barbless_engine::difference::Difference;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::{Report, printable};
+use barbless_engine::review::{Change, Document, ObjectPart};
 
 use super::preview::Preview;
 use super::release::Release;
@@ -23,7 +26,31 @@ pub(super) fn section(title: &str, lines: impl IntoIterator<Item = String>) -> R
 
 /// Prints the plan.
 pub(super) fn show(request: &Request<'_>, preview: &Preview) -> Result<(), Report> {
-    output::print(&plan::text::print_for(&preview.review, request.args.dry_run))
+    let mut review = preview.review.clone();
+    if let Some(name) = &request.new_namespace {
+        add_namespace(&mut review.document, name);
+    }
+    output::print(&plan::text::print_for(&review, request.args.dry_run))
+}
+
+fn add_namespace(document: &mut Document, name: &str) {
+    let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Namespace".to_owned() };
+    let target = ObjectRef { gvk, namespace: String::new(), name: name.to_owned() };
+    if document.objects.iter().any(|it| it.target == target) {
+        return;
+    }
+    let namespace = ObjectPart {
+        target,
+        change: Change::Create,
+        source: "--create-namespace".to_owned(),
+        events: Vec::new(),
+        reason: None,
+        notes: Vec::new(),
+        fields: Vec::new(),
+        difference: Difference::default(),
+    };
+    document.objects.insert(0, namespace);
+    document.summary.create += 1;
 }
 
 pub(super) fn show_permissions(release: &Release, permissions: &[Permission]) -> Result<(), Report> {
