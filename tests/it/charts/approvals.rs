@@ -1,12 +1,15 @@
 //! Which approvals `install` and `upgrade` create for the operator, and that a refused Application leaves none.
 
+use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::Approval;
+use barbless_domain::grant::approval::ApprovalRequest;
 use serde_json::json;
 
 use super::parity::{operator_flags, with_operator};
 use super::standalone::run;
 use super::{chart, write};
 use crate::support::OperatorEnv;
+use crate::support::eventually;
 
 async fn approvals(env: &OperatorEnv) -> Vec<Approval> {
     let mut all = env.cluster.approvals().await.unwrap();
@@ -31,7 +34,7 @@ async fn an_upgrade_approves_neither_a_pending_attachment_nor_what_was_revoked()
     let patches = |text: &str| json!({"patches": [{"target": {"kind": "ConfigMap"}, "patch": format!("data: {{note: {text}}}")}]});
     write(&env.path("own.yaml"), patches("reviewed").to_string().as_bytes());
     env.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true, "attachments": "Approved"}]));
-    let operator = env.operator(&[]).await;
+    let operator = env.operator(&["--secure-listen=127.0.0.1:0"]).await;
     operator.leads().await;
     let upgrade = |flags: &str| format!("upgrade web packages/web --install --yes {flags} {}", operator_flags(&env));
 
@@ -48,6 +51,10 @@ async fn an_upgrade_approves_neither_a_pending_attachment_nor_what_was_revoked()
     assert!(pending.contains("was not given their text"), "{pending}");
     assert_eq!(approvals(&env).await, given);
     assert_eq!(env.config_map("web-config").await["data"]["note"], "reviewed");
+    let review = run(&env, &format!("approve web --dry-run --operator-namespace {}", env.api.namespace()), 0).await;
+    for line in ["  changed: ", "-data: {note: reviewed}", "+data: {note: unreviewed}", "+  note: unreviewed"] {
+        assert!(review.contains(line), "{line}: {review}");
+    }
     let for_git = run(&env, &format!("upgrade web packages/web -o yaml {}", operator_flags(&env)), 0).await;
     assert_eq!(for_git.matches("kind: ApplicationApproval").count(), 1, "{for_git}");
 
@@ -88,4 +95,36 @@ async fn a_field_that_an_older_crd_lacks_stops_the_command_if_it_matters() {
     }
     run(&env, &install("--set tag=3"), 0).await;
     assert_eq!(env.config_map("web-config").await["data"]["tag"], "3");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wildcard_that_a_chart_does_not_need_is_pointed_out() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    chart(
+        &env.path("packages"),
+        "web",
+        &[("templates/list.yaml", "{{ $_ := lookup `v1` `Service` .Release.Namespace `` }}")],
+    );
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true}]));
+    let permissions = json!([
+        {"apiGroups": [""], "kinds": ["Secret"], "verbs": ["use"], "names": ["*"]},
+        {"apiGroups": [""], "kinds": ["Service"], "verbs": ["watch"]},
+    ]);
+    let permissions: Vec<Permission> = serde_json::from_value(permissions).unwrap();
+    let request =
+        ApprovalRequest { application: &env.id("web"), repository: "local", package: "web", permissions: &permissions };
+    env.cluster.approve(&request).await.unwrap();
+    let _operator = env.operator(&[]).await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+
+    let why = run(&env, &format!("why web --operator-namespace {}", env.api.namespace()), 0).await;
+    assert!(why.contains("more than it needs: use Secrets named *") && !why.contains("Services"), "{why}");
+    eventually("the Event", async || {
+        let events = json!(env.list("Event", "").await).to_string();
+        // An Event that meets a fault is not written again.
+        if events.contains("PermissionTooWide") || env.api.has_faults() { Ok(()) } else { Err(events) }
+    })
+    .await;
 }

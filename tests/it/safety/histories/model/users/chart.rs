@@ -105,6 +105,9 @@ data:
   realm: {{ (.Values.account).realm | default "none" | quote }}
   legacy: {{ .Values.legacy | default "none" | quote }}
   note: rendered
+  {{- if (lookup "v1" "ConfigMap" .Release.Namespace "probe").data }}
+  probed: found
+  {{- end }}
 ---
 apiVersion: v1
 kind: Secret
@@ -122,7 +125,7 @@ apiVersion: v1
 kind: Secret
 metadata: {name: token}
 data:
-  value: {{ randAlphaNum 16 | b64enc | quote }}
+  value: {{ randAlphaNum (.Values.tokenLength | default 16 | int) | b64enc | quote }}
 ---
 apiVersion: v1
 kind: Secret
@@ -133,7 +136,7 @@ data:
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: data}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+spec: {accessModes: [{{ .Values.accessMode | default "ReadWriteOnce" }}], resources: {requests: {storage: 1Gi}}}
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -69,9 +69,28 @@ impl History<'_> {
             // This makes no revision.
             self.env.patch_spec(&json!({"release": {"timeout": "11m"}})).await;
             self.expect_outdated_plan(&stale).await?;
+        } else {
+            // `lookup` adds a field to an object that the plan changes anyway.
+            self.env.put_config_map("probe", &json!({"a": "b"})).await;
+            self.expect_outdated_plan(&stale).await?;
+            self.env.put_config_map("probe", &json!({})).await;
         }
+        Box::pin(self.expect_refusals(&stale)).await?;
         self.change_word(self.route_without_prompt()).await?;
         self.expect_outdated_plan(&stale).await
+    }
+
+    /// An immutable field and a new password each stop an upgrade before its first write.
+    async fn expect_refusals(&mut self, next: &Desired) -> Result<(), Violation> {
+        for (value, reason) in [("accessMode=ReadWriteMany", "ImmutableField"), ("tokenLength=32", "ApprovalRequired")]
+        {
+            let finished = self.env.run(self.apply_command("upgrade", next, &format!("--yes --set={value}"))).await;
+            self.env.check_writes(&[], None)?;
+            if !finished.stderr.contains(reason) {
+                return Err(Violation::new("writes were confirmed", format!("{value} led to:\n{}", finished.output())));
+            }
+        }
+        Ok(())
     }
 
     async fn expect_outdated_plan(&mut self, stale: &Desired) -> Result<(), Violation> {
