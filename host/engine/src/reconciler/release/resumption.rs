@@ -44,7 +44,12 @@ pub(super) fn first_interrupted<'a>(intent: &Intent, history: &'a [Record]) -> O
             .and_then(|it| it.change)
             .is_some_and(|it| it.id == intent.change && it.inputs == intent.input.inputs_digest())
     };
-    let is_attempt =
-        |it: &&Record| it.is_interrupted() && it.rollback_of.is_none() && !intent.change.is_empty() && is_of_change(it);
+    let last = history.last().filter(|it| it.is_interrupted() && !intent.change.is_empty())?;
+    // The next process marks the attempt of a killed one as failed.
+    let is_attempt = |it: &&Record| {
+        (it.is_interrupted() || (it.has_failed() && it.digest == last.digest))
+            && it.rollback_of.is_none()
+            && is_of_change(it)
+    };
     history.iter().rev().take_while(is_attempt).last()
 }
