@@ -120,7 +120,7 @@ impl ChangeLog {
     /// Continues the current change or replaces it. Returns whether a new one has started.
     pub(crate) fn follow(&mut self, input: &ApplicationInput, is_installed: bool, now: Time) -> bool {
         let Requests { present, new, starts_change, command } = Requests::of(input, self.current.as_deref());
-        let spec_digest = short_digest(&input.spec_digest().into());
+        let spec_digest = short_digest(&input.decision_digest().into());
         let is_readable = !input.settings().is_null();
         let sources_digest =
             is_readable.then(|| short_digest(&json!([input.observed.source_uids, input.inputs_digest()])));

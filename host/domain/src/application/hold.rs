@@ -107,7 +107,7 @@ fn holds_for(
     let is_upgrade_requested = input.requests.upgrade.as_ref().is_some_and(|it| Some(it) != handled_upgrade);
     // A source of the settings has returned to what runs.
     let is_reverted = !hold.is_frozen && restored.is_some_and(|it| it.inputs == input.requested().inputs_digest());
-    hold.spec == input.spec_digest() && !is_upgrade_requested && !is_reverted
+    hold.spec == input.decision_digest() && !is_upgrade_requested && !is_reverted
 }
 
 /// Whether the rollback of the revision with this identity still holds.
@@ -141,5 +141,5 @@ pub fn of_rollback(intent: &Intent, from: &RevisionInputs<'_>, to: &RevisionInpu
         None if revisions::set_aside(&from.stored, &to.stored, input.version()).is_some() => true,
         Some(_) | None => return None,
     };
-    Some(Hold { spec: input.spec_digest(), is_frozen })
+    Some(Hold { spec: input.decision_digest(), is_frozen })
 }

@@ -46,6 +46,8 @@ pub struct Observed {
     pub uid: String,
     /// The changes in its status. They count when `recorded` does.
     pub changes: ChangeLog,
+    /// `spec.packageVersion`, if an automatic update or rollback has selected another version.
+    pub replaced_version: Option<String>,
     /// With `settingsFrom`: the digest of `spec.settings` alone.
     pub inline_settings: Option<String>,
     /// The UIDs of the objects of `settingsFrom`. Only their readers know them, so they are the key of a digest in the status.
@@ -160,6 +162,15 @@ impl ApplicationInput {
             extensions,
             resource_requests
         ]))
+    }
+
+    /// Like [`Self::spec_digest`], but it also changes when a user edits the spec to the version that was selected in its place.
+    #[must_use]
+    pub fn decision_digest(&self) -> String {
+        match &self.requested().observed.replaced_version {
+            Some(version) => digest(&json!([self.spec_digest(), version])),
+            None => self.spec_digest(),
+        }
     }
 
     /// The digest of all that a user has decided about the objects. It allows testing guesses of a secret setting.

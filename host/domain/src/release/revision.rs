@@ -298,7 +298,7 @@ pub fn kept_identity(
         Standing::HeldBack if recorded.as_ref().is_some_and(|it| it.hold.is_some()) => return None,
         // The rollbacks of 0.1.3 and earlier hold only against one render, which any value of a hook can change.
         Standing::HeldBack => {
-            planned.hold = Some(Hold { spec: intent.input.spec_digest(), is_frozen: true });
+            planned.hold = Some(Hold { spec: intent.input.decision_digest(), is_frozen: true });
             planned.change = None;
             planned.chart_values = recorded_values;
             let recorded_work = recorded.as_ref().and_then(|it| it.uninstall_work);

@@ -169,7 +169,8 @@ impl UpdateStatus {
 
     fn select_version(&self, spec: &UpdateSpec, input: &mut ApplicationInput) {
         let Some(selection) = self.selection(spec) else { return };
-        input.spec.package_version.clone_from(&selection.version);
+        let written = std::mem::replace(&mut input.spec.package_version, selection.version.clone());
+        input.observed.replaced_version = (written != selection.version).then_some(written);
         let rollback = selection.rollback.as_ref().filter(|it| it.generation == input.observed.generation);
         input.observed.automatic_rollback = rollback.and_then(|it| it.revision);
         let failed = rollback.and_then(|rollback| self.failed.iter().rfind(|it| it.version == rollback.from));

@@ -81,7 +81,10 @@ fn hold_of(intent: &Intent, history: &[Record], target: &Record) -> Option<Hold>
         }
     }
     if intent.input.rollback_to().is_none() {
-        return target.identity()?.hold.or_else(|| Some(Hold { spec: intent.input.spec_digest(), is_frozen: true }));
+        return target
+            .identity()?
+            .hold
+            .or_else(|| Some(Hold { spec: intent.input.decision_digest(), is_frozen: true }));
     }
     let from = history.iter().rfind(|it| it.rollback_of != Some(target.revision))?;
     hold::of_rollback(intent, &inputs(from), &inputs(target))

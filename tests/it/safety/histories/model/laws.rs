@@ -27,7 +27,7 @@ const TRUE_SUCCESS: &str = "success is true";
 
 const SUITE: Suite = Suite {
     default_count: 12,
-    rare_seeds: &[344],
+    rare_seeds: &[235, 344],
     threads_per_core: 2,
     required_coverage: &[
         "step during a migration",
