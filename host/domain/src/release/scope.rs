@@ -26,6 +26,7 @@ mod tests;
 pub mod with_changes;
 
 pub use changes::ObjectChanges;
+use changes::Variation;
 
 /// Differences that a failure lists.
 const LISTED_MAX: usize = 20;
@@ -166,7 +167,7 @@ impl PlanScope {
         differences.extend(self.inputs.differences(inputs).into_iter().map(str::to_owned));
         differences.extend(permissions.difference(&self.permissions).map(|it| format!("it would also allow: {it}")));
         differences.extend(self.not_shown(writes));
-        differences.extend(changes.iter().flat_map(|it| self.changes_not_shown(it)));
+        differences.extend(changes.iter().flat_map(|it| self.changes_not_shown(it, Variation::Time)));
         let mut listed = BTreeSet::new();
         differences.retain(|it| listed.insert(it.clone()));
         if differences.is_empty() { Ok(()) } else { Err(outdated(&differences)) }
@@ -196,12 +197,12 @@ impl PlanScope {
     /// # Errors
     /// `PlanOutdated`, with each that was not shown.
     pub fn allows_changes(&self, changes: &ObjectChanges) -> Result<(), Failure> {
-        let differences = self.changes_not_shown(changes);
+        let differences = self.changes_not_shown(changes, Variation::Random);
         if differences.is_empty() { Ok(()) } else { Err(self.exceeded(&differences)) }
     }
 
-    fn changes_not_shown(&self, changes: &ObjectChanges) -> Vec<String> {
-        self.changes.as_ref().map(|shown| changes.beyond(shown)).unwrap_or_default()
+    fn changes_not_shown(&self, changes: &ObjectChanges, variation: Variation) -> Vec<String> {
+        self.changes.as_ref().map(|shown| changes.beyond(shown, variation)).unwrap_or_default()
     }
 
     /// Whether the plan has shown what a hook does on this trigger. Only the plan of a render has inputs, and runs the hooks around

@@ -7,6 +7,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use crate::identity::ObjectRef;
+use crate::release::HookEvent;
 use crate::release::forecast::{Foreseen, PlannedChange, Role};
 
 /// Deeper fields count as their parent. It reaches the value of a container's variable, and keeps the schemas of CRDs short.
@@ -40,6 +41,7 @@ enum Action {
     },
     RunHook {
         template: String,
+        events: Vec<HookEvent>,
     },
     Recreate,
     /// `fields` are digests of paths, because a reader of the plan may not be allowed to read the object.
@@ -48,6 +50,25 @@ enum Action {
     },
     /// An existing object that is untried, or that the plan does not compare.
     ChangeAnyField,
+}
+
+/// What can differ in the name of a new object between two renders.
+#[derive(Clone, Copy)]
+pub(super) enum Variation {
+    /// Two plans draw the same random numbers, at different times.
+    Time,
+    /// An apply draws other numbers than its plan.
+    Random,
+}
+
+impl Variation {
+    fn explains(self, one: &str, other: &str) -> bool {
+        let without_digits = |name: &str| name.replace(|it: char| it.is_ascii_digit(), "");
+        let may_vary = |it: char| matches!(self, Self::Random) || it.is_ascii_hexdigit();
+        let mut pairs = one.chars().zip(other.chars());
+        without_digits(one) == without_digits(other)
+            || (one.len() == other.len() && pairs.all(|(a, b)| a == b || (may_vary(a) && may_vary(b))))
+    }
 }
 
 impl ObjectChanges {
@@ -65,7 +86,7 @@ impl ObjectChanges {
     }
 
     /// A sentence for each write that `shown` does not cover.
-    pub(super) fn beyond(&self, shown: &Self) -> Vec<String> {
+    pub(super) fn beyond(&self, shown: &Self, variation: Variation) -> Vec<String> {
         let current = BTreeSet::from_iter(self.0.iter().map(|it| &it.object));
         let mut replaced = Vec::from_iter(shown.0.iter().filter(|it| !current.contains(&it.object)));
         let mut differences = Vec::new();
@@ -73,7 +94,9 @@ impl ObjectChanges {
             if shown.0.iter().any(|it| it.object == change.object && it.action.covers(&change.action)) {
                 continue;
             }
-            match replaced.iter().position(|it| it.differs_only_in_name(change)) {
+            match replaced.iter().position(|it| {
+                it.differs_only_in_name(change) && variation.explains(&it.object.name, &change.object.name)
+            }) {
                 Some(index) => _ = replaced.swap_remove(index),
                 None => differences.push(change.describe()),
             }
@@ -83,7 +106,6 @@ impl ObjectChanges {
 }
 
 impl ObjectChange {
-    /// A name with a random part or the time differs in each render.
     fn differs_only_in_name(&self, other: &Self) -> bool {
         matches!(self.action, Action::Create { .. } | Action::RunHook { .. })
             && self.action == other.action
@@ -107,9 +129,12 @@ impl ObjectChange {
 impl Action {
     fn of(seen: &Foreseen) -> Option<Self> {
         let template = seen.source.clone();
+        if let Role::Hook(events) = &seen.role {
+            return Some(Self::RunHook { template, events: events.clone() });
+        }
         match (&seen.outlook, &seen.before, &seen.after) {
             (PlannedChange::Deleted | PlannedChange::Left(_), ..) => None,
-            _ if matches!(seen.role, Role::Hook(_)) => Some(Self::RunHook { template }),
+
             (PlannedChange::Recreated(_), ..) => Some(Self::Recreate),
             (_, None, _) => Some(Self::Create { template }),
             (PlannedChange::Applied, Some(before), Some(after)) => {
@@ -182,21 +207,26 @@ mod tests {
     fn a_change_covers_only_its_own_fields() {
         let pod = |a: u8, b: u8| json!({"containers": [{"name": "a", "image": a}, {"name": "b", "image": b}], "status": a + b});
         let to = |a, b| ObjectChanges::of([&seen("web", Some(pod(1, 1)), pod(a, b))]);
-        assert!(to(1, 1).beyond(&to(2, 1)).is_empty());
-        assert!(to(2, 1).beyond(&to(2, 2)).is_empty());
-        assert_eq!(to(2, 2).beyond(&to(2, 1)).len(), 1);
-        assert_eq!(to(2, 1).beyond(&to(1, 1)).len(), 1);
-        assert_eq!(ObjectChanges::of([&seen("web", None, pod(2, 1))]).beyond(&to(2, 1)).len(), 1);
+        assert!(to(1, 1).beyond(&to(2, 1), Variation::Random).is_empty());
+        assert!(to(2, 1).beyond(&to(2, 2), Variation::Random).is_empty());
+        assert_eq!(to(2, 2).beyond(&to(2, 1), Variation::Random).len(), 1);
+        assert_eq!(to(2, 1).beyond(&to(1, 1), Variation::Random).len(), 1);
+        assert_eq!(ObjectChanges::of([&seen("web", None, pod(2, 1))]).beyond(&to(2, 1), Variation::Random).len(), 1);
     }
 
     #[test]
     fn a_new_object_may_get_another_random_name() {
         let new = |name| seen(name, None, json!({}));
         let shown = ObjectChanges::of([&new("job-abc")]);
-        assert!(ObjectChanges::of([&new("job-xyz")]).beyond(&shown).is_empty());
-        assert_eq!(ObjectChanges::of([&new("job-xyz"), &new("job-abc")]).beyond(&shown).len(), 1);
+        assert_eq!(ObjectChanges::of([&new("job-xyz")]).beyond(&shown, Variation::Time).len(), 1);
+        assert_eq!(ObjectChanges::of([&new("job-wipe")]).beyond(&shown, Variation::Random).len(), 1);
+        assert!(Variation::Time.explains("job-20270101", "job-20270102"));
+        assert!(ObjectChanges::of([&new("job-xyz")]).beyond(&shown, Variation::Random).is_empty());
+        assert_eq!(ObjectChanges::of([&new("job-xyz"), &new("job-abc")]).beyond(&shown, Variation::Random).len(), 1);
         assert_eq!(
-            ObjectChanges::of([&Foreseen { role: Role::Hook(Vec::new()), ..new("job-abc") }]).beyond(&shown).len(),
+            ObjectChanges::of([&Foreseen { role: Role::Hook(Vec::new()), ..new("job-abc") }])
+                .beyond(&shown, Variation::Random)
+                .len(),
             1
         );
     }
