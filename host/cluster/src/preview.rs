@@ -384,6 +384,7 @@ impl Look<'_> {
                 Settled::Open(_) => break,
             }
         }
+        self.note_rejection(at, Cause::FieldManager).await;
         seen.outlook = PlannedChange::Conflict;
         Ok(seen)
     }
@@ -396,9 +397,7 @@ impl Look<'_> {
     async fn judge(&self, at: &Target<'_>, error: Error, mut seen: Foreseen) -> Result<Foreseen, Error> {
         let target = at.object;
         if let Error::Api(refusal) = &error {
-            let cause = self.cause_of(refusal).await;
-            let rejection = Rejection { target: target.clone(), resource: at.resource.api.plural.clone(), cause };
-            self.rejections.lock().await.insert(target.clone(), rejection);
+            self.note_rejection(at, self.cause_of(refusal).await).await;
         }
         seen.outlook = match error {
             error @ (Error::Unreachable { .. } | Error::TimedOut { .. }) => return Err(error),
@@ -424,6 +423,11 @@ impl Look<'_> {
             error => refused(&error),
         };
         Ok(seen)
+    }
+
+    async fn note_rejection(&self, at: &Target<'_>, cause: Cause) {
+        let rejection = Rejection { target: at.object.clone(), resource: at.resource.api.plural.clone(), cause };
+        self.rejections.lock().await.insert(at.object.clone(), rejection);
     }
 
     async fn cause_of(&self, refusal: &ApiError) -> Cause {

@@ -31,6 +31,10 @@ const POLICY_KINDS: [&str; 2] = ["ValidatingAdmissionPolicy", "ValidatingAdmissi
 pub enum Cause {
     /// Nothing else.
     Content,
+    /// The live object, so that its deletion removes the cause.
+    LiveObject,
+    /// Another manager has one of its fields.
+    FieldManager,
     /// Namespaces, and objects of these kinds.
     Kinds(Vec<String>),
     /// A check that can read any object.
@@ -49,6 +53,7 @@ impl Cause {
             _ if says(&["admission webhook", "ValidatingAdmissionPolicy '", "exceeded quota"]) => Self::AnyObject,
             _ if says(&["already allocated"]) => Self::Kinds(vec!["Service".to_owned()]),
             403 | 404 => Self::Kinds(READ_BY_PLUGINS.map(str::to_owned).into()),
+            _ if says(&["immutable", "Forbidden", "may not", "Duplicate value", "cannot change"]) => Self::LiveObject,
             _ => Self::Content,
         }
     }
@@ -82,7 +87,12 @@ impl Rejection {
     /// Marks the object as untried if the rejection may not hold when its step begins.
     pub fn reconsider(&self, plan: &Plan, forecast: &mut [Foreseen]) {
         let Some(why) = self.doubt(plan, forecast) else { return };
-        forecast.iter_mut().filter(|it| it.target == self.target).for_each(|it| postpone(it, &why));
+        for seen in forecast.iter_mut().filter(|it| it.target == self.target) {
+            match seen.outlook {
+                PlannedChange::Conflict => seen.outlook = PlannedChange::Untried(why.clone()),
+                _ => postpone(seen, &why),
+            }
+        }
     }
 
     fn doubt(&self, plan: &Plan, forecast: &[Foreseen]) -> Option<String> {
@@ -105,8 +115,9 @@ impl Rejection {
         let ObjectRef { gvk, name, .. } = &earlier.target;
         let is_definition = gvk.is_definition() && *name == format!("{}.{}", self.resource, self.target.gvk.group);
         match &self.cause {
+            Cause::FieldManager => false,
             _ if is_definition || earlier.target == self.target => true,
-            Cause::Content => false,
+            Cause::Content | Cause::LiveObject => false,
             Cause::Kinds(kinds) => gvk.is_core("Namespace") || kinds.contains(&gvk.kind),
             Cause::AnyObject | Cause::NoVerdict => pod_of_hook(earlier).is_none(),
         }
@@ -116,13 +127,24 @@ impl Rejection {
     fn is_in_reach_of_hook(&self, hook: &Foreseen, exists: bool, forecast: &[Foreseen]) -> bool {
         let Some(pod) = pod_of_hook(hook) else { return false };
         let group = &self.target.gvk.group;
-        let is_relevant = |resource: &Value| {
-            self.cause != Cause::Content
-                || (exists && (resource == "*" || *resource == self.resource))
-                || (group.contains('.') && (resource == "*" || resource == "customresourcedefinitions"))
+        let rules = rules_of(pod, forecast);
+        let may = |verbs: &[&str], resource: Option<&str>| {
+            let allows = |rule: &&Value| {
+                items(&rule["verbs"]).any(|it| it == "*" || verbs.iter().any(|verb| it == verb))
+                    && items(&rule["resources"]).any(|it| it == "*" || resource.is_none_or(|name| it == name))
+            };
+            rules.as_ref().is_none_or(|rules| rules.iter().any(allows))
         };
-        writable_resources(pod, forecast)
-            .map_or_else(|| is_relevant(&"*".into()), |all| all.into_iter().any(is_relevant))
+        let may_redefine = group.contains('.') && may(&["patch", "update"], Some("customresourcedefinitions"));
+        let may_delete = exists && may(&["delete", "deletecollection"], Some(&self.resource));
+        match self.cause {
+            Cause::Content => may_redefine,
+            Cause::LiveObject => may_redefine || may_delete,
+            Cause::FieldManager => may_delete,
+            Cause::Kinds(_) | Cause::AnyObject | Cause::NoVerdict => {
+                may(&["create", "patch", "update", "delete"], None)
+            }
+        }
     }
 }
 
@@ -158,8 +180,8 @@ fn pod_of_hook(seen: &Foreseen) -> Option<&Value> {
     }
 }
 
-/// The resources that a Pod may write. `None` if its ServiceAccount or one of its roles is not part of the release.
-fn writable_resources<'a>(pod: &Value, forecast: &'a [Foreseen]) -> Option<Vec<&'a Value>> {
+/// The RBAC rules of a Pod. `None` if its ServiceAccount or one of its roles is not part of the release.
+fn rules_of<'a>(pod: &Value, forecast: &'a [Foreseen]) -> Option<Vec<&'a Value>> {
     let objects = || forecast.iter().filter_map(|it| it.after.as_ref());
     let find = |kind: &str, name: &str| objects().find(|it| it["kind"] == kind && it["metadata"]["name"] == name);
     let account = pod["serviceAccountName"].as_str().or(pod["serviceAccount"].as_str());
@@ -167,13 +189,12 @@ fn writable_resources<'a>(pod: &Value, forecast: &'a [Foreseen]) -> Option<Vec<&
     if account != "default" {
         find("ServiceAccount", account)?;
     }
-    let mut resources = Vec::new();
+    let mut rules = Vec::new();
     for binding in objects().filter(|it| items(&it["subjects"]).any(|subject| subject["name"] == account)) {
         let role = find(binding["roleRef"]["kind"].as_str()?, binding["roleRef"]["name"].as_str()?)?;
-        let writes = |rule: &&Value| items(&rule["verbs"]).any(|it| it != "get" && it != "list" && it != "watch");
-        resources.extend(items(&role["rules"]).filter(writes).flat_map(|it| items(&it["resources"])));
+        rules.extend(items(&role["rules"]));
     }
-    Some(resources)
+    Some(rules)
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {

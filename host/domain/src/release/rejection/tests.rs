@@ -40,7 +40,7 @@ fn a_denial_depends_on_what_its_check_reads() {
 #[test]
 fn a_hook_can_replace_only_what_it_may_write() {
     let hook = created("Pod", json!({"spec": {"serviceAccountName": "a"}}));
-    let reaches = |forecast: &[Foreseen]| rejection(Cause::Content).is_in_reach_of_hook(&hook, true, forecast);
+    let reaches = |forecast: &[Foreseen]| rejection(Cause::LiveObject).is_in_reach_of_hook(&hook, true, forecast);
     let release = |verb: &str, resource: &str| {
         [
             created("ServiceAccount", json!({})),
@@ -49,7 +49,10 @@ fn a_hook_can_replace_only_what_it_may_write() {
         ]
     };
     assert!(reaches(&release("delete", "services")));
-    assert!(!reaches(&release("get", "services")));
+    assert!(!reaches(&release("patch", "services")));
+    for (cause, expected) in [(Cause::of(422, "must be between 1 and 65535"), false), (Cause::FieldManager, true)] {
+        assert_eq!(rejection(cause).is_in_reach_of_hook(&hook, true, &release("delete", "services")), expected);
+    }
     assert!(!reaches(&release("delete", "secrets")));
     assert!(!reaches(&release("get", "services")[..1]), "it has no role");
     assert!(reaches(&release("get", "services")[..2]), "its role is unknown");
