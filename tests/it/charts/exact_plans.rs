@@ -260,3 +260,26 @@ async fn a_kept_helm_hook_is_shown_as_changed_in_place() {
     fixture.upgrade("", 0).await;
     assert!(fixture.upgrade("", 0).await.contains("~ change ConfigMap/migration"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_given_password_is_guarded_across_its_absence_and_a_reinstallation() {
+    let secret = ["{{ if not .Values.external }}", PASSWORD.1, "{{ end }}"].concat();
+    let variable = "name: c, env: [{name: LOGIN, valueFrom: {secretKeyRef: {name: '{{ .Values.external | default `db` }}', key: login}}}],";
+    let database = DATABASE.1.replace("name: c,", variable).replace("whenDeleted: Delete", "whenDeleted: Retain");
+    let claim = CLAIM
+        .1
+        .replace(".Values.claim", "true")
+        .replace("name: data", "name: data, annotations: {helm.sh/resource-policy: keep}");
+    let fixture =
+        ReleaseFixture::start(Mode::Standalone, &[(PASSWORD.0, &secret), (DATABASE.0, &database), (CLAIM.0, &claim)])
+            .await;
+    let is_guarded =
+        async || fixture.upgrade("--reset-values", 1).await.contains("Secret/db: login gets a generated value");
+
+    fixture.upgrade("--set external=own", 0).await;
+    assert!(is_guarded().await);
+    fixture.upgrade("--set given=correct-horse", 0).await;
+    run(&fixture.env, "uninstall web --yes", 0).await;
+    assert!(is_guarded().await);
+    fixture.upgrade("--set given=correct-horse", 0).await;
+}

@@ -162,7 +162,10 @@ impl Prediction {
         review.bookkeeping = bookkeeping(&run, &foreseen);
         for (secret, keys) in run.planned.iter().filter(|_| run.applies).flat_map(|it| &it.replaced_passwords) {
             let describe = |key| {
-                format!("Secret/{}: {key} gets a generated value, and existing PVCs may need the old one", secret.name)
+                format!(
+                    "Secret/{}: {key} gets a generated value, and PVCs may need the old one; to keep it, pass it in the values",
+                    secret.name
+                )
             };
             review.deleted_data.extend(keys.iter().map(describe));
         }

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use barbless_cluster::Record;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::Plan;
-use barbless_domain::release::lost_values::{declares_claims, has_data_of, would_use};
+use barbless_domain::release::lost_values::{declares_claims, has_data_of, redirects_variable, would_use};
 use barbless_domain::release::rendering::secret_data;
-use barbless_template::GeneratedValues;
+use barbless_domain::release::{Plan, ReleaseStatus};
+use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -22,29 +22,67 @@ pub(super) async fn has_volumes(env: &Environment, manifests: &[&Value]) -> Resu
     })
 }
 
+/// What the data of a release was last used with.
+pub(super) struct Earlier<'a> {
+    values: GeneratedValues,
+    /// Those of the revision in use, or what an uninstall has saved.
+    manifests: Vec<&'a Value>,
+    /// Those of older revisions, newest first.
+    superseded: Vec<&'a Value>,
+}
+
+impl<'a> Earlier<'a> {
+    /// `None` for a new release. `state` counts if there is no record.
+    pub(super) fn of(history: &'a [Record], state: Option<&'a ReleaseState>) -> Option<Self> {
+        let Some(in_use) = super::stored::deployed(history).or(history.last()) else {
+            return state.map(|it| Self {
+                values: it.values.clone(),
+                manifests: it.suspended.iter().collect(),
+                superseded: Vec::new(),
+            });
+        };
+        let manifests =
+            |it: &'a Record| it.objects.iter().map(|it| &it.object).chain(it.hooks.iter().map(|it| &it.hook.object));
+        let values = in_use.identity().and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok());
+        Some(Self {
+            values: values.unwrap_or_default(),
+            manifests: manifests(in_use).collect(),
+            superseded: history
+                .iter()
+                .rev()
+                .filter(|it| it.status == ReleaseStatus::Superseded)
+                .flat_map(manifests)
+                .collect(),
+        })
+    }
+
+    fn content(&self, secret: &str, key: &str) -> Option<Vec<u8>> {
+        let all = self.manifests.iter().chain(&self.superseded);
+        all.filter(|it| it["kind"] == "Secret" && it["metadata"]["name"] == secret)
+            .find_map(|it| secret_data(it).remove(key))
+    }
+}
+
 /// The keys of each Secret that get a generated password which existing data does not know. A rotation is not among them.
 pub(super) async fn replaced(
     env: &Environment,
     plan: &Plan,
     generated: &GeneratedValues,
-    in_use: &Record,
+    earlier: &Earlier<'_>,
 ) -> Result<BTreeMap<ObjectRef, BTreeSet<String>>, Failure> {
-    let earlier =
-        in_use.identity().and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok()).unwrap_or_default();
-    let rotated = BTreeSet::from_iter(generated.rotated_since(&earlier).filter_map(|it| it.split_once('/')));
-    let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
-    let recorded = BTreeMap::from_iter(hooks.chain(in_use.objects.iter().map(|it| (&it.target, &it.object))));
+    let rotated = BTreeSet::from_iter(generated.rotated_since(&earlier.values).filter_map(|it| it.split_once('/')));
     let hooks = plan.running_hooks().map(|(_, it)| (&it.target, &it.object));
     let planned = BTreeMap::from_iter(hooks.chain(plan.objects.iter().map(|it| (&it.target, &it.object))));
 
+    let manifests = Vec::from_iter(planned.values().copied());
     let mut replaced = Vec::new();
     let mut added = Vec::new();
-    for password in generated.passwords(&earlier).iter().filter(|it| !rotated.contains(&(it.secret, it.key))) {
+    for password in generated.passwords(&earlier.values).iter().filter(|it| !rotated.contains(&(it.secret, it.key))) {
         let secret = planned.iter().find(|(it, _)| it.gvk.is_core("Secret") && it.name == password.secret);
         let Some((&target, manifest)) = secret else { continue };
         let content = |secret: &Value| secret_data(secret).remove(password.key);
         let is_replaced = |old: &Vec<u8>| password.replaces(old) && content(manifest).as_ref() != Some(old);
-        let old = recorded.get(target).and_then(|it| content(it));
+        let old = earlier.content(password.secret, password.key);
         if !old.as_ref().map_or(password.is_new, is_replaced) {
             continue;
         }
@@ -52,15 +90,17 @@ pub(super) async fn replaced(
         match live.as_ref().and_then(content).or(old) {
             Some(old) if is_replaced(&old) => replaced.push((target, password.key)),
             Some(_) => {}
+            None if redirects_variable(&earlier.manifests, &manifests, password.secret, password.key) => {
+                replaced.push((target, password.key))
+            }
             None => added.push((target, password.key)),
         }
     }
 
-    let manifests = Vec::from_iter(planned.into_values());
     if !replaced.is_empty() && !has_volumes(env, &manifests).await? {
         replaced.clear();
     }
-    if !added.is_empty() && takes_volumes(env, &Vec::from_iter(recorded.into_values()), &manifests).await? {
+    if !added.is_empty() && takes_volumes(env, &earlier.manifests, &manifests).await? {
         replaced.extend(added);
     }
     let mut keys: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();

@@ -232,6 +232,7 @@ pub(crate) async fn planned(
     };
     let options = renderer.plan_options();
     let computed = release.packages.computed();
+    let saved = (!state.suspended.is_empty()).then(|| state.clone());
     let mut made = match &adoption {
         // Its own check reports Secrets that would change.
         Some(adoption) => {
@@ -332,8 +333,9 @@ pub(crate) async fn planned(
     let pruned_revisions =
         history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
     let journal = last.map(Record::hook_journal).unwrap_or_default();
-    let replaced_passwords = match deployed.or(last).filter(|_| !made.generated.is_empty()) {
-        Some(in_use) => Box::pin(passwords::replaced(env, &plan, &made.generated, in_use)).await?,
+    let earlier = (!made.generated.is_empty()).then(|| passwords::Earlier::of(&history, saved.as_ref())).flatten();
+    let replaced_passwords = match earlier {
+        Some(earlier) => Box::pin(passwords::replaced(env, &plan, &made.generated, &earlier)).await?,
         None => BTreeMap::new(),
     };
     Ok(Planned {
