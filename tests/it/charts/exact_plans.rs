@@ -283,3 +283,18 @@ async fn a_given_password_is_guarded_across_its_absence_and_a_reinstallation() {
     assert!(is_guarded().await);
     fixture.upgrade("--set given=correct-horse", 0).await;
 }
+
+in_both_modes!(a_failed_upgrade_deletes_only_what_it_has_created);
+
+async fn a_failed_upgrade_deletes_only_what_it_has_created(mode: Mode) {
+    let notes = "{{ range .Values.notes }}\n---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ . }}, \
+        annotations: { {{ if $.Release.IsInstall }}helm.sh/resource-policy: keep{{ end }} }}}{{ end }}";
+    let hook = FAILING_HOOK.1.replace("post-install", "post-upgrade");
+    let fixture = ReleaseFixture::start(mode, &[("templates/notes.yaml", notes), (FAILING_HOOK.0, &hook)]).await;
+    fixture.upgrade("--set notes={old}", 0).await;
+    fixture.upgrade("--reset-values", 0).await;
+
+    assert!(fixture.upgrade("--set notes={old,new},fails=1 --atomic", 1).await.contains("was rolled back"));
+    assert!(fixture.env.config_map("old").await.is_object());
+    assert!(fixture.env.config_map("new").await.is_null());
+}

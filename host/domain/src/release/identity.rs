@@ -15,6 +15,7 @@ use crate::attachment::draft::Change;
 use crate::grant::Permission;
 use crate::grant::policy::Exemptions;
 use crate::identity::ApplicationId;
+use crate::identity::ObjectRef;
 
 /// The inputs of rendering that come from the release itself.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -62,6 +63,10 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub permission_warnings: Vec<String>,
+    /// Internal. The objects that existed before this upgrade added them. An automatic rollback leaves them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub imported: BTreeSet<ObjectRef>,
     /// The PackageRepository of a module. It protects the release if its Module is lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub module_repository: Option<String>,
@@ -206,6 +211,7 @@ impl ReleaseIdentity {
             render: None,
             exemptions: None,
             requested_permissions: None,
+            imported: BTreeSet::new(),
             permission_warnings: Vec::new(),
             module_repository: None,
             own_definitions: BTreeMap::new(),

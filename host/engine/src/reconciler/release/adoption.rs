@@ -1,9 +1,12 @@
 //! Makes sure that adopting a Helm release disturbs nothing.
 
+use std::collections::BTreeSet;
+
 use barbless_cluster::{Cluster, Record, helm_marks};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::adoption::{self, Adoption, IntegerSearch};
 use barbless_domain::release::integers::{self, Integers};
 use barbless_domain::release::{Plan, ReleaseStatus, conflict};
@@ -90,4 +93,18 @@ async fn check_unrecorded(cluster: &Cluster, intent: &Intent, plan: &Plan) -> Re
         }
     }
     adoption::check_unrecorded(&marked, intent.input.requests.adoption_allows_changes)
+}
+
+/// The objects that a plan adds to the release, and that exist already.
+pub(super) async fn imported_objects(env: &Environment, plan: &Plan) -> Result<BTreeSet<ObjectRef>, Failure> {
+    let mut imported = BTreeSet::new();
+    for target in plan.objects.iter().map(|it| &it.target).filter(|it| !plan.previous.contains(it)) {
+        match env.cluster.get(target).await {
+            Err(barbless_cluster::Error::KindNotServed { .. }) => {}
+            // The check of RBAC reports all that is missing.
+            Err(error) if error.code() == Some(403) => {}
+            live => imported.extend(live.map_err(cluster_failure)?.map(|_| target.clone())),
+        }
+    }
+    Ok(imported)
 }

@@ -13,6 +13,7 @@ use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule, guarded_writ
 use barbless_domain::hook::Stage;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
+use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
 use barbless_domain::release::revisions::ComparedRender;
@@ -292,7 +293,10 @@ pub(crate) async fn planned(
     Box::pin(proposal.authorize(&release.gate)).await?;
     let plan = Arc::clone(&proposal.plan);
     let objects = history.iter().flat_map(|it| &it.objects).chain(plan.objects()).map(|it| &it.object);
-    let identity = revision::planned_identity(identity, release.gate.exemptions(), objects);
+    let mut identity = revision::planned_identity(identity, release.gate.exemptions(), objects);
+    if action == ReleaseAction::Upgrade && last.is_some_and(|it| it.digest != plan.digest) {
+        identity.imported = Box::pin(adoption::imported_objects(env, &plan)).await?;
+    }
     let unlabelled = match unlabelled {
         Some(input) => {
             Box::pin(permissions::checked_plan(env, &package.origin(), input, options, Vec::new())).await?.digest

@@ -222,6 +222,9 @@ async fn prepare_rollback<'a>(
     if intent.is_rollback_automatic(revision) {
         // Nobody is there to approve a deletion, and the failed version must not keep running for that reason.
         previous.iter_mut().for_each(|it| it.keep |= data_loss::holds_data(&it.target.gvk));
+        let undone = history.iter().filter(|it| it.revision > revision).filter_map(Record::identity);
+        let imported = Vec::from_iter(undone.flat_map(|it| it.imported));
+        previous.iter_mut().for_each(|it| it.keep |= imported.contains(&it.target));
     }
     let mut identity = inherited_identity(history);
     if let Some(identity) = identity.as_mut().filter(|_| intent.is_rollback_automatic(revision)) {
