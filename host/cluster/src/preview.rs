@@ -10,6 +10,7 @@ use barbless_domain::identity::Gvk;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::reason::Code;
+use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::changes_nothing;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
 use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
@@ -32,8 +33,8 @@ use crate::limits::PARALLEL;
 use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
 use crate::release::{
-    claimed_by, foreign_owner, is_immutable, is_job, is_updated_in_place, must_be_ours, other_release,
-    owner_before_deletion, owner_by_label, with_creator,
+    claimed_by, foreign_owner, is_immutable, is_job, is_replaceable_job, is_updated_in_place, must_be_ours,
+    other_release, owner_before_deletion, owner_by_label, with_creator,
 };
 use crate::request::Target;
 use crate::{Cluster, helm_marks, renamed};
@@ -138,6 +139,7 @@ impl Cluster {
             hooks_of_helm,
             managers_of_helm,
             take_over,
+            action: plan.action,
             rejections: Mutex::default(),
         };
         let look = &look;
@@ -208,6 +210,7 @@ struct Look<'a> {
     managers_of_helm: BTreeSet<String>,
     /// Objects with Helm's marks become ours.
     take_over: bool,
+    action: ReleaseAction,
     rejections: Mutex<BTreeMap<ObjectRef, Rejection>>,
 }
 
@@ -406,8 +409,11 @@ impl Look<'_> {
             error if seen.before.is_some() && is_immutable(&error) => {
                 let directives = seen.after.as_ref().map(Directives::of).unwrap_or_default();
                 let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable);
-                let is_hook_pod = seen.role != Role::Object && target.gvk.is_core("Pod");
-                let may = seen.role != Role::Definition && (asked || is_job(target) || is_hook_pod);
+                let may = match seen.role {
+                    Role::Object => asked || is_replaceable_job(self.action, target, seen.before.as_ref()),
+                    Role::Hook(_) => asked || is_job(target) || target.gvk.is_core("Pod"),
+                    Role::Definition | Role::Dropped | Role::Kept => false,
+                };
                 match may && !directives.resource_policies.contains(&ResourcePolicy::SkipRecreate) {
                     true => PlannedChange::Recreated("it cannot be changed in this way".to_owned()),
                     false => PlannedChange::Refused {

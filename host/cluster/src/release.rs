@@ -41,7 +41,7 @@ mod remove;
 mod resize;
 mod waiter;
 
-pub(crate) use apply::{is_immutable, is_job};
+pub(crate) use apply::{is_immutable, is_job, is_replaceable_job};
 pub(crate) use data_loss::DataLossFinder;
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
@@ -349,6 +349,7 @@ impl ReleaseError {
                 "overwrite the fields once with --force-conflicts, remove them from the templates, or take or yield them for \
                  good with the annotation packages.deckhouse.io/field-conflicts",
             ),
+            Self::Immutable { target, .. } if is_job(target) => Some(forecast::RUNNING_JOB_HINT),
             Self::Immutable { .. } => Some(forecast::IMMUTABLE_HINT),
             Self::UnsafeDefinition { source, .. } => Some(source.hint()),
             Self::Remaining { .. } => Some("find out why the controllers behind these finalizers do not release them"),

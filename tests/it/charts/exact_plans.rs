@@ -7,6 +7,7 @@ use super::chart;
 use super::standalone::run;
 use super::upgrade::{MIGRATION, in_both_modes};
 use super::upgrade::{Mode, ReleaseFixture};
+use crate::support::eventually;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn derived_permissions_name_the_objects_that_are_used_or_looked_up() {
@@ -297,4 +298,19 @@ async fn a_failed_upgrade_deletes_only_what_it_has_created(mode: Mode) {
     assert!(fixture.upgrade("--set notes={old,new},fails=1 --atomic", 1).await.contains("was rolled back"));
     assert!(fixture.env.config_map("old").await.is_object());
     assert!(fixture.env.config_map("new").await.is_null());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_does_not_recreate_a_job_that_is_at_work() {
+    let job = "{apiVersion: batch/v1, kind: Job, metadata: {name: work}, spec: {template: {metadata: {annotations: \
+        {devcluster.barbless.dev/after: 1h}}, spec: {restartPolicy: Never, containers: [{name: c, image: '{{ .Values.image }}'}]}}}}";
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/job.yaml", job)]).await;
+    fixture.upgrade("--set image=first", 0).await;
+    eventually("a ready Pod", async || {
+        let status = fixture.env.object("batch/v1", "Job", "work").await["status"].take();
+        if status["ready"] == 1 { Ok(()) } else { Err(status.to_string()) }
+    })
+    .await;
+
+    assert!(fixture.upgrade("--set image=second", 1).await.contains("try again when it has ended"));
 }

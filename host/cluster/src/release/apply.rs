@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::conflict::{self, Settled, Settlement};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
@@ -85,7 +86,8 @@ impl Run<'_> {
             recreated |= uid(before) != uid(resized.as_ref());
             before = resized.as_ref();
         }
-        let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable) || is_job(target);
+        let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable)
+            || is_replaceable_job(self.plan.action, target, before);
         let may_recreate = asked && !policies.contains(&ResourcePolicy::SkipRecreate);
         let applied = match directives.replicas_on_creation {
             Some(replicas) => self.apply_replicas(step, target, object, before, replicas, may_recreate).await?,
@@ -332,7 +334,12 @@ impl Run<'_> {
     }
 }
 
-/// A Job is recreated without being asked: what it did is done, and its new form has to run.
+/// A Job is recreated without being asked, because its new form has to run. Only a rollback cuts off one whose Pods are at work.
+pub(crate) fn is_replaceable_job(action: ReleaseAction, target: &ObjectRef, live: Option<&Value>) -> bool {
+    let is_running = live.is_some_and(|it| it["status"]["ready"].as_u64() > Some(0));
+    is_job(target) && (action == ReleaseAction::Rollback || !is_running)
+}
+
 pub(crate) fn is_job(target: &ObjectRef) -> bool {
     target.gvk.kind == "Job" && target.gvk.group == "batch"
 }
