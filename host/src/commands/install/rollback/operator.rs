@@ -258,7 +258,10 @@ async fn unready_object(session: &Session, scope: &Scope, id: &ApplicationId) ->
         let inventory = cluster.latest_release(id).await?.map(|it| it.inventory()).unwrap_or_default();
         for item in inventory.iter().filter(|it| !it.transient) {
             let live = cluster.get(&item.target).await?;
-            if live.is_some_and(|it| readiness(&it) != Readiness::Ready) {
+            if let Some(live) = live
+                && readiness(&live) != Readiness::Ready
+                && !cluster.awaits_first_consumer(&live).await
+            {
                 return Ok(Some(format!("{} is not ready", item.target)));
             }
         }
