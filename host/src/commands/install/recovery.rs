@@ -21,7 +21,7 @@ use super::preview::Preview;
 use super::release::Release;
 use super::rollback::local::StandaloneRollback;
 use super::rollback::operator::wait_until_ready;
-use super::wait::Submitted;
+use super::wait::{Submitted, after_rollback};
 use super::{Request, ask, standalone, terminal, uninstall};
 use crate::cli::Uninstall;
 use crate::commands::debug::Session;
@@ -153,7 +153,9 @@ pub(super) async fn through_operator(
     let is_replaced = failure.code == Code::UpgradeRolledBack;
     let Some(recovery) = recovery.filter(|_| !is_waiting && !is_replaced) else { return failure };
     let undo = async {
-        let current = Box::pin(Release::find(session, release.id.namespace(), &release.name, false)).await?;
+        let find = || Box::pin(Release::find(session, release.id.namespace(), &release.name, false));
+        // The operator may have begun the rollback itself, and would remove a second request together with its own.
+        let current = Box::pin(after_rollback(find().await?, find, request.timeout())).await?;
         let is_own =
             |live: &&Value| ["uid", "generation"].iter().all(|it| live["metadata"][it] == written["metadata"][it]);
         let Some(live) = current.application.as_ref().filter(is_own).filter(|_| failure.code != Code::RequestChanged)
