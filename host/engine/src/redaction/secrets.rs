@@ -145,6 +145,7 @@ impl Secrets {
         }
         let logins = patterns::registry_logins(text);
         let mut text = logins.fold(patterns::mask_private_keys(text), |text, login| text.replace(login, REDACTED));
+        mask_quoted_variables(&mut text);
         let has_lines = text.contains('\n');
         for secret in &self.learnt {
             if text.contains(secret.as_str()) {
@@ -536,6 +537,22 @@ fn variables(value: &mut Value, act: &mut dyn FnMut(&mut Value)) {
     }
 }
 
+/// An error of the API server can quote a whole Pod spec, as JSON or as a Go value.
+fn mask_quoted_variables(text: &mut String) {
+    for separator in [r#"","Value":"#, r#"","value":"#, r#"", Value:"#] {
+        for at in Vec::from_iter(text.rmatch_indices(separator).map(|(at, _)| at)) {
+            let start = at + separator.len();
+            let mut strings = serde_json::Deserializer::from_str(&text[start..]).into_iter::<String>();
+            let Some(Ok(value)) = strings.next() else { continue };
+            let end = start + strings.byte_offset();
+            let entry = serde_json::json!({"name": text[..at].rsplit('"').next(), "value": value});
+            if entry.as_object().is_some_and(is_secret_variable) {
+                text.replace_range(start..end, &format!("{REDACTED:?}"));
+            }
+        }
+    }
+}
+
 /// A switch such as `ALLOW_EMPTY_PASSWORD` and a reference to another variable are no secrets.
 fn is_secret_variable(entry: &Map<String, Value>) -> bool {
     let is_secret = match entry.get("value") {
@@ -565,6 +582,12 @@ mod tests {
         let file = "[client]\nhost=db.example.org\npassword = \"Supplied456\"\n";
         let secrets = super::Secrets::of([&json!({"kind": "Secret", "stringData": {"my.cnf": file}})], []);
         assert_eq!(secrets.mask_text("Supplied456 at db.example.org"), "(redacted) at db.example.org");
+    }
+
+    #[test]
+    fn a_variable_is_masked_in_an_error_that_quotes_a_pod_spec() {
+        let error = r#"{"Name":"A_TOKEN","Value":"x\"y"},{"Name":"MODE","Value":"on"} core.EnvVar{Name:"DB_PASS", Value:"x\"y"}"#;
+        assert_eq!(Secrets::default().mask_text(error), error.replace(r#"x\"y"#, REDACTED));
     }
 
     #[test]
