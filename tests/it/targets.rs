@@ -50,6 +50,14 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
     ),
     ("fixtures::a_run_becomes_a_case_that_passes", "is about what is kept of runs, not about the API"),
     ("charts::helm_flags::", "each program needs a cluster of its own"),
+    (
+        "charts::approvals::a_review_shows_what_has_changed_in_an_attachment",
+        "its kubeconfig has no credentials for the operator",
+    ),
+    (
+        "charts::exact_plans::the_operator_changes_only_the_shown_fields_after_a_wait",
+        "its kubeconfig has no credentials for the operator",
+    ),
     ("modules::plan::", "its kubeconfig has no credentials for the operator"),
     ("reference::", "generates a page of the docs from the metrics"),
     (

@@ -34,7 +34,7 @@ async fn an_upgrade_approves_neither_a_pending_attachment_nor_what_was_revoked()
     let patches = |text: &str| json!({"patches": [{"target": {"kind": "ConfigMap"}, "patch": format!("data: {{note: {text}}}")}]});
     write(&env.path("own.yaml"), patches("reviewed").to_string().as_bytes());
     env.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true, "attachments": "Approved"}]));
-    let operator = env.operator(&["--secure-listen=127.0.0.1:0"]).await;
+    let operator = env.operator(&[]).await;
     operator.leads().await;
     let upgrade = |flags: &str| format!("upgrade web packages/web --install --yes {flags} {}", operator_flags(&env));
 
@@ -51,10 +51,6 @@ async fn an_upgrade_approves_neither_a_pending_attachment_nor_what_was_revoked()
     assert!(pending.contains("was not given their text"), "{pending}");
     assert_eq!(approvals(&env).await, given);
     assert_eq!(env.config_map("web-config").await["data"]["note"], "reviewed");
-    let review = run(&env, &format!("approve web --dry-run --operator-namespace {}", env.api.namespace()), 0).await;
-    for line in ["  changed: ", "-data: {note: reviewed}", "+data: {note: unreviewed}", "+  note: unreviewed"] {
-        assert!(review.contains(line), "{line}: {review}");
-    }
     let for_git = run(&env, &format!("upgrade web packages/web -o yaml {}", operator_flags(&env)), 0).await;
     assert_eq!(for_git.matches("kind: ApplicationApproval").count(), 1, "{for_git}");
 
@@ -127,4 +123,24 @@ async fn a_wildcard_that_a_chart_does_not_need_is_pointed_out() {
         if events.contains("PermissionTooWide") || env.api.has_faults() { Ok(()) } else { Err(events) }
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_review_shows_what_has_changed_in_an_attachment() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    chart(&env.path("packages"), "web", &[]);
+    let patches = |text: &str| json!({"patches": [{"target": {"kind": "ConfigMap"}, "patch": format!("data: {{note: {text}}}")}]});
+    write(&env.path("own.yaml"), patches("reviewed").to_string().as_bytes());
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true, "attachments": "Approved"}]));
+    let operator = env.operator(&["--secure-listen=127.0.0.1:0"]).await;
+    operator.leads().await;
+    run(&env, &format!("install web packages/web --yes --attach own.yaml {}", operator_flags(&env)), 0).await;
+    env.change("web", patches("unreviewed")).await;
+    env.wait_for_application("web", "waiting", |it| it["status"]["pendingApproval"].is_object()).await;
+
+    let review = run(&env, &format!("approve web --dry-run --operator-namespace {}", env.api.namespace()), 0).await;
+    for line in ["  changed: ", "-data: {note: reviewed}", "+data: {note: unreviewed}", "+  note: unreviewed"] {
+        assert!(review.contains(line), "{line}: {review}");
+    }
 }

@@ -209,7 +209,10 @@ in_both_modes!(
 
 async fn the_leftovers_of_a_failed_installation_do_not_block_the_next(mode: Mode) {
     let secret = PASSWORD.1.replace("name: db", "name: db, annotations: {helm.sh/hook: pre-install}");
-    let claim = CLAIM.1.replace("name: data", "name: data, annotations: {helm.sh/resource-policy: keep}");
+    let claim = CLAIM.1.replace(
+        "name: data",
+        "name: data, annotations: {helm.sh/resource-policy: keep, werf.io/track-termination-mode: NonBlocking}",
+    );
     let fixture =
         ReleaseFixture::with_inspect_api(mode, &[(PASSWORD.0, &secret), (CLAIM.0, &claim), FAILING_HOOK]).await;
     assert!(fixture.upgrade("--set claim=1,fails=1 --atomic", 1).await.contains("was uninstalled"));
