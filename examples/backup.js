@@ -8,37 +8,17 @@ hook(
   {
     beforeApply: 0,
     actions: [{ name: "backup", description: "Back up the notes now.", parameters: { type: "object", properties: { label } } }],
-    // Only the Jobs of this instance. They never trigger a run.
-    fromSettings: ({ instance }) => ({
-      kubernetes: [
-        {
-          name: "jobs",
-          apiVersion: "batch/v1",
-          kind: "Job",
-          labelSelector: { matchLabels: { "packages.deckhouse.io/instance": instance.name } },
-          executeHookOnEvent: [],
-          executeHookOnSynchronization: false,
-        },
-      ],
-    }),
   },
   (ctx) => {
     if (ctx.trigger === "beforeApply" && ctx.plan().action === "Install") return;
-    // The name is the same in each run for one revision or request.
-    const name = ctx.trigger === "action" ? `${ctx.action().parameters.label}-${ctx.action().id}` : `before-${ctx.plan().revision}`;
-    const job = ctx.snapshot("jobs").find((it) => it.metadata.name.endsWith(name));
-    const status = /** @type {{ succeeded?: number, failed?: number } | undefined} */ (job?.status);
-    if (status?.succeeded) return;
-    if (status?.failed) throw new Error(`Job ${job?.metadata.name} has failed; delete it to try again`);
-    if (!job) ctx.patches.createIfNotExists(backupJob(ctx.instance.name, name));
-    ctx.notYet(`the backup ${name} is running`, 1);
+    ctx.runJob(backupJob(ctx.instance.name, ctx.trigger === "action" ? ctx.action().parameters.label : "before"));
   },
 );
 
 hook(
   "scheduled",
   { fromSettings: ({ settings }) => (settings.schedule ? { schedule: [{ name: "regular", crontab: `${settings.schedule}` }] } : {}) },
-  (ctx) => ctx.patches.createIfNotExists(backupJob(ctx.instance.name, `at-${Math.floor(Date.now() / 1000)}`)),
+  (ctx) => void ctx.runJob(backupJob(ctx.instance.name, "at")),
 );
 
 hook("report", { onFailure: 0 }, (ctx) => {

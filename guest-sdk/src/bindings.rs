@@ -23,6 +23,11 @@ pub mod external {
     wit_bindgen::generate!({ path: "wit", world: "external", additional_derives: [PartialEq, Eq], generate_all });
 }
 
+/// The inputs that the host looks up on request.
+pub mod run_inputs {
+    wit_bindgen::generate!({ path: "wit", world: "run-inputs", generate_all });
+}
+
 /// The world of a component that judges settings.
 pub mod settings_checker {
     wit_bindgen::generate!({
@@ -33,8 +38,8 @@ pub mod settings_checker {
         default_bindings_module: "barbless_sdk::bindings::settings_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.2.0": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.2.0": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.2.1": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.2.1": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -49,8 +54,8 @@ pub mod enabled_checker {
         default_bindings_module: "barbless_sdk::bindings::enabled_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.2.0": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.2.0": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.2.1": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.2.1": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -64,7 +69,7 @@ pub mod object_filter {
         export_macro_name: "export_object_filter",
         default_bindings_module: "barbless_sdk::bindings::object_filter",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.2.0": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.2.1": crate::bindings::hooks::barbless::hooks::log },
     });
 }
 
@@ -77,6 +82,6 @@ pub mod health_assessor {
         export_macro_name: "export_health_assessor",
         default_bindings_module: "barbless_sdk::bindings::health_assessor",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.2.0": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.2.1": crate::bindings::hooks::barbless::hooks::log },
     });
 }

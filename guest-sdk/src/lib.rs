@@ -96,6 +96,7 @@ pub mod pointer;
 pub mod random;
 mod release;
 pub mod snapshot;
+mod task;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod testing;
 mod trigger;
@@ -116,6 +117,7 @@ pub use context::{Change, Context, Identity, WatchEventType};
 pub use declaration::Hook;
 pub use error::{Error, Result, ResultExt};
 pub use release::{ChangeType, ObjectChange, Plan, Release, ReleaseAction, RevisionFailure};
+pub use task::Task;
 pub use trigger::{ActionCall, Cause, Trigger};
 
 pub use serde;

@@ -42,12 +42,17 @@ use crate::{Cause, Context, Result, Trigger, host, log};
 mod document;
 mod external;
 pub(crate) mod lifecycle;
+#[cfg(feature = "scenario")]
+mod scenario;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;
 mod webhook;
 
 use state::{Contents, State};
+
+#[cfg(feature = "scenario")]
+pub use scenario::Scenario;
 
 /// What a hook sees in a test.
 #[derive(Debug, Clone)]
@@ -77,6 +82,13 @@ impl TestContext {
     #[must_use]
     pub fn values(mut self, values: Value) -> Self {
         self.state.values = values;
+        self
+    }
+
+    /// The values without what hooks have set. The default is [`TestContext::values`].
+    #[must_use]
+    pub fn base_values(mut self, values: Value) -> Self {
+        self.state.base_values = Some(values);
         self
     }
 
@@ -228,13 +240,26 @@ impl TestContext {
     /// ```
     #[must_use = "check the outcome to see whether the hook failed"]
     pub fn run_hook<H: Hook>(self) -> Outcome {
+        let bindings = self.bindings_of::<H>();
+        for (name, _) in self.snapshots.iter().filter(|(name, _)| name != Context::RENDERED && name != Context::RELEASE)
+        {
+            assert!(
+                bindings.iter().any(|binding| binding.name == *name),
+                "the test gives a snapshot `{name}`, but hook `{}` has no such kubernetes binding",
+                H::NAME,
+            );
+        }
+        self.run_with(&bindings, H::run)
+    }
+
+    fn bindings_of<H: Hook>(&self) -> Vec<KubernetesBinding> {
         let from_settings = {
             let _guard = host::enter(Rc::new(RefCell::new(self.state.clone())));
             H::bindings_for(&self.state.settings.to_string())
         };
         let from_settings =
             from_settings.unwrap_or_else(|error| panic_with(&format!("`from_settings` failed: {error}")));
-        let bindings: Vec<KubernetesBinding> = H::declaration()
+        H::declaration()
             .bindings
             .into_iter()
             .chain(from_settings)
@@ -245,16 +270,7 @@ impl TestContext {
                 }
                 _ => None,
             })
-            .collect();
-        for (name, _) in self.snapshots.iter().filter(|(name, _)| name != Context::RENDERED && name != Context::RELEASE)
-        {
-            assert!(
-                bindings.iter().any(|binding| binding.name == *name),
-                "the test gives a snapshot `{name}`, but hook `{}` has no such kubernetes binding",
-                H::NAME,
-            );
-        }
-        self.run_with(&bindings, H::run)
+            .collect()
     }
 
     fn run_with(mut self, bindings: &[KubernetesBinding], hook: impl FnOnce(&mut Context) -> Result<()>) -> Outcome {
@@ -269,6 +285,8 @@ impl TestContext {
             self.state.changes.clone_from(changes);
         }
         self.default_release();
+        self.default_task();
+        self.state.base_values.get_or_insert_with(|| self.state.values.clone());
         let values = self.state.values.clone();
         let state = Rc::new(RefCell::new(self.state));
         let run = wit::Context { trigger: self.trigger, attempt: self.attempt, dry_run: self.dry_run };
@@ -312,10 +330,19 @@ impl Outcome {
         &self.operations
     }
 
-    /// The operations that the host would apply: all after a success, and only those marked `on_failure` after an
-    /// error.
+    /// The operations that the host would apply: all after a success or "not yet", and only those marked `on_failure`
+    /// after an error.
     pub fn carried_out(&self) -> Vec<&Operation> {
-        self.operations.iter().filter(|operation| self.result.is_ok() || operation.options().on_failure).collect()
+        self.operations
+            .iter()
+            .filter(|operation| self.result.is_ok() || self.is_waiting() || operation.options().on_failure)
+            .collect()
+    }
+
+    /// Whether the hook has answered "not yet".
+    #[must_use]
+    pub fn is_waiting(&self) -> bool {
+        self.result.as_ref().is_err_and(|it| it.code() == crate::error::NOT_YET)
     }
 
     /// The values as the hook left them, with the settings at their root. The host keeps them only after a success.
@@ -495,6 +522,8 @@ impl Default for State {
         Self {
             values: json!({}),
             settings: json!({}),
+            base_values: None,
+            task: None,
             instance: Identity {
                 name: "test".to_owned(),
                 namespace: "default".to_owned(),

@@ -35,6 +35,15 @@ impl Values {
         Ok(parse::<Option<T>, _>(host::values_get(pointer), || "values", pointer)?.flatten())
     }
 
+    /// The default or setting at a path, without anything that hooks have set.
+    ///
+    /// # Errors
+    /// As [`Values::get`].
+    pub fn base<T: DeserializeOwned>(&self, pointer: &str) -> Result<Option<T>> {
+        let json = host::base_value(pointer).map_err(|why| crate::Error::new("ValuesUnavailable", why))?;
+        Ok(parse::<Option<T>, _>(json, || "base values", pointer)?.flatten())
+    }
+
     /// The value at a path, which must exist.
     ///
     /// # Errors

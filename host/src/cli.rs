@@ -17,6 +17,7 @@ mod helm_flags;
 mod help;
 mod history;
 mod install;
+mod manifests;
 mod namespace;
 pub mod package;
 mod permissions;
@@ -383,6 +384,8 @@ pub struct Render {
     /// Its attachments.
     #[command(flatten)]
     pub attachments: AttachFlags,
+    #[command(flatten)]
+    pub(crate) manifests: manifests::ManifestsFlag,
 }
 
 impl Render {
@@ -495,11 +498,13 @@ pub struct Plan {
     /// The time that hooks and templates see, such as 2026-01-31T12:00:00Z. Default: the current time.
     #[arg(long, value_name = "TIME", value_parser = moment)]
     pub now: Option<Time>,
-    /// Timeout for computing the plan.
+    /// Timeout for computing the plan; with --manifests, for each Application.
     #[arg(long, default_value = "120s", value_parser = duration)]
     pub timeout: Duration,
+    #[command(flatten)]
+    pub(crate) markdown: manifests::MarkdownFlag,
     /// Output format.
-    #[arg(short, long, value_enum, default_value = "table")]
+    #[arg(short, long, default_value = "table", value_parser = manifests::MarkdownFlag::parser())]
     pub output: Output,
     /// Limits of hooks.
     #[command(flatten)]
@@ -513,6 +518,11 @@ pub struct Plan {
     /// Its attachments.
     #[command(flatten)]
     pub attachments: AttachFlags,
+    /// With --manifests, also plan the removal of what this Flux Kustomization or Argo CD application has applied and the manifests lack.
+    #[arg(long, value_name = "[NAMESPACE/]NAME", requires = "manifests", conflicts_with = "no_cluster")]
+    pub(crate) prune: Option<String>,
+    #[command(flatten)]
+    pub(crate) manifests: manifests::ManifestsFlag,
 }
 
 impl Plan {

@@ -19,6 +19,7 @@ mod health;
 mod inspect;
 mod install;
 mod lint;
+mod manifests;
 mod names;
 mod new;
 pub(crate) mod operator;
@@ -55,12 +56,21 @@ fn dispatch(command: Command) -> Result<Exit, Report> {
         Command::Operator(args) => runtime()?.block_on(operator::command(&args)),
         Command::Devcluster(args) => runtime()?.block_on(devcluster::command(&args)),
         Command::New(args) => new::command(&args),
+        Command::Lint(args) if !args.manifests.paths.is_empty() => {
+            runtime()?.block_on(Box::pin(manifests::lint(&args)))
+        }
         Command::Lint(args) => runtime()?.block_on(lint::command(args)),
         Command::Build(args) => build::command(&args),
         Command::Package(command) => runtime()?.block_on(package::run(&command)),
+        Command::Render(args) if !args.manifests.paths.is_empty() => {
+            runtime()?.block_on(Box::pin(manifests::render(&args)))
+        }
         Command::Render(args) => render::command(&args),
         Command::PostRender(args) => runtime()?.block_on(post_render::command(&args)),
         Command::Types(args) => types::command(&args),
+        Command::Plan(args) if !args.manifests.paths.is_empty() => {
+            runtime()?.block_on(Box::pin(manifests::plan(&args)))
+        }
         Command::Plan(args) => runtime()?.block_on(plan::command(&args)).map_err(install::for_command),
         Command::Permissions(args) => runtime()?.block_on(permissions::command(&args)),
         Command::Health(args) => runtime()?.block_on(health::command(&args)),

@@ -1,6 +1,5 @@
 //! Starts the development cluster in this process.
 
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use barbless_devcluster::{Config, DataTrouble, DevCluster, Error};
@@ -47,7 +46,10 @@ fn unusable(data_dir: Option<&Path>, error: &Error) -> Report {
 /// Writes the kubeconfig of a development cluster.
 pub(crate) fn write_kubeconfig(path: &Path, text: &str) -> Result<(), Report> {
     may_replace(path)?;
-    write_private(path, text)
+    // Clients warn of a kubeconfig that others may read.
+    crate::output::write_private(path, text).map_err(|error| {
+        Report::new(Code::KubeconfigNotWritten.as_str(), error.to_string()).at(path.display().to_string())
+    })
 }
 
 /// Refuses a file with anything but the kubeconfig of an earlier development cluster: other commands read the file of this flag.
@@ -67,15 +69,6 @@ fn may_replace(path: &Path) -> Result<(), Report> {
         .exit(Exit::Usage));
     }
     Ok(())
-}
-
-/// Writes a file that others may not read: clients warn of a kubeconfig that they may.
-fn write_private(path: &Path, text: &str) -> Result<(), Report> {
-    let mut options = std::fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    options.open(path).and_then(|mut file| std::io::Write::write_all(&mut file, text.as_bytes())).map_err(|error| {
-        Report::new(Code::KubeconfigNotWritten.as_str(), error.to_string()).at(path.display().to_string())
-    })
 }
 
 /// A client of the API in this process.

@@ -1,6 +1,8 @@
 //! Writes data to standard output and messages to standard error.
 
 use std::io::IsTerminal as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
 
 use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
@@ -38,6 +40,12 @@ pub(crate) fn print(text: &str) -> Result<(), Report> {
             if is_closed { String::new() } else { format!("writing to standard output: {error}") },
         )
     })
+}
+
+/// Writes a file. Others may not read a new one.
+pub(crate) fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
+    let mut file = std::fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+    std::io::Write::write_all(&mut file, text.as_bytes())
 }
 
 /// One line for people, on standard error.

@@ -165,7 +165,10 @@ impl Ui {
         for change in &record.values {
             // The value may be a secret: only where, never what.
             let verb = if change.value.is_some() { "set" } else { "remove" };
-            self.line(&format!("│  {verb} values {}", change.pointer));
+            self.line(&match barbless_domain::run::ValuesChange::output_name(&change.pointer) {
+                Some(name) => format!("│  {verb} output {name}"),
+                None => format!("│  {verb} values {}", change.pointer),
+            });
         }
     }
 

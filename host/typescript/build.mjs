@@ -73,8 +73,8 @@ async function buildForSpiderMonkey(main, project) {
   const version = /^package barbless:hooks@(.+);/m.exec(fs.readFileSync(path.join(work, "wit", "world.wit"), "utf8"))?.[1];
   // An interface that is imported must be granted.
   const used = INTERFACES.filter((name) => project.used.includes(`barbless/${name}`));
-  const names = ["crds", "instance", "log", "metrics", "outputs", "release", "review", "settings", "snapshots", "values", ...used];
-  const imports = names.map((name) => [name, name.replace("-h", "H")]);
+  const names = ["base-values", "crds", "instance", "log", "metrics", "outputs", "release", "review", "settings", "snapshots", "task", "values", ...used];
+  const imports = names.map((name) => [name, name.replace(/-(.)/, (_, letter) => letter.toUpperCase())]);
   const checksSettings = /\bcheckSettings\b/.test(project.code);
   const contents = `
     ${imports.map(([name, key]) => `import * as ${key} from "barbless:hooks/${name}@${version}";`).join("\n")}

@@ -61,6 +61,20 @@ pub(crate) fn token_package() -> barbless_domain::package::PackageSource {
     source
 }
 
+/// Compiles the JavaScript interpreters of the releases into the shared cache. Beside other tests, the compiler would starve.
+pub(crate) async fn compile_interpreters() {
+    let mut components = Vec::new();
+    for state in [V0_1_2, V0_1_3].map(RecordedState::unpack) {
+        for blob in std::fs::read_dir(state.path("packages/blobs/sha256")).unwrap() {
+            let layer = flate2::read::GzDecoder::new(std::fs::File::open(blob.unwrap().path()).unwrap());
+            // The blobs that are not archives fail.
+            let _ = tar::Archive::new(layer).unpack(state.path("unpacked"));
+        }
+        components.push(std::fs::read(state.path("unpacked/hooks/barbless-scripts.wasm")).unwrap());
+    }
+    futures::future::try_join_all(components.into_iter().map(async |it| sandbox().load(it).await)).await.unwrap();
+}
+
 fn application() -> ApplicationId {
     ApplicationId::new("default", "demo").unwrap()
 }

@@ -21,7 +21,8 @@ const OTHER_WORDS: &[&str] = &[
     "AdmissionReview ConversionReview DeleteOptions Status Scale TokenReview SubjectAccessReview PodSecurityPolicy \
      CSIStorageCapacity LeaseCandidate LocalSubjectAccessReview PodCertificateRequest ResourceClaim \
      ResourceClaimTemplate SecretProviderClass HTTPRoute ListenerSet RegularExpression Class VolumeAttributesClass \
-     SelfSubjectAccessReview SelfSubjectReview SelfSubjectRulesReview ExecCredential \
+     SelfSubjectAccessReview SelfSubjectReview SelfSubjectRulesReview ExecCredential Complete \
+     HelmRelease IgnoreExtraneous PackageVersion \
      SecretList ClusterRoleList ClusterRoleBindingList RoleList RoleBindingList True False Normal Warning Success \
      Failure All Apply Update FieldsV1 RollingUpdate Recreate OnDelete Stale Established NamesAccepted Added Modified \
      Deleted In NotIn Exists DoesNotExist Equals NotEquals None NoneOnDryRun Fail Ignore Equivalent Webhook JSONPatch \

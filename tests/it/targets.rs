@@ -105,6 +105,7 @@ const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
     ("charts::helm_flags::", "Helm does not retry"),
     ("hostile::", "spends its minute in the sandbox; what it asks of the API others ask, too"),
     ("operator::observability::", "count reconciliations, of which a fault makes more"),
+    ("operator::packages::commits::every_order_has_the_same_result", "forbids failures, which faults cause"),
     ("operator::chart::", "is about rights, and asks the API past the faults"),
     ("operator::killed::", "have a fault of their own at every write"),
     ("operator::rbac::", "a review that fails counts as allowed, so the release would begin"),
@@ -223,6 +224,9 @@ fn run_on_devcluster(name: &'static str, tests: &[&str], threads_per_core: usize
     }
     // Compiled once into the shared cache, instead of by every test that finds it missing.
     tokio::runtime::Runtime::new().unwrap().block_on(async { crate::support::sandbox().jq(".").await.unwrap() });
+    if tests.iter().any(|it| selects("compat::", it)) {
+        tokio::runtime::Runtime::new().unwrap().block_on(crate::compat::compile_interpreters());
+    }
     let pass = Pass::run(name, tests, threads_per_core, &[(TARGET, "devcluster")]);
     assert!(pass.problems().is_empty(), "{}", pass.problems().join("\n"));
     Some(pass)

@@ -15,6 +15,8 @@ spec:
   names:
     kind: Application
     plural: applications
+    shortNames:
+    - bapp
     singular: application
   scope: Namespaced
   versions:
@@ -643,6 +645,48 @@ spec:
             description: The observed state of an application.
             nullable: true
             properties:
+              actions:
+                description: The requests for actions that are under way, and the last five that have ended.
+                items:
+                  description: A request for an action.
+                  properties:
+                    id:
+                      description: Identifies the request.
+                      type: string
+                    message:
+                      description: What it waits for, or why it has failed.
+                      type: string
+                    name:
+                      description: The action.
+                      type: string
+                    phase:
+                      description: How far it is.
+                      enum:
+                      - Running
+                      - Succeeded
+                      - Failed
+                      type: string
+                    reason:
+                      description: The reason code of its failure.
+                      type: string
+                    startTime:
+                      description: When it started, RFC 3339.
+                      type: string
+                    user:
+                      description: Who has requested it.
+                      type: string
+                  required:
+                  - id
+                  - name
+                  - phase
+                  - startTime
+                  - user
+                  type: object
+                type: array
+              approvalRevokedTime:
+                description: Since when no ApplicationApproval covers the installed revision, RFC 3339.
+                nullable: true
+                type: string
               blockedBy:
                 description: What keeps the application from making progress.
                 nullable: true
@@ -844,6 +888,13 @@ spec:
                   status:
                     type: string
                 type: object
+              inheritedValues:
+                description: >-
+                  JSON pointers of the values in force that only the adopted Helm release
+                  supplies. The annotation `reset-values` drops them.
+                items:
+                  type: string
+                type: array
               lastAppliedConfiguration:
                 description: The effective settings that were last applied.
                 type: object
@@ -975,6 +1026,36 @@ spec:
                   - id
                   - result
                   - startTime
+                  type: object
+                type: array
+              schedules:
+                description: The schedules of hooks. A time that no operator has handled leads to one run.
+                items:
+                  description: How far a schedule has been followed.
+                  properties:
+                    digest:
+                      description: Identifies the crontab.
+                      type: string
+                    handledUntil:
+                      description: >-
+                        No run is owed for a time up to this one, RFC 3339. It lags behind for a
+                        frequent schedule.
+                      type: string
+                    hook:
+                      description: The hook.
+                      type: string
+                    name:
+                      description: Its schedule.
+                      type: string
+                    unfinishedTime:
+                      description: The time of an unfinished run of an earlier crontab, RFC 3339.
+                      nullable: true
+                      type: string
+                  required:
+                  - digest
+                  - handledUntil
+                  - hook
+                  - name
                   type: object
                 type: array
               summary:
@@ -1783,6 +1864,48 @@ spec:
             description: The observed state of an application.
             nullable: true
             properties:
+              actions:
+                description: The requests for actions that are under way, and the last five that have ended.
+                items:
+                  description: A request for an action.
+                  properties:
+                    id:
+                      description: Identifies the request.
+                      type: string
+                    message:
+                      description: What it waits for, or why it has failed.
+                      type: string
+                    name:
+                      description: The action.
+                      type: string
+                    phase:
+                      description: How far it is.
+                      enum:
+                      - Running
+                      - Succeeded
+                      - Failed
+                      type: string
+                    reason:
+                      description: The reason code of its failure.
+                      type: string
+                    startTime:
+                      description: When it started, RFC 3339.
+                      type: string
+                    user:
+                      description: Who has requested it.
+                      type: string
+                  required:
+                  - id
+                  - name
+                  - phase
+                  - startTime
+                  - user
+                  type: object
+                type: array
+              approvalRevokedTime:
+                description: Since when no ApplicationApproval covers the installed revision, RFC 3339.
+                nullable: true
+                type: string
               blockedBy:
                 description: What keeps the application from making progress.
                 nullable: true
@@ -1984,6 +2107,13 @@ spec:
                   status:
                     type: string
                 type: object
+              inheritedValues:
+                description: >-
+                  JSON pointers of the values in force that only the adopted Helm release
+                  supplies. The annotation `reset-values` drops them.
+                items:
+                  type: string
+                type: array
               lastAppliedConfiguration:
                 description: The effective settings that were last applied.
                 type: object
@@ -2115,6 +2245,36 @@ spec:
                   - id
                   - result
                   - startTime
+                  type: object
+                type: array
+              schedules:
+                description: The schedules of hooks. A time that no operator has handled leads to one run.
+                items:
+                  description: How far a schedule has been followed.
+                  properties:
+                    digest:
+                      description: Identifies the crontab.
+                      type: string
+                    handledUntil:
+                      description: >-
+                        No run is owed for a time up to this one, RFC 3339. It lags behind for a
+                        frequent schedule.
+                      type: string
+                    hook:
+                      description: The hook.
+                      type: string
+                    name:
+                      description: Its schedule.
+                      type: string
+                    unfinishedTime:
+                      description: The time of an unfinished run of an earlier crontab, RFC 3339.
+                      nullable: true
+                      type: string
+                  required:
+                  - digest
+                  - handledUntil
+                  - hook
+                  - name
                   type: object
                 type: array
               summary:

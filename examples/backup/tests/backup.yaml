@@ -9,8 +9,9 @@ cases:
     hook: backup
     trigger: beforeApply
     plan: {action: Rollback, revision: 7}
+    task: {id: 7c1d}
     expect:
-      error: {code: HookNotYet, message: before-7}
+      error: {code: HookNotYet, message: before-7c1d}
       operations:
         - operation: create-if-not-exists
           object: {kind: Job}
@@ -19,13 +20,11 @@ cases:
     hook: backup
     trigger: beforeApply
     plan: {action: Upgrade, revision: 2}
-    snapshots:
-      jobs:
-        objects:
-          - apiVersion: batch/v1
-            kind: Job
-            metadata: {name: d8a-backup-before-2, labels: {packages.deckhouse.io/instance: backup}}
-            status: {succeeded: 1}
+    cluster:
+      - apiVersion: batch/v1
+        kind: Job
+        metadata: {name: backup-before-test}
+        status: {conditions: [{type: Complete, status: "True"}]}
     expect:
       operations: []
 
@@ -40,6 +39,7 @@ cases:
     settings: {schedule: "0 3 * * *"}
     trigger: {schedule: regular}
     expect:
+      error: {code: HookNotYet}
       operations:
         - operation: create-if-not-exists
           object: {kind: Job}

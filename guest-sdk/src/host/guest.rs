@@ -8,6 +8,8 @@ use crate::{Plan, Release, ReleaseAction, Result};
 
 pub(crate) use crate::bindings::external::barbless::hooks::cluster::{get as cluster_get, list as cluster_list};
 pub(crate) use crate::bindings::external::barbless::hooks::http::send as http_send;
+pub(crate) use crate::bindings::run_inputs::barbless::hooks::base_values::get as base_value;
+pub(crate) use crate::bindings::run_inputs::barbless::hooks::task::{current as task, job};
 pub(crate) use wit::clock::now_unix_ms;
 pub(crate) use wit::instance::current as instance;
 pub(crate) use wit::log::write as log;

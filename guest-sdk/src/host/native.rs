@@ -85,6 +85,23 @@ pub(crate) fn failure() -> Option<RevisionFailure> {
     with(|state| state.failure.clone())
 }
 
+pub(crate) fn task() -> Option<crate::task::TaskIdentity> {
+    with(|state| state.task.clone())
+}
+
+pub(crate) fn job(name: &str) -> Result<Option<String>, String> {
+    with(|state| Ok(state.cluster_get("batch/v1", "Job", "", name)))
+}
+
+pub(crate) fn base_value(pointer: &str) -> Result<Option<String>, String> {
+    with(|state| {
+        Ok(state
+            .with_settings(state.base_values.as_ref().unwrap_or(&state.values))
+            .pointer(pointer)
+            .map(ToString::to_string))
+    })
+}
+
 pub(crate) fn set_output(name: &str, value: Option<&str>) -> crate::Result<()> {
     Ok(values_set(&format!("/{OUTPUT_PREFIX}{name}"), &serde_json::to_string(&value)?)?)
 }

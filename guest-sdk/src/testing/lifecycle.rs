@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::state::State;
 use super::{Outcome, TestContext};
 use crate::patches::ObjectRef;
+use crate::task::TaskIdentity;
 use crate::{
     ActionCall, Cause, ChangeType, Error, ObjectChange, Plan, Release, ReleaseAction, Result, RevisionFailure,
 };
@@ -60,6 +61,25 @@ impl TestContext {
             user: "test".to_owned(),
             parameters: parameters.to_string(),
         }))
+    }
+
+    /// The ID of the run's task. The default is that of the action, or `test`.
+    #[must_use]
+    pub fn task(mut self, id: &str) -> Self {
+        self.state.task = Some(TaskIdentity { id: id.to_owned(), start_unix_ms: self.state.now_unix_ms });
+        self
+    }
+
+    pub(super) fn default_task(&mut self) {
+        let has_none = matches!(
+            self.trigger,
+            Cause::AfterRender | Cause::Events(_) | Cause::Synchronization(_) | Cause::Readiness
+        );
+        let id = if let Cause::Action(call) = &self.trigger { &call.id } else { "test" };
+        self.state
+            .task
+            .get_or_insert_with(|| TaskIdentity { id: id.to_owned(), start_unix_ms: self.state.now_unix_ms });
+        self.state.task.take_if(|_| has_none || self.state.instance.is_module);
     }
 
     pub(super) fn default_release(&mut self) {

@@ -22,6 +22,8 @@ const VALUES_BYTES_MAX: usize = 1 << 20;
 pub(crate) struct State {
     pub(crate) values: Value,
     pub(crate) settings: Value,
+    pub(crate) base_values: Option<Value>,
+    pub(crate) task: Option<crate::task::TaskIdentity>,
     pub(crate) instance: Identity,
     /// Namespace objects.
     pub(super) namespaces: Vec<Value>,
@@ -58,7 +60,11 @@ pub(crate) struct Entry {
 
 impl State {
     pub(crate) fn effective_values(&self) -> Value {
-        let mut values = self.values.clone();
+        self.with_settings(&self.values)
+    }
+
+    pub(crate) fn with_settings(&self, values: &Value) -> Value {
+        let mut values = values.clone();
         if let (Value::Object(values), Value::Object(settings)) = (&mut values, &self.settings) {
             for (key, value) in settings {
                 values.insert(key.clone(), value.clone());

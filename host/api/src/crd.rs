@@ -26,6 +26,7 @@ mod settings_from;
 mod status;
 mod update;
 mod verify;
+mod work;
 
 #[cfg(feature = "kube")]
 pub use application::Application;
@@ -58,6 +59,8 @@ pub use settings_from::{SettingsReference, SettingsReferenceKind};
 pub use status::{ApplicationStatus, BlockedBy, Condition, CurrentVersion, RecentRun, Summary, Url};
 pub use update::{AutoRollback, BlockOnAlerts, Day, Update, UpdateMode, UpdateWindow};
 pub use verify::{Keyless, SignerIdentity, Verify};
+#[doc(hidden)]
+pub use work::{ActionSummary, ActionSummaryPhase, ScheduleStatus};
 
 /// Group of the custom resources.
 pub const GROUP: &str = "deckhouse.io";

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_barbless");
-const WITHOUT_BUDGET: &str = "runsPerMinute=1000000,operationsPerMinute=1000000,reconciliationsPerMinute=1000000";
+const WITHOUT_BUDGET: &str = "runsPerMinute=1000000,operationsPerMinute=1000000,reconciliationsPerMinute=1000000,\
+    writeSizePerMinute=1Gi,readsPerMinute=1000000,cpuTimePerMinute=1h";
 
 /// A component with a beforeHelm, a kubernetes and a schedule hook.
 pub(crate) fn typical_hooks() -> Vec<u8> {

@@ -27,7 +27,9 @@ impl Plane {
         let Ok(envtest::Source::Programs(programs)) = envtest::source() else {
             panic!("run tests/envtest/build first")
         };
-        let programs = envtest::Programs::new(&programs).unwrap();
+        let mut programs = envtest::Programs::new(&programs).unwrap();
+        // With the defaults of Kubernetes, releases wait for their Deployments, as they do with real Pods.
+        programs.rate_limit = (20, 30);
         let (_supervisor, servers) = programs.start(&["deployment-controller", "replicaset-controller"]).await.unwrap();
         let cluster = Cluster::new(kube::Client::try_from(programs.config().await).unwrap());
         let folder = tempfile::tempdir().unwrap();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use barbless_cluster::{Cluster, Observation};
 use barbless_domain::catalogue::repository::Repository;
-use barbless_domain::catalogue::usage::{self, Kind, Objects, User};
+use barbless_domain::catalogue::usage::{self, Demand, Kind, Objects, User};
 use barbless_domain::catalogue::{Meta, Published};
 use barbless_engine::process::blocking;
 use futures::stream::SelectAll;
@@ -85,12 +85,28 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> Reflector<T> {
     }
 }
 
+impl Reflector<User> {
+    /// Waits until the demand on a repository is known and accepted.
+    async fn demand(&mut self, repository: &str, accept: impl Fn(&Demand) -> bool) -> Demand {
+        loop {
+            if let Some(demand) = self.select(|it| it.uses(repository)).map(|it| Demand::of(&it)).filter(&accept) {
+                return demand;
+            }
+            self.changed().await;
+            tokio::time::sleep(BATCH).await;
+        }
+    }
+}
+
 /// Never ends. Without a cluster to write to, it only tells applications of changes.
 pub async fn run(catalogue: &Catalogue, fenced: Option<Cluster>) {
     let cluster = &catalogue.0.cluster;
     let repositories = Reflector::start(cluster, Kind::Repository, |it| Some(Repository::of(it)));
-    let scanner = fenced
-        .map(|fenced| Scanner { cluster: fenced, versions: Reflector::start(cluster, Kind::Version, Published::of) });
+    let scanner = fenced.map(|fenced| Scanner {
+        cluster: fenced,
+        versions: Reflector::start(cluster, Kind::Version, Published::of),
+        users: Reflector::start(cluster, Kind::Application, |it| Some(User::of(it))),
+    });
     let usage = scanner.clone().map(|scanner| count_users(scanner, repositories.clone()).boxed());
     let others = [
         follow_repositories(catalogue, scanner.clone(), repositories).boxed(),
@@ -111,7 +127,13 @@ async fn follow_repositories(catalogue: &Catalogue, scanner: Option<Scanner>, mu
         }
         for repository in all {
             let repository = catalogue.with_credentials(repository).await;
-            let key = (repository.meta.uid.clone(), repository.generation, repository.scan_request.clone());
+            let key = (
+                repository.meta.uid.clone(),
+                repository.generation,
+                repository.scan_request.clone(),
+                repository.is_on_demand(),
+            );
+            let is_on_demand = repository.is_on_demand();
             is_incomplete |= repository.access.as_ref().is_err_and(|it| it.retry_after_ms.is_some());
             let remote = catalogue.remote(repository);
             let key = (key, remote.serial, remote.repository.access.as_ref().err().map(|it| it.message.clone()));
@@ -119,12 +141,18 @@ async fn follow_repositories(catalogue: &Catalogue, scanner: Option<Scanner>, mu
             let catalogue = catalogue.clone();
             let scans = async move {
                 let (mut failures, mut deleted) = (0, BTreeSet::new());
+                let name = &remote.repository.meta.name;
+                let mut users = scanner.users.clone();
                 loop {
-                    failures = if scanner.registry(&remote).boxed().await { 0 } else { failures + 1 };
+                    let demand = if is_on_demand { Some(users.demand(name, |_| true).await) } else { None };
+                    failures = if scanner.registry(&remote, demand.as_ref()).boxed().await { 0 } else { failures + 1 };
                     catalogue.changed();
+                    tokio::select! {
                     // Deleting a version accepts the new content of a moved tag, which takes a scan.
-                    let deletion = scanner.version_deleted(&remote.repository.meta.name, &mut deleted);
-                    let _ = tokio::time::timeout(remote.repository.scan_pause(failures), deletion).await;
+                    () = scanner.version_deleted(name, &mut deleted) => {}
+                    _ = users.demand(name, |new| demand.as_ref().is_some_and(|it| new.exceeds(it))), if is_on_demand => {}
+                    () = tokio::time::sleep(remote.repository.scan_pause(failures)) => {}
+                    }
                 }
             };
             let task: AbortOnDropHandle<()> =
@@ -169,8 +197,7 @@ async fn follow_folders(catalogue: &Catalogue, mut scanner: Option<Scanner>) {
     }
 }
 
-async fn count_users(Scanner { cluster, mut versions }: Scanner, mut repositories: Reflector<Repository>) {
-    let mut users = Reflector::start(&cluster, Kind::Application, |it| Some(User::of(it)));
+async fn count_users(Scanner { cluster, mut versions, mut users }: Scanner, mut repositories: Reflector<Repository>) {
     let mut packages = Reflector::start(&cluster, Kind::Package, |it| Some((Meta::of(it), it["status"].clone())));
     loop {
         // Repositories after versions: a version is published after its repository was seen, so none looks abandoned.

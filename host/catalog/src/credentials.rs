@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 
 use barbless_cluster::{WatchEvent, WatchSpec};
 use barbless_domain::catalogue::repository::Repository;
+use barbless_domain::event::Failure;
 use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::reason::Code;
 use futures::StreamExt as _;
 use futures::stream::{BoxStream, SelectAll};
 
-use super::{Catalogue, api_failure};
+use super::{Catalogue, Remote, api_failure};
 
 fn secret_kind() -> Gvk {
     Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() }
@@ -38,5 +40,19 @@ impl Catalogue {
         });
         let is_news = |event| std::future::ready((!matches!(event, WatchEvent::Failed { .. })).then_some(()));
         specs.map(|spec| self.0.cluster.watch(spec).filter_map(is_news).boxed()).collect()
+    }
+}
+
+impl Remote {
+    /// Says where a rejected login is stored.
+    pub(super) fn name_login(&self, failure: Failure) -> Failure {
+        if failure.reason != Code::RegistryUnauthorized {
+            return failure;
+        }
+        let place = match &self.repository.credentials_from {
+            Some(secret) => format!("renew the login in Secret '{secret}' of the operator's namespace"),
+            None => format!("check the login in spec.registry of PackageRepository '{}'", self.repository.meta.name),
+        };
+        Failure { message: format!("{}; {place}", failure.message), ..failure }
     }
 }

@@ -255,7 +255,8 @@ impl Catalogue {
     #[doc(hidden)]
     pub async fn fetch_module(&self, id: &VersionId, pin: Option<&str>) -> Result<(PackageSource, String), Failure> {
         let remote = self.remote_of(id).await?;
-        let ((source, _), digest) = remote.download(id, pin, self.0.disk.as_ref()).boxed().await?;
+        let ((source, _), digest) =
+            remote.download(id, pin, self.0.disk.as_ref()).boxed().await.map_err(|it| remote.name_login(it))?;
         Ok((source, digest))
     }
 
@@ -304,8 +305,7 @@ impl Catalogue {
                     );
                     Failure { message, ..failure }.hint(hint)
                 }
-                _ => failure,
-            })?;
+                _ => remote.name_login(failure), })?;
             Ok(((confirmed(id, source).await?, signer), digest))
         };
         memory.get(wanted, Box::pin(fetch)).await

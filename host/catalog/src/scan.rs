@@ -9,6 +9,7 @@ use barbless_cluster::Cluster;
 use barbless_domain::catalogue::chart_index::{Entry, Index};
 use barbless_domain::catalogue::metadata::{self, CHANGELOG};
 use barbless_domain::catalogue::signature::is_unverified;
+use barbless_domain::catalogue::usage::{Demand, User};
 use barbless_domain::catalogue::{EXISTS_LABEL, LOCAL, Meta, Published, VersionId, usage};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::dns_label;
@@ -32,6 +33,7 @@ use super::{Remote, about, api_failure};
 pub(super) struct Scanner {
     pub(super) cluster: Cluster,
     pub(super) versions: Reflector<Published>,
+    pub(super) users: Reflector<User>,
 }
 
 /// Where a repository has a version.
@@ -66,11 +68,11 @@ impl Problems {
 
 impl Scanner {
     /// Scans a PackageRepository and writes its status. Says whether the next scan can wait for the interval.
-    pub(super) async fn registry(&mut self, remote: &Remote) -> bool {
+    pub(super) async fn registry(&mut self, remote: &Remote, demand: Option<&Demand>) -> bool {
         let mut problems = Problems::default();
-        let packages = self.packages(remote, &mut problems).boxed().await;
+        let packages = self.packages(remote, demand, &mut problems).boxed().await;
         let packages = problems.note(packages);
-        let mut failure = problems.first.take();
+        let mut failure = problems.first.take().map(|it| remote.name_login(it));
         if let Some(failure) = failure.as_mut().filter(|_| problems.count > 1) {
             failure.message = format!("{} problems, the first: {}", problems.count, failure.message);
         }
@@ -81,7 +83,12 @@ impl Scanner {
         packages.is_some() && !problems.transient
     }
 
-    async fn packages(&mut self, remote: &Remote, problems: &mut Problems) -> Result<Vec<Value>, Failure> {
+    async fn packages(
+        &mut self,
+        remote: &Remote,
+        demand: Option<&Demand>,
+        problems: &mut Problems,
+    ) -> Result<Vec<Value>, Failure> {
         let (registry, repository) = (remote.registry().await?, &remote.repository.meta.name);
         let charts = BTreeSet::from_iter(remote.repository.charts().map(str::to_owned));
         let has_charts = !charts.is_empty();
@@ -104,9 +111,11 @@ impl Scanner {
         let mut unseen = self.known(repository).await;
         let mut packages = Vec::new();
         for name in names {
+            let is_wanted = |id: &VersionId| demand.is_none_or(|it| it.includes(id)) || unseen.contains_key(id);
+            let discovered = |tag: &str| remote.repository.discovered(&name, tag).filter(is_wanted);
             let ids = match &index {
-                Some(index) => indexed_versions(remote, index, &name),
-                None => tagged_versions(remote, &name).boxed().await,
+                Some(index) => indexed_versions(index, &name, discovered),
+                None => tagged_versions(remote, &name, discovered).boxed().await,
             };
             // A chart was named by the user, so its absence is a mistake.
             let Some(mut ids) = problems.note(if has_charts { ids } else { or_none(ids) }) else {
@@ -114,6 +123,9 @@ impl Scanner {
                 unseen.retain(|id, _| id.package() != name);
                 continue;
             };
+            // It may be pushed after the commit that names it, and has to be pinned then.
+            problems.transient |=
+                demand.iter().flat_map(|it| &it.versions).any(|id| id.package() == name && !ids.contains_key(id));
             if ids.is_empty() {
                 continue;
             }
@@ -157,10 +169,19 @@ impl Scanner {
                 .and_then(Published::of),
         };
         let is_deleted = known.as_ref().is_some_and(|it| it.meta.deleting);
+        let restored = known.as_ref().filter(|it| it.is_restored() && !is_deleted);
+        let restored_pin = restored.and_then(|it| it.pin(&address)).map(str::to_owned);
         if let Some(known) = known.filter(|it| it.draft.is_none() && !is_deleted)
             && let Some(pin) = known.pin(&address)
         {
             self.mark(&known, true).await?;
+            if !known.has_saved_pin() {
+                self.cluster
+                    .save_pin(&known.meta.name, &address, pin)
+                    .boxed()
+                    .await
+                    .map_err(|error| api_failure(&error))?;
+            }
             let verified = async {
                 if remote.verifier.is_none() || remote.repository.has_index() {
                     return remote.refuse_verification().map(|()| None);
@@ -187,6 +208,7 @@ impl Scanner {
             return Err(Code::TagMoved.failure(format!("{change}; {pin} is still what is installed")).hint(hint));
         }
         let read = match location {
+            _ if restored_pin.is_some() => remote.download(id, restored_pin.as_deref(), None).boxed().await,
             Location::Tag(tag) => remote.read(registry, id.package(), Part::Tag(tag)).boxed().await,
             Location::Archive(entry) => remote.read_chart(id, entry).boxed().await,
         };
@@ -299,21 +321,27 @@ impl Scanner {
     }
 }
 
-async fn tagged_versions<'a>(remote: &Remote, name: &str) -> Result<BTreeMap<VersionId, Location<'a>>, Failure> {
-    let discovered = |tag: &str| remote.repository.discovered(name, tag);
+async fn tagged_versions<'a>(
+    remote: &Remote,
+    name: &str,
+    discovered: impl Fn(&str) -> Option<VersionId> + Sync,
+) -> Result<BTreeMap<VersionId, Location<'a>>, Failure> {
     let tags = remote.registry().await?.tags(name, VERSIONS_PER_PACKAGE, |tag| discovered(tag).is_some()).await?;
     // Of `1.0.0` and `v1.0.0`, the first counts.
     Ok(tags.into_iter().rev().filter_map(|tag| Some((discovered(&tag)?, Location::Tag(tag)))).collect())
 }
 
 fn indexed_versions<'a>(
-    remote: &Remote,
     index: &'a Index,
     name: &str,
+    discovered: impl Fn(&str) -> Option<VersionId>,
 ) -> Result<BTreeMap<VersionId, Location<'a>>, Failure> {
-    let versions = BTreeMap::from_iter(index.versions(name)?.iter().filter_map(|(version, entry)| {
-        Some((remote.repository.discovered(name, &version.to_string())?, Location::Archive(entry)))
-    }));
+    let versions = BTreeMap::from_iter(
+        index
+            .versions(name)?
+            .iter()
+            .filter_map(|(version, entry)| Some((discovered(&version.to_string())?, Location::Archive(entry)))),
+    );
     if versions.len() > VERSIONS_PER_PACKAGE {
         let message = format!("chart '{name}' has more than {VERSIONS_PER_PACKAGE} versions");
         return Err(Code::TooManyTags.failure(message).hint("limit them with `versions` in spec.charts"));

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use barbless_domain::application::Intent;
 use barbless_domain::application::status;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::reason::Code;
+use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::request::Requests;
 use barbless_domain::update::UpdateStatus;
 use futures::{Stream, StreamExt};
@@ -333,6 +335,22 @@ impl Cluster {
         Ok(changed.await? == Some(true))
     }
 
+    /// Internal. Removes the request for a rollback to this revision, unless it has been made again.
+    ///
+    /// # Errors
+    /// As [`Self::replace_annotation`].
+    #[doc(hidden)]
+    pub async fn clear_rollback(&self, id: &ApplicationId, intent: &Intent, revision: u32) -> Result<bool, Error> {
+        if self.local_annotations.is_some() || intent.change.is_empty() {
+            return self.replace_annotation(id, ROLLBACK_TO, &revision.to_string(), None).await;
+        }
+        let changed = self.change(id, |live| {
+            let annotations = serde_json::from_value(live["metadata"]["annotations"].clone()).unwrap_or_default();
+            Some(json!({"annotations": intent.rollback_removal(&annotations, revision)?}))
+        });
+        Ok(changed.await? == Some(true))
+    }
+
     /// Sets or removes the annotations that `change` makes of the requests that an Application has; a request that somebody
     /// else makes meanwhile is not lost. Gives what was written; nothing if there is no such Application.
     ///
@@ -604,6 +622,18 @@ impl Cluster {
         let update = (*update != UpdateStatus::default()).then(|| Box::new(json!(update)));
         let change = |before: &ApplicationStatus, _| {
             (before.update != update).then(|| ApplicationStatus { update: update.clone(), ..before.clone() })
+        };
+        self.change_status(&reference(id), change).await.map(drop)
+    }
+
+    /// Internal. Sets or removes `status.approvalRevokedTime`.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn write_revocation(&self, id: &ApplicationId, time: Option<String>) -> Result<(), Error> {
+        let change = |before: &ApplicationStatus, _| {
+            Some(ApplicationStatus { approval_revoked_time: time.clone(), ..before.clone() })
         };
         self.change_status(&reference(id), change).await.map(drop)
     }

@@ -4,7 +4,7 @@ use barbless_domain::application::status::whole_seconds;
 use barbless_domain::catalogue::signature::VERIFIED;
 use barbless_domain::catalogue::usage::{Kind, Write};
 use barbless_domain::catalogue::{
-    DRAFT_LABEL, EXISTS_LABEL, METADATA_LOADED, PACKAGE_LABEL, REPOSITORY_LABEL, VersionId,
+    DRAFT_LABEL, EXISTS_LABEL, METADATA_LOADED, PACKAGE_LABEL, PIN_ANNOTATION, REPOSITORY_LABEL, VersionId,
 };
 use barbless_domain::event::Failure;
 use barbless_domain::identity::{Gvk, ObjectRef};
@@ -78,6 +78,9 @@ impl Cluster {
         fields["observedGeneration"] = object["metadata"]["generation"].clone();
         fields["conditions"] = conditions(METADATA_LOADED, status.map(|_| ""));
         self.set_status(&reference(Kind::Version, name), &fields).await?;
+        if let [Some(address), Some(digest)] = ["repository", "digest"].map(|key| fields["bundle"][key].as_str()) {
+            self.save_pin(name, address, digest).await?;
+        }
         self.label_version(name, &json!({DRAFT_LABEL: status.is_err().to_string(), EXISTS_LABEL: "true"})).await
     }
 
@@ -98,6 +101,16 @@ impl Cluster {
             },
             created => created,
         }
+    }
+
+    /// Internal. Copies the pin of an ApplicationPackageVersion into its annotation.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn save_pin(&self, name: &str, address: &str, digest: &str) -> Result<(), Error> {
+        self.set_metadata(Kind::Version, name, &json!({"annotations": {PIN_ANNOTATION: format!("{address}@{digest}")}}))
+            .await
     }
 
     /// Sets labels of an ApplicationPackageVersion.

@@ -3,6 +3,8 @@
 use std::fmt;
 
 pub(crate) use barbless_domain::error::chain;
+use barbless_domain::grant::policy::hook_manager;
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict;
@@ -126,6 +128,18 @@ pub struct ConflictingField {
 }
 
 impl FieldConflict {
+    /// The rules by which a release takes fields from the platform, and back from its own hooks.
+    pub(crate) fn release_rules(&self, application: &ApplicationId) -> Vec<conflict::Rule> {
+        let manager = hook_manager(application);
+        let is_shared = |field: &str| self.fields.iter().any(|it| it.field == field && it.manager != manager);
+        let of_hooks = self
+            .fields
+            .iter()
+            .filter(|it| !is_shared(&it.field))
+            .map(|it| conflict::Rule { field: it.field.clone(), ..conflict::take_object(&self.object) });
+        of_hooks.chain(self.platform_rules(conflict::Settlement::Take)).collect()
+    }
+
     /// See [`conflict::platform_rules`].
     pub(crate) fn platform_rules(&self, settlement: conflict::Settlement) -> Vec<conflict::Rule> {
         let fields = self.fields.iter().map(|it| (it.field.as_str(), it.manager.as_str()));

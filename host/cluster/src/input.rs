@@ -97,6 +97,26 @@ impl Cluster {
         }
     }
 
+    /// Internal. Flux's HelmReleases in all namespaces, or else in this one. They are read without impersonation.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn helm_releases(&self, namespace: &str) -> Result<Vec<Value>, Error> {
+        for version in ["v2", "v2beta1"] {
+            let gvk = Gvk {
+                group: "helm.toolkit.fluxcd.io".to_owned(),
+                version: version.to_owned(),
+                kind: "HelmRelease".to_owned(),
+            };
+            match self.host().list(&gvk, None, "").await {
+                Err(Error::KindNotServed { .. }) => {}
+                Err(error) if error.code() == Some(403) => return self.host().list(&gvk, Some(namespace), "").await,
+                listed => return listed,
+            }
+        }
+        Ok(Vec::new())
+    }
+
     /// Internal. Gives an Application that is not being deleted its marker.
     ///
     /// # Errors

@@ -29,6 +29,7 @@ mod inventory;
 mod latency;
 mod lease;
 mod limits;
+mod live_objects;
 mod module;
 mod perform;
 mod policy;
@@ -47,6 +48,7 @@ mod standalone;
 mod stateful_sets;
 mod trust;
 mod user_objects;
+mod warnings;
 mod watch;
 mod webhooks;
 mod write_recovery;
@@ -137,6 +139,8 @@ pub struct Cluster {
     release_access: barbless_domain::release::access::ReleaseAccess,
     /// See [`Self::with_predicted_writes`].
     predicted: Option<PredictedWrites>,
+    /// See [`Self::take_warnings`].
+    warnings: warnings::ApiWarnings,
 }
 
 struct Inner {
@@ -178,6 +182,7 @@ impl Cluster {
             write_check: None,
             release_access: barbless_domain::release::access::ReleaseAccess::Own,
             predicted: None,
+            warnings: warnings::ApiWarnings::default(),
             inner: Arc::new(Inner {
                 client: retry::with_retries(&client),
                 plain: client,

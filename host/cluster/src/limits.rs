@@ -52,6 +52,8 @@ pub(crate) const IN_FLIGHT: usize = 32;
 pub(crate) const IN_FLIGHT_COUNTS: Duration = Duration::from_secs(1);
 /// How long requests that are under way may take to end once an operation is given up.
 pub(crate) const DRAIN: Duration = Duration::from_secs(3);
+/// The time for the remaining steps, if a read at the deadline shows that a watch has missed the end of the wait.
+pub(crate) const LATE_FINISH: Duration = Duration::from_secs(15);
 /// How long the deletions after a failure may take, all of them.
 pub(crate) const CLEAN_UP: Duration = Duration::from_secs(30);
 /// How long it may take to ask the containers of a failed hook what they said.

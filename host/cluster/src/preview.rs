@@ -24,8 +24,7 @@ use barbless_domain::release::{
 use futures::future::BoxFuture;
 use futures::lock::Mutex;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
-use http::{Method, Request};
-use kube::client::Body;
+
 use serde_json::{Value, json};
 
 use crate::error::{ApiError, Error};
@@ -33,64 +32,20 @@ use crate::limits::PARALLEL;
 use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
 use crate::release::{
-    claimed_by, foreign_owner, is_immutable, is_job, is_replaceable_job, is_updated_in_place, must_be_ours,
-    other_release, owner_before_deletion, owner_by_label, with_creator,
+    claimed_by, foreign_owner, is_immutable, is_job, is_updated_in_place, must_be_ours, other_release,
+    owner_before_deletion, owner_by_label, with_creator,
 };
 use crate::request::Target;
 use crate::{Cluster, helm_marks, renamed};
+
+mod client;
+
+pub use client::harmless;
 
 /// Field manager of what a release applies.
 const MANAGER: &str = "barbless";
 /// Rounds of settling conflicts: fields that are taken or left may uncover others.
 const SETTLE_ROUNDS: usize = 3;
-
-/// A client of the same API server through which nothing can be written: every request that would is sent as a dry run.
-#[must_use]
-pub fn harmless(client: kube::Client) -> kube::Client {
-    let namespace = client.default_namespace().to_owned();
-    let service = tower::service_fn(move |request: Request<Body>| {
-        let client = client.clone();
-        async move { client.send(dry(request).await?).await }
-    });
-    kube::Client::new(service, namespace)
-}
-
-/// The request, as a dry run if it is not a reading one.
-async fn dry(request: Request<Body>) -> Result<Request<Body>, kube::Error> {
-    let (mut parts, body) = request.into_parts();
-    if parts.method == Method::GET || parts.method == Method::HEAD {
-        return Ok(Request::from_parts(parts, body));
-    }
-    let refused = |why: &str| kube::Error::Service(why.into());
-    parts.uri = with_dry_run(&parts.uri).ok_or_else(|| refused("the request cannot be made a dry run"))?;
-    if parts.method != Method::DELETE {
-        return Ok(Request::from_parts(parts, body));
-    }
-    // The API server reads the options of a deletion from the body, and the query only if there is none.
-    let bytes = body.collect_bytes().await?;
-    let mut options = match bytes.is_empty() {
-        true => json!({"apiVersion": "v1", "kind": "DeleteOptions"}),
-        false => serde_json::from_slice(&bytes).map_err(kube::Error::SerdeError)?,
-    };
-    let map = options.as_object_mut().ok_or_else(|| refused("the delete options are not a map"))?;
-    map.insert("dryRun".to_owned(), json!(["All"]));
-    let body = serde_json::to_vec(&options).map_err(kube::Error::SerdeError)?;
-    parts.headers.remove(http::header::CONTENT_LENGTH);
-    parts.headers.insert(http::header::CONTENT_TYPE, http::HeaderValue::from_static("application/json"));
-    Ok(Request::from_parts(parts, Body::from(body)))
-}
-
-fn with_dry_run(uri: &http::Uri) -> Option<http::Uri> {
-    let kept = uri
-        .query()
-        .unwrap_or_default()
-        .split('&')
-        .filter(|pair| !pair.is_empty() && pair.split('=').next() != Some("dryRun"));
-    let query: Vec<&str> = kept.chain(["dryRun=All"]).collect();
-    let mut parts = uri.clone().into_parts();
-    parts.path_and_query = Some(format!("{}?{}", uri.path(), query.join("&")).parse().ok()?);
-    http::Uri::from_parts(parts).ok()
-}
 
 /// What an operation of a hook would do.
 #[derive(Debug, Clone, PartialEq)]
@@ -130,7 +85,15 @@ impl Cluster {
         let former = if take_over { Box::pin(self.former_applications(application)).await? } else { Vec::new() };
         // An earlier rename has patched the marks, and this one patches them again before the apply.
         managers_of_helm.extend((!former.is_empty()).then(|| MANAGER.to_owned()));
+        let targets = Vec::from_iter(plan.objects.iter().map(|it| &it.target));
+        // A kind that is not served is reported for each of its objects.
+        let kinds = targets.iter().map(|it| (it.gvk.group.clone(), it.gvk.kind.clone())).collect();
+        let is_managed = |it: &ObjectRef| managed.contains(&identity(it));
+        let mut found =
+            Box::pin(self.live_objects(application, targets.clone().into_iter(), &is_managed, &kinds)).await?;
+        let known = Mutex::new(targets.into_iter().map(|it| (it.clone(), found.remove(it))).collect());
         let look = Look {
+            known,
             cluster: self,
             application,
             former,
@@ -212,6 +175,8 @@ struct Look<'a> {
     take_over: bool,
     action: ReleaseAction,
     rejections: Mutex<BTreeMap<ObjectRef, Rejection>>,
+    /// The live objects that were read in advance.
+    known: Mutex<BTreeMap<ObjectRef, Option<Value>>>,
 }
 
 /// The live object, or why it cannot be looked at.
@@ -228,7 +193,11 @@ impl Look<'_> {
             Err(Error::KindNotServed { .. }) => return Ok(Live::NotServed),
             Err(error) => return Err(error),
         };
-        let found = self.cluster.get_in(&Target { resource: &resource, object: target }).await?;
+        let known = self.known.lock().await.remove(target);
+        let found = match known {
+            Some(found) => found,
+            None => self.cluster.get_in(&Target { resource: &resource, object: target }).await?,
+        };
         Ok(match found {
             Some(object) => Live::Found(resource, object),
             None => Live::Absent(resource),
@@ -363,7 +332,7 @@ impl Look<'_> {
                 continue;
             }
             let fields: Vec<&str> = conflict.fields.iter().map(|it| it.field.as_str()).collect();
-            let rules = [self.rules.clone(), imported.clone(), conflict.platform_rules(Settlement::Take)].concat();
+            let rules = [self.rules.clone(), imported.clone(), conflict.release_rules(self.application)].concat();
             let settled = settle(at.object, &object, &fields, &rules);
             let open: BTreeSet<usize> = match &settled {
                 Settled::Open(open) => open.iter().copied().collect(),
@@ -410,7 +379,9 @@ impl Look<'_> {
                 let directives = seen.after.as_ref().map(Directives::of).unwrap_or_default();
                 let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable);
                 let may = match seen.role {
-                    Role::Object => asked || is_replaceable_job(self.action, target, seen.before.as_ref()),
+                    Role::Object => {
+                        asked || self.cluster.is_replaceable(self.action, target, seen.before.as_ref()).await
+                    }
                     Role::Hook(_) => asked || is_job(target) || target.gvk.is_core("Pod"),
                     Role::Definition | Role::Dropped | Role::Kept => false,
                 };

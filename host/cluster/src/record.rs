@@ -353,25 +353,14 @@ impl Record {
         })
     }
 
-    /// Packs it. If it does not fit, the chart's values are left out, and then what hooks set: no release fails for the sake
-    /// of Helm or of the process after this one. It may still be too large.
+    /// Packs it. If it does not fit, the chart's values are left out: no release fails for the sake of Helm. It may still be too large.
     fn fitting(&mut self) -> Result<String, RecordError> {
         let mut payload = self.packed()?;
         if payload.len() > RECORD_BYTES && !self.chart_values().is_empty() {
             self.set_chart_values(&Map::new());
             payload = self.packed()?;
         }
-        if payload.len() <= RECORD_BYTES || self.patches.is_empty() {
-            return Ok(payload);
-        }
-        let application = &self.application;
-        tracing::warn!(
-            %application,
-            bytes = payload.len(),
-            "the values set by hooks do not fit in the release record and will be lost on restart"
-        );
-        self.patches = Patches::default();
-        self.packed()
+        Ok(payload)
     }
 
     /// The largest parts, for people who have to make it smaller.
@@ -379,7 +368,11 @@ impl Record {
         let size = |value: &Value| value.to_string().len();
         let objects = self.objects.iter().map(|it| (size(&it.object), it.target.to_string()));
         let hooks = self.hooks.iter().map(|it| (size(&it.hook.object), it.hook.target.to_string()));
-        let others = [(size(&self.settings), "the settings".to_owned()), (self.notes.len(), "the notes".to_owned())];
+        let others = [
+            (size(&self.settings), "the settings".to_owned()),
+            (self.notes.len(), "the notes".to_owned()),
+            (size(&serde_json::json!(self.patches)), "the values of hooks".to_owned()),
+        ];
         let mut sizes: Vec<(usize, String)> = objects.chain(hooks).chain(others).collect();
         sizes.sort_by(|a, b| b.cmp(a));
         let shown: Vec<String> = sizes.iter().take(3).map(|(bytes, what)| format!("{what} ({bytes} bytes)")).collect();

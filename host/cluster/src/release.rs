@@ -41,7 +41,7 @@ mod remove;
 mod resize;
 mod waiter;
 
-pub(crate) use apply::{is_immutable, is_job, is_replaceable_job};
+pub(crate) use apply::{is_immutable, is_job};
 pub(crate) use data_loss::DataLossFinder;
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
@@ -471,9 +471,6 @@ impl Ended {
         Self::of(Outcome::Left(why.into()))
     }
 }
-
-/// Work on one object, boxed so that the compiler sees that it is `Send`.
-type Work<'a, T> = futures::future::BoxFuture<'a, Result<T, ReleaseError>>;
 
 impl<'a> Run<'a> {
     fn application(&self) -> &'a ApplicationId {

@@ -101,6 +101,7 @@ impl Cluster {
         })?;
         let doubt = MaybeApplied::default();
         request.extensions_mut().insert(doubt.clone());
+        request.extensions_mut().insert(self.warnings.clone());
         let answer = answered(action, object, self.client().request(request)).await;
         answer.map_err(|error| error.doubted(doubt.is_set()))
     }
@@ -404,9 +405,18 @@ impl Cluster {
         propagation: Propagation,
         uid: Option<&str>,
     ) -> Result<bool, Error> {
+        Ok(self.delete_with_result(target, propagation, uid).await? != Deletion::NotFound)
+    }
+
+    pub(crate) async fn delete_with_result(
+        &self,
+        target: &Target<'_>,
+        propagation: Propagation,
+        uid: Option<&str>,
+    ) -> Result<Deletion, Error> {
         const ACTION: &str = "delete";
         if matches!(self.prediction(target.object), Some(Prediction::Created(_))) {
-            return Ok(true);
+            return Ok(Deletion::Finished);
         }
         let propagation = match propagation {
             Propagation::Foreground => PropagationPolicy::Foreground,
@@ -419,7 +429,15 @@ impl Cluster {
             ..DeleteParams::default()
         };
         let request = target.writes(ACTION)?.delete(&target.path_segment(), &params);
-        Self::was_removed(self.send(ACTION, target.object, request).await)
+        let response: Result<Value, Error> = self.send(ACTION, target.object, request).await;
+        let is_gone = |it: &Value| match metadata(it, "uid") {
+            Some(_) => metadata(it, "deletionTimestamp").is_none(),
+            None => it["status"] == "Success" && it["code"] != 202,
+        };
+        if response.as_ref().is_ok_and(is_gone) {
+            return Ok(Deletion::Finished);
+        }
+        Ok(if Self::was_removed(response)? { Deletion::Begun } else { Deletion::NotFound })
     }
 
     /// Evicts the Pod with this uid; false if there is no Pod.
@@ -446,6 +464,15 @@ impl Cluster {
             Err(error) => Err(error),
         }
     }
+}
+
+/// What the response to a deletion says about the object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Deletion {
+    NotFound,
+    /// It may remain for its finalizers or its grace period.
+    Begun,
+    Finished,
 }
 
 /// What is listed, and how much of it.

@@ -21,6 +21,7 @@ use tower::retry::backoff::{Backoff as _, ExponentialBackoffMaker, MakeBackoff a
 use tower::util::rng::HasherRng;
 
 use crate::limits::{ASKED_AGAIN, RETRY_AFTER_MAX, RETRY_PAUSE, RETRY_PAUSE_MAX};
+use crate::warnings::ApiWarnings;
 
 /// Part of a request: set once an attempt of it may have been carried out without an answer.
 #[derive(Debug, Clone, Default)]
@@ -82,6 +83,9 @@ async fn ask(client: kube::Client, request: Request<Body>) -> Result<Response<Bo
     let mut left = ASKED_AGAIN;
     loop {
         let answer = once(&client, Request::from_parts(parts.clone(), Body::from(body.to_vec()))).await;
+        if let (Ok(response), Some(warnings)) = (&answer, parts.extensions.get::<ApiWarnings>()) {
+            warnings.record(response.headers());
+        }
         let meaning = answer.as_ref().map_or(Meaning::Unknown, Meaning::of);
         if meaning == Meaning::Unknown
             && let Some(doubt) = parts.extensions.get::<MaybeApplied>()

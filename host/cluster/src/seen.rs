@@ -6,6 +6,7 @@ use std::sync::Arc;
 use barbless_domain::application::{ApplicationInput, status};
 use barbless_domain::depends_on::{ApplicationRef, DependencyNode};
 use barbless_domain::event::{Event, Recorded};
+use barbless_domain::gitops;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::reason::Code;
@@ -64,6 +65,9 @@ fn input_of(application: &Application) -> ApplicationInput {
     let mut input = ApplicationInput::of_object(spec.clone(), annotations, status.as_ref(), generation);
     input.observed.uid = metadata.uid.clone().unwrap_or_default();
     input.observed.is_deleting = metadata.deletion_timestamp.is_some();
+    let marks = serde_json::json!({"labels": metadata.labels, "annotations": annotations});
+    input.observed.is_applied_with_others = gitops::is_applied_with_others(&marks);
+    input.observed.tracking_label = marks["labels"][gitops::INSTANCE_LABEL].as_str().map(str::to_owned);
     input
 }
 

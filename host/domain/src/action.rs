@@ -9,6 +9,7 @@ use crate::attachment::{owner, qualified};
 use crate::failure::Failure;
 use crate::hook::HookDeclaration;
 use crate::package::Problem;
+use crate::queue::Time;
 use crate::reason::Code;
 use crate::schema::{Schema, SchemaDocument};
 
@@ -56,6 +57,45 @@ pub enum ActionState {
     Waiting(String),
     /// It has ended, and never runs again.
     Ended(Result<(), Failure>),
+}
+
+/// A request that has started, as it is stored for the next process. Its parameters can be secret.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StoredAction {
+    /// The UID of the Application. A copy or a restored one does not continue the request.
+    pub application_uid: String,
+    /// The hook.
+    pub hook: String,
+    /// The request.
+    pub call: ActionCall,
+    /// When it started.
+    pub start: Time,
+    /// How far its runs have come.
+    pub progress: ActionProgress,
+}
+
+/// Each step is stored before the effects that it stands for.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum ActionProgress {
+    /// No run has had an effect.
+    Queued,
+    /// Its first run may be sending HTTP requests, so it cannot be repeated.
+    Sending,
+    /// The hook has answered "not yet", and expects to run again.
+    Waiting,
+    /// The hook has returned for the last time. What is left of that run is stored as unfinished.
+    Finishing,
+    /// It has failed.
+    Failed(Failure),
+}
+
+/// The failure of a request that was interrupted and cannot be continued.
+#[must_use]
+pub fn outcome_unknown(id: &str) -> Failure {
+    Code::ActionOutcomeUnknown
+        .failure(format!("the result of request {id} is not known; it may have run, and is not repeated"))
+        .hint("check `barbless runs` and the cluster before you run the action again")
 }
 
 /// An action of an application.

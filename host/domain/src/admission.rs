@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use barbless_api::crd::FINALIZER;
 use serde_json::Value;
 
 use crate::approval::APPROVE_DELETION;
@@ -12,6 +13,7 @@ use crate::attachment::AttachmentSpec;
 use crate::catalogue::{Meta, Published, SCAN_ANNOTATION, VersionId, text};
 use crate::configuration::Trust;
 use crate::failure::Failure;
+use crate::gitops::lacks_object;
 use crate::identity::ApplicationId;
 use crate::json::merge;
 use crate::package::{Package, PackageType, Problem};
@@ -158,7 +160,7 @@ impl Review {
             Ok(package) => match package.expect_type(PackageType::Application) {
                 Ok(()) => {
                     self.check_settings(package, &mut decision);
-                    check_requirements(package, facts, &mut decision);
+                    check_requirements(package, facts, self.may_come_first(), &mut decision);
                 }
                 Err(failure) => decision.refuse("spec.packageName", failure),
             },
@@ -189,16 +191,38 @@ impl Review {
         checked.unwrap_or_else(|failure| decision.refuse("spec", failure));
     }
 
-    /// A tool that dry-runs all its objects before it applies one would never create the PackageRepository. Changed settings
-    /// need the package, because only the webhook compares immutable fields across versions.
+    /// Whether what it needs may arrive after it. A tool that dry-runs all its objects before it applies one would otherwise never
+    /// create them. Velero restores Applications before repositories, and with their finalizer.
+    fn may_come_first(&self) -> bool {
+        self.new["metadata"]["annotations"][AWAIT_PACKAGE] == "true"
+            || (self.old.is_none() && Meta::of(&self.new).finalizers.iter().any(|it| it == FINALIZER))
+    }
+
     fn awaits_package(&self, failure: &Failure) -> bool {
-        let is_unlisted = matches!(
-            Code::parse(&failure.reason),
-            Some(Code::RepositoryNotFound | Code::PackageNotFound | Code::VersionNotFound | Code::VersionIsDraft)
-        );
-        is_unlisted
-            && self.new["metadata"]["annotations"][AWAIT_PACKAGE] == "true"
-            && self.old.as_ref().is_none_or(|old| self.keeps_settings_of(old))
+        self.may_come_first() && (lacks_object(&failure.reason) || failure.retry_after_ms.is_some())
+    }
+
+    /// Internal. The installed version, if the settings change while the requested one cannot be fetched for this reason. Only the
+    /// webhook compares immutable fields across versions, so it then uses the installed schema.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn version_to_compare(&self, failure: &Failure) -> Option<VersionId> {
+        VersionId::installed(
+            self.old.as_ref().filter(|old| self.awaits_package(failure) && !self.keeps_settings_of(old))?,
+        )
+    }
+
+    /// Internal. Refuses a change of the fields that are immutable in that version.
+    #[doc(hidden)]
+    pub fn check_immutable(&self, installed: Result<Package, Failure>, decision: &mut Decision) {
+        let mut checked = Decision::default();
+        match installed {
+            Ok(package) => self.check_settings(&package, &mut checked),
+            Err(failure) => decision.refuse(SETTINGS, failure),
+        }
+        decision
+            .violations
+            .extend(checked.violations.into_iter().filter(|it| it.failure.reason == Code::FieldImmutable));
     }
 
     fn keeps_settings_of(&self, old: &Value) -> bool {
@@ -284,10 +308,14 @@ pub fn offered(id: &VersionId, has_package: bool, version: Option<&Published>) -
     Err(Failure::new(reason, message).hint(format!("`kubectl get apv` lists versions; `{scan}` scans for new ones")))
 }
 
-fn check_requirements(package: &Package, facts: &Facts, decision: &mut Decision) {
+fn check_requirements(package: &Package, facts: &Facts, may_wait: bool, decision: &mut Decision) {
     let (name, requirements) = (&package.manifest.name, &package.manifest.requirements);
     for unmet in requirements.unmet(&facts.platform.clone().seen_by(name)) {
-        decision.refuse("spec.packageVersion", Failure::new(&unmet.reason, unmet.to_string()));
+        if may_wait {
+            decision.warnings.push(format!("the Application will wait for its requirements: {unmet}"));
+        } else {
+            decision.refuse("spec.packageVersion", Failure::new(&unmet.reason, unmet.to_string()));
+        }
     }
     if let Some(cycle) = cycle(name, requirements, facts) {
         let failure =

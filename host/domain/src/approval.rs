@@ -149,7 +149,7 @@ impl DeletionRequest {
             }
             text += if index == 0 { "" } else { ", " };
             match self.narrowed.get(object) {
-                Some(keys) if object.gvk.is_core("Secret") => {
+                Some(keys) if !object.gvk.is_definition() => {
                     text += &format!(
                         "generate a new {} in {object}, although its volumes may need the old one",
                         keys.join(" and ")

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use self::patch::Patch;
+use crate::external::http::HostPattern;
 use crate::failure::Failure;
 use crate::grant::Permission;
 use crate::grant::difference::describe;
@@ -22,6 +23,7 @@ mod built_in_kinds;
 pub mod draft;
 pub mod grant;
 pub mod hidden;
+pub mod internal_annotations;
 pub mod patch;
 pub mod policy;
 mod references;
@@ -71,6 +73,9 @@ pub struct InlineHook {
     /// The files that the script imports, by their path relative to it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub imports: BTreeMap<String, String>,
+    /// Those of them that were read from the ConfigMap of `script_from`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub imports_from_source: BTreeSet<String>,
     /// What it requests, besides what the script itself does.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub permissions: Vec<Permission>,
@@ -167,8 +172,12 @@ impl AttachmentSpec {
             match &attachment.content {
                 Content::Patch(patch) => lists[0].push(json!(patch)),
                 Content::Hook(hook) => {
-                    let script = hook.script.clone().filter(|_| hook.script_from.is_none());
-                    lists[1].push(json!(InlineHook { script, ..hook.clone() }));
+                    let mut hook = hook.clone();
+                    hook.script.take_if(|_| hook.script_from.is_some());
+                    for path in std::mem::take(&mut hook.imports_from_source) {
+                        hook.imports.remove(&path);
+                    }
+                    lists[1].push(json!(hook));
                 }
                 Content::Extension(extension) => lists[2].push(json!(extension)),
             }
@@ -309,6 +318,27 @@ pub fn check_size(attachments: &impl Serialize) -> Result<(), Failure> {
 }
 
 impl InlineHook {
+    /// Takes the script and its imports from the `data` of its ConfigMap, if that has the key. Keys have no folders, so an import
+    /// is found by the name of its file.
+    pub fn read_source(&mut self, key: &str, data: &Value) {
+        self.script = data[key].as_str().map(str::to_owned);
+        let mut pending =
+            Vec::from_iter(script::relative_imports(&self.file(), self.script.as_deref().unwrap_or_default()));
+        let text_of = |path: &str| data[path.rsplit('/').next().filter(|it| *it != key)?].as_str();
+        let mut bytes = 0;
+        // A file that imports its own name from a subfolder would be found at any depth.
+        while let Some(candidates) = pending.pop().filter(|_| bytes <= BYTES_MAX) {
+            if candidates.iter().any(|it| self.imports.contains_key(it)) {
+                continue;
+            }
+            let Some((path, text)) = candidates.iter().find_map(|it| Some((it, text_of(it)?))) else { continue };
+            pending.extend(script::relative_imports(path, text).filter(|_| script::is_script(path)));
+            bytes += path.len() + text.len();
+            self.imports.insert(path.clone(), text.to_owned());
+            self.imports_from_source.insert(path.clone());
+        }
+    }
+
     /// The name of the script in stack traces. Its extension selects the language.
     #[must_use]
     pub fn file(&self) -> String {
@@ -382,6 +412,22 @@ impl Resolved {
         Self { attachment, permissions, digest }
     }
 
+    /// The HTTP hosts that its script requests.
+    #[must_use]
+    pub fn http_hosts(&self) -> Vec<HostPattern> {
+        match &self.attachment.content {
+            Content::Hook(it) => script::permissions::http_hosts(it.script.as_deref().unwrap_or_default()),
+            Content::Extension(_) | Content::Patch(_) => Vec::new(),
+        }
+    }
+
+    /// What it may do, one line for each permission and host.
+    #[must_use]
+    pub fn requests(&self, application: &ApplicationId) -> Vec<String> {
+        let hosts = self.http_hosts().into_iter().map(|it| format!("send HTTP requests to {it}"));
+        self.permissions.iter().map(|it| describe(application, it)).chain(hosts).collect()
+    }
+
     /// Its entry in an approval.
     #[must_use]
     pub fn reference(&self) -> String {
@@ -400,7 +446,7 @@ impl Resolved {
                 format!("extension {} {}{}", it.package_name, it.version(), origin.unwrap_or_default())
             }
         };
-        let permissions = Vec::from_iter(self.permissions.iter().map(|it| describe(application, it)));
+        let permissions = self.requests(application);
         let may = if permissions.is_empty() { "no permissions".to_owned() } else { permissions.join("; ") };
         format!("{} ({what}): {may}", self.attachment.name)
     }

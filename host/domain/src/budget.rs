@@ -19,6 +19,12 @@ pub enum Resource {
     Runs,
     /// Operations of any run.
     Operations,
+    /// Bytes in those operations.
+    WrittenBytes,
+    /// Requests that read the cluster.
+    Reads,
+    /// Milliseconds on a processor.
+    CpuTime,
     /// Reconciliations because a hook has changed values.
     Reconciliations,
     /// Bytes in the operator's log.
@@ -26,12 +32,24 @@ pub enum Resource {
 }
 
 impl Resource {
+    /// What a run is charged when it has ended.
+    pub const COSTS: [Self; 4] = [Self::Operations, Self::WrittenBytes, Self::Reads, Self::CpuTime];
+
+    /// Whether runs wait while nothing is left of it.
+    #[must_use]
+    pub fn delays_runs(self) -> bool {
+        self == Self::Runs || Self::COSTS.contains(&self)
+    }
+
     /// The limit that sets its rate.
     #[must_use]
     pub fn limit(self) -> Limit {
         match self {
             Self::Runs => Limit::RunsPerMinute,
             Self::Operations => Limit::OperationsPerMinute,
+            Self::WrittenBytes => Limit::WriteSizePerMinute,
+            Self::Reads => Limit::ReadsPerMinute,
+            Self::CpuTime => Limit::CpuTimePerMinute,
             Self::Reconciliations => Limit::ReconciliationsPerMinute,
             Self::LogBytes => Limit::LogSizePerMinute,
         }
@@ -39,8 +57,10 @@ impl Resource {
 
     fn default_per_minute(self) -> u64 {
         match self {
-            Self::Runs => 150,
-            Self::Operations => 3000,
+            Self::Runs => 600,
+            Self::Operations | Self::Reads => 3000,
+            Self::WrittenBytes => 16 << 20,
+            Self::CpuTime => 15_000,
             Self::Reconciliations => 40,
             Self::LogBytes => 1 << 20,
         }
@@ -52,6 +72,12 @@ impl Resource {
 pub struct HookUsage {
     /// Operations that were sent to the API server.
     pub operations: u64,
+    /// Their size.
+    pub written_bytes: u64,
+    /// Requests that have read the cluster.
+    pub reads: u64,
+    /// Time on a processor.
+    pub cpu_us: u64,
     /// Whether it is a main cause of dropped log lines.
     pub floods_log: bool,
 }

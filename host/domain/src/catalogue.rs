@@ -36,6 +36,12 @@ pub const REPOSITORY_LABEL: &str = "packages.deckhouse.io/repository";
 pub const EXISTS_LABEL: &str = "packages.deckhouse.io/exist-in-registry";
 /// Annotation of a PackageRepository: each new value starts a scan.
 pub const SCAN_ANNOTATION: &str = "packages.deckhouse.io/scan";
+/// Internal. Annotation of a PackageRepository. `true`: a scan reads only the versions that Applications use.
+#[doc(hidden)]
+pub const ON_DEMAND_ANNOTATION: &str = "packages.deckhouse.io/on-demand";
+/// Internal. Annotation of an ApplicationPackageVersion: `ADDRESS@DIGEST`. Unlike the status, it is restored from a backup.
+#[doc(hidden)]
+pub const PIN_ANNOTATION: &str = "packages.deckhouse.io/pinned";
 /// Condition of an ApplicationPackageVersion.
 pub const METADATA_LOADED: &str = "MetadataLoaded";
 
@@ -169,6 +175,7 @@ pub struct Published {
     pub exists: bool,
     has_verification: bool,
     bundle: Value,
+    saved_pin: Option<String>,
     usage: Value,
 }
 
@@ -189,6 +196,7 @@ impl Published {
             exists: labels[EXISTS_LABEL] != "false",
             has_verification: items(&status["conditions"]).any(|it| it["type"] == signature::VERIFIED),
             bundle: status["bundle"].clone(),
+            saved_pin: object["metadata"]["annotations"][PIN_ANNOTATION].as_str().map(str::to_owned),
             usage: serde_json::json!({"usedBy": status["usedBy"], "usedByCount": status["usedByCount"]}),
         })
     }
@@ -202,7 +210,24 @@ impl Published {
     /// The digest that a scan found at this address. One of another address says nothing: a mirror may repack.
     #[must_use]
     pub fn pin(&self, address: &str) -> Option<&str> {
+        if self.is_restored() {
+            return self.saved_pin.as_ref()?.strip_prefix(address)?.strip_prefix('@');
+        }
         self.bundle["digest"].as_str().filter(|_| self.bundle["repository"] == address)
+    }
+
+    /// Internal. Whether it has the annotation with its pin.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_saved_pin(&self) -> bool {
+        self.saved_pin.is_some()
+    }
+
+    /// Internal. Whether only that annotation has it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_restored(&self) -> bool {
+        self.has_saved_pin() && self.bundle.is_null()
     }
 }
 

@@ -84,6 +84,25 @@ impl Trust {
         Self { as_approved: true, take_over_from: vec!["*".to_owned()], policy, attachments, ..Self::default() }
     }
 
+    /// Internal. The grant of a file for a command without an operator, whose confirmation is the approval of attachments. A
+    /// file that is only about attachments adds to the confirmation of the package too.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_confirmation(mut self) -> Self {
+        let attachments = &mut self.attachments;
+        if attachments.mode == AttachmentMode::Approved
+            || (attachments.mode == AttachmentMode::Denied && !attachments.grants.is_empty())
+        {
+            attachments.mode = AttachmentMode::Allowed;
+            attachments.grants_any_permission = true;
+            if self.as_requested || self.permissions.is_empty() {
+                self.as_approved = true;
+                self.policy.enforcement = Enforcement::Enforce;
+            }
+        }
+        self
+    }
+
     /// Internal. Which attachments the application may have, and which it must have.
     #[doc(hidden)]
     #[must_use]

@@ -60,6 +60,15 @@ pub enum Event {
     /// Internal. The request with this ID starts, unless it has already.
     #[doc(hidden)]
     ActionStarted(String),
+    /// Internal. This user cancels the request with this ID.
+    #[doc(hidden)]
+    ActionCancelled { id: String, user: String },
+    /// Internal. The stored requests have been read. Only the first such event counts.
+    #[doc(hidden)]
+    ActionsFound(Vec<crate::action::StoredAction>),
+    /// Internal. A schedule is due, for this time.
+    #[doc(hidden)]
+    ScheduleFired { hook: String, schedule: String, occurrence: crate::schedule::Occurrence },
     /// Internal. News of the apply, rollback or uninstall that is running.
     #[doc(hidden)]
     Attempt(Box<crate::application::AttemptProgress>),
@@ -99,6 +108,9 @@ pub enum Event {
     },
     /// The health of the rendered objects changed.
     Health(std::sync::Arc<ApplicationHealth>),
+    /// Other objects have been applied, so the last health is that of an earlier revision.
+    #[doc(hidden)]
+    HealthOutdated,
     /// A watch has seen that an object of the release was deleted or changed.
     ObjectsTouched,
     /// The objects that differ from the release, one line each.

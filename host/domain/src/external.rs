@@ -40,6 +40,15 @@ pub enum Request {
     /// Internal. The objects in the folder `crds/`.
     #[doc(hidden)]
     Crds,
+    /// Internal. What the run is a part of.
+    #[doc(hidden)]
+    Task,
+    /// Internal. The Job of this name.
+    #[doc(hidden)]
+    Job(String),
+    /// Internal. The value at this pointer, without what hooks have set.
+    #[doc(hidden)]
+    BaseValue(String),
 }
 
 /// The objects of one kind.
@@ -124,6 +133,12 @@ pub enum Response {
     /// Internal. Milliseconds. `u32::MAX` for a request that did not end.
     #[doc(hidden)]
     Duration(u32),
+    /// Internal. The task of the run, if it has one.
+    #[doc(hidden)]
+    Task(Option<crate::run::facts::RunTask>),
+    /// Internal. At most one value, which may be `null`.
+    #[doc(hidden)]
+    Values(Vec<Value>),
 }
 
 /// A request with its response.
@@ -133,6 +148,15 @@ pub struct Exchange {
     pub request: Request,
     /// The response.
     pub response: Response,
+}
+
+impl Request {
+    /// Internal. Whether it reads objects from the API server.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reads_cluster(&self) -> bool {
+        matches!(self, Self::Get(..) | Self::List(..) | Self::Job(_))
+    }
 }
 
 impl HttpRequest {
@@ -164,6 +188,9 @@ pub fn replay(recorded: &mut Vec<Exchange>, request: &Request) -> Response {
         (old, new) => old == new,
     });
     match position {
+        Some(position) if matches!(request, Request::Task | Request::BaseValue(_)) => {
+            recorded[position].response.clone()
+        }
         Some(position) => recorded.remove(position).response,
         None => {
             let what = match request {
@@ -172,6 +199,9 @@ pub fn replay(recorded: &mut Vec<Exchange>, request: &Request) -> Response {
                 Request::Get(it, name) => format!("the read of {} {name}", it.kind),
                 Request::List(it, _) => format!("the list of {}", it.kind),
                 Request::Duration(..) => return Response::Duration(0),
+                Request::Task => return Response::Task(None),
+                Request::Job(name) => format!("the read of Job {name}"),
+                Request::BaseValue(pointer) => format!("the read of the base value {pointer}"),
                 Request::Crds => "the read of crds/".to_owned(),
                 Request::ApiVersions | Request::Kinds(_) => "a discovery request".to_owned(),
             };

@@ -31,6 +31,8 @@ use crate::reason::Code;
 
 pub mod approval;
 pub mod difference;
+#[doc(hidden)]
+pub mod ineffective;
 mod kinds;
 pub mod needs;
 mod object;

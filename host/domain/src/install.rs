@@ -1,9 +1,11 @@
 //! Internal. The decisions of `barbless install`, `upgrade` and `uninstall`.
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::event::Failure;
+use crate::gitops::GitOwner;
 use crate::hook::HookDeclaration;
 use crate::identity::ApplicationId;
 use crate::pipeline::App;
@@ -11,6 +13,7 @@ use crate::reason::Code;
 
 pub mod answer;
 pub mod approvals;
+pub mod label_tracking;
 pub mod recovery;
 pub mod rollback_status;
 #[cfg(test)]
@@ -90,12 +93,57 @@ pub fn choose_repository<'a>(
     Ok(Some(RepositoryChoice::Own(offering(&spec, wanted)?)))
 }
 
+/// Whether a command may store its login in the Secret of a repository. Other releases may share that Secret, so it must be one
+/// that a command has written for the same user, unless it has the name that this release would give it.
+#[must_use]
+pub fn may_renew_login(secret: &Value, user: &str, own_name: &str, ours: &str) -> bool {
+    let mut entries = secret["metadata"]["managedFields"].as_array().into_iter().flatten();
+    let is_of_command =
+        entries.any(|it| it["manager"] == ours) && secret["data"]["username"] == BASE64_STANDARD.encode(user);
+    secret["data"][".dockerconfigjson"].is_null() && (is_of_command || secret["metadata"]["name"] == own_name)
+}
+
+/// The spec with all later versions of its charts too, so that an upgrade edits only the Application.
+#[must_use]
+pub fn with_later_versions(mut spec: Value) -> Value {
+    for chart in spec.get_mut("charts").and_then(Value::as_array_mut).into_iter().flatten() {
+        if let Some(version) = chart["versions"].as_str().filter(|it| semver::Version::parse(it).is_ok()) {
+            chart["versions"] = format!(">={version}").into();
+        }
+    }
+    spec
+}
+
 /// The field manager other than `ours` that has written `spec.charts` of a repository.
 #[must_use]
 pub fn other_manager<'a>(repository: &'a Value, ours: &str) -> Option<&'a str> {
     let entries = repository["metadata"]["managedFields"].as_array()?.iter();
     let managers = entries.filter(|it| !it["fieldsV1"]["f:spec"]["f:charts"].is_null());
     managers.filter_map(|it| it["manager"].as_str()).find(|it| *it != ours)
+}
+
+/// What a command does to an Application.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ApplicationWrite {
+    /// It changes the spec.
+    Upgrade,
+    /// It requests a rollback.
+    Rollback,
+    /// It deletes it.
+    Delete,
+}
+
+/// The warning for a write to an Application that Flux or Argo CD applies.
+#[must_use]
+pub fn git_warning(metadata: &Value, write: ApplicationWrite) -> Option<String> {
+    let consequence = match write {
+        ApplicationWrite::Upgrade => {
+            "its next sync restores the fields that Git has and keeps the others, so make this change in Git"
+        }
+        ApplicationWrite::Rollback => "it reports a failure until Git asks for what runs, so revert the commit too",
+        ApplicationWrite::Delete => "its next sync creates it again, so remove it from Git too",
+    };
+    Some(format!("{} manages the Application: {consequence}", GitOwner::of(metadata)?))
 }
 
 /// The spec `live` with the chart version of `wanted` added. Earlier versions stay, because a rollback needs them.

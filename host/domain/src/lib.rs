@@ -37,6 +37,8 @@ pub mod external;
 mod fixtures;
 #[doc(hidden)]
 pub mod gate;
+#[doc(hidden)]
+pub mod gitops;
 pub mod grant;
 pub mod health;
 pub mod hook;

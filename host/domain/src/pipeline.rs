@@ -28,12 +28,14 @@ use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::reason::Code;
 use crate::release::tracking::Tracking;
 use crate::release::uninstall_work::UninstallWork;
+use crate::schedule::Occurrence;
 use crate::status::{Facts, Probe, Status, StatusCondition};
 
 mod actions;
 mod acts;
 mod answers;
 mod approval;
+mod arrival;
 mod change;
 mod depends_on;
 mod drift;
@@ -53,6 +55,8 @@ mod rebinding;
 mod rejected;
 mod revision_hooks;
 mod rollout;
+mod run_task;
+mod schedules;
 mod task;
 mod terminating;
 #[cfg(test)]
@@ -109,6 +113,7 @@ pub struct App {
     /// The input that it runs with: without expired requests, and with what a rollback has restored.
     input: Tracked<Option<Arc<ApplicationInput>>>,
     change: change::ChangeState,
+    arrival: arrival::Arrival,
     /// The inputs of the rollback that holds.
     restored: Option<Arc<crate::application::hold::RestoredInputs>>,
     /// Why another reconciliation follows the running one.
@@ -157,6 +162,7 @@ pub struct App {
     started_hooks: BTreeSet<String>,
     budget: throttle::Budget,
     actions: actions::Requests,
+    schedules: schedules::Schedules,
     /// The settings have changed the bindings, and the running ones are still the old ones.
     are_bindings_outdated: bool,
     /// The bindings run only for the snapshots of the hooks of a rollback, and trigger nothing.
@@ -217,6 +223,8 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         }
         Event::ActionPrepared(hook, call) => app.prepare_action(hook, call),
         Event::ActionStarted(id) => app.start_action(&id, now),
+        Event::ActionCancelled { id, user } => app.cancel_action(&id, &user),
+        Event::ActionsFound(stored) => app.resume_actions(stored, now),
         Event::NamespaceTerminating => app.is_namespace_terminating = true,
         Event::UninstallWork(work) => app.uninstall_work = Some(work),
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
@@ -226,12 +234,20 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
         Event::HookValuesPending => app.reschedule(Cause::HookValuesChanged, now, &mut out),
         Event::CatalogueChanged => app.catalogue_changed(now, &mut out),
-        Event::ScheduleDue { .. } | Event::ObjectsChanged { .. } if app.mode == ReconcileMode::Once => {}
-        Event::ScheduleDue { .. } if app.id.is_module() && !app.turns.schedules => {}
-        Event::ScheduleDue { hook, schedule } => app.hook_due(&hook, Trigger::Schedule(schedule), now),
+        Event::ScheduleFired { .. } | Event::ScheduleDue { .. } | Event::ObjectsChanged { .. }
+            if app.mode == ReconcileMode::Once => {}
+        Event::ScheduleFired { .. } | Event::ScheduleDue { .. } if app.id.is_module() && !app.turns.schedules => {}
+        Event::ScheduleDue { hook, schedule } => {
+            app.schedule_fired(&hook, schedule, Occurrence { due: now, fired: now, next: now }, now)
+        }
+        Event::ScheduleFired { hook, schedule, occurrence } => app.schedule_fired(&hook, schedule, occurrence, now),
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
-        Event::Health(health) => app.facts.health = Some(health),
+        Event::Health(health) => {
+            app.facts.health = Some(health);
+            app.facts.is_health_outdated = false;
+        }
+        Event::HealthOutdated => app.facts.is_health_outdated = true,
         Event::ObjectsTouched => app.objects_touched(now, &mut out),
         Event::Edited(objects) => app.facts.edited = objects,
         Event::Tracking(tracking) => app.tracked(tracking),
@@ -256,9 +272,9 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             app.retry_postponed_hook(now);
         }
     }
-    app.drop_obsolete_actions(now);
+    app.queue_actions(now);
     app.pump(now, &mut out);
-    app.end_dropped_actions();
+
     app.follow_availability(now);
     app.follow_change();
     app.show(now, &mut out);
@@ -281,6 +297,7 @@ impl App {
             mode: ReconcileMode::Continuous,
             input: Tracked::default(),
             change: change::ChangeState::default(),
+            arrival: arrival::Arrival::default(),
             restored: None,
             follow_up: None,
             is_rejected: false,
@@ -312,6 +329,7 @@ impl App {
             started_hooks: BTreeSet::new(),
             budget: throttle::Budget::new(&Default::default()),
             actions: actions::Requests::default(),
+            schedules: schedules::Schedules::default(),
             are_bindings_outdated: false,
             are_bindings_for_rollback: false,
             missed: BTreeSet::new(),
@@ -395,6 +413,7 @@ impl App {
     #[must_use]
     pub fn status(&self) -> Status {
         let mut status = crate::status::of(self);
+        self.await_objects(&mut status);
         status.conditions.extend_from_slice(&self.package_conditions);
         status
     }
@@ -417,8 +436,25 @@ impl App {
             change: self.changes().current.as_ref().map(|it| it.id.clone()).unwrap_or_default(),
             is_follow_up: self.changes().current.as_ref().is_some_and(|it| it.phase.is_result()),
             is_first_try: self.changes().unfinished().is_some_and(|it| it.failures == 0),
+            is_first_change: self
+                .changes()
+                .unfinished()
+                .is_some_and(|it| it.kind == barbless_api::crd::ChangeKind::Install),
             time_left: self.change.time_left,
             looks_for_hold: self.looks_for_hold(),
+            task: None,
+            schedules: Vec::new(),
+        }
+    }
+
+    /// Internal. The same with what only this effect needs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn intent_for(&self, effect: &Effect) -> Intent {
+        match effect {
+            Effect::RunHook { hook, trigger, .. } => Intent { task: self.run_task(hook, trigger), ..self.intent() },
+            Effect::StartBindings { .. } => Intent { schedules: self.schedule_statuses(), ..self.intent() },
+            _ => self.intent(),
         }
     }
 
@@ -430,7 +466,7 @@ impl App {
             .lifecycle
             .wake()
             .filter(|at| moves && *at != Time::NEVER)
-            .map(|at| at.max(self.next_lifecycle_run_at()));
+            .map(|at| at.max(self.next_lifecycle_run_at()).max(self.arrival.quiet_until));
         let drift = self.next_drift.filter(|_| self.may_check_drift());
         self.hooks_wake()
             .into_iter()
@@ -441,6 +477,7 @@ impl App {
             .chain(self.postponed_hook_wake())
             .chain(self.recheck_at.filter(|_| self.lifecycle.is_empty()))
             .chain(self.quiet_until)
+            .chain(self.arrival.wake())
             .chain(self.facts.availability.wake())
             .chain(self.turns.withdraw_at)
             .min()
@@ -482,9 +519,13 @@ impl App {
             return;
         }
         self.quiet_until = None;
-        let is_published = self.publication.take_touched() | self.change.take_news();
+        let is_published = self.publication.take_touched()
+            | self.change.take_news()
+            | self.actions.take_news()
+            | self.schedules.take_news();
         let touched = [
             is_published,
+            self.arrival.expire(now),
             self.facts.take_touched(),
             self.lifecycle.take_touched(),
             self.input.take_touched(),
@@ -500,6 +541,7 @@ impl App {
         #[cfg(test)]
         MADE.with(|made| made.set(made.get() + 1));
         let status = self.status();
+        self.follow_arrival(&status, now);
         let known = match self.shown.take() {
             Some(known) => *known == status,
             None => status == Self::new(self.id.clone()).status(),

@@ -53,6 +53,8 @@ mod nulls;
 pub mod object_names;
 mod order;
 mod output;
+#[doc(hidden)]
+pub mod password_sources;
 mod plan_summary;
 #[doc(hidden)]
 pub mod rejection;
@@ -64,6 +66,8 @@ pub mod rendering;
 pub mod revision;
 #[doc(hidden)]
 pub mod revisions;
+#[doc(hidden)]
+pub mod revocation;
 #[doc(hidden)]
 pub mod rules;
 #[doc(hidden)]

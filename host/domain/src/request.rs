@@ -18,6 +18,10 @@ pub const SKIP_HOOKS: &str = "packages.deckhouse.io/skip-hooks";
 pub const RETRY: &str = "packages.deckhouse.io/retry";
 /// Number of a revision: the release goes back to it once; 0 is the revision before the last.
 pub const ROLLBACK_TO: &str = "packages.deckhouse.io/rollback-to";
+/// Internal. The ID of the change during which the operator last removed [`ROLLBACK_TO`]. A watch can miss that removal if the
+/// same request follows at once.
+#[doc(hidden)]
+pub const ROLLBACK_CLEARED: &str = "packages.deckhouse.io/rollback-cleared";
 /// Any new value asks for one upgrade, even if nothing has changed. The operator removes it afterwards.
 pub const UPGRADE: &str = "packages.deckhouse.io/upgrade";
 /// `true`: the next reconciliation takes the fields that other managers own. The operator removes it afterwards.
@@ -33,7 +37,7 @@ pub const TAKE_OVER_ALLOW_CHANGES: &str = "packages.deckhouse.io/take-over-allow
 /// Internal. The namespace that has the records of the Helm release to take over, if it is not the application's.
 #[doc(hidden)]
 pub const TAKE_OVER_FROM: &str = "packages.deckhouse.io/take-over-from";
-/// Internal. `true`: the webhook admits a version that the catalog does not have yet.
+/// Internal. `true`: the objects that the Application needs may arrive after it, and go before it.
 #[doc(hidden)]
 pub const AWAIT_PACKAGE: &str = "packages.deckhouse.io/await-package";
 /// Internal. What the user of a command has confirmed. The operator stays within it, and then removes it.

@@ -24,6 +24,11 @@ use crate::package::nearest;
 mod agenda;
 
 pub use agenda::Agenda;
+#[doc(hidden)]
+pub use agenda::Occurrence;
+pub(crate) use agenda::crontab_digest;
+#[doc(hidden)]
+pub use barbless_api::crd::ScheduleStatus;
 
 /// Characters of one schedule.
 const CHARACTERS: usize = 256;

@@ -12,11 +12,15 @@
 //! changes it, and it is not among the changes that are stored.
 
 #[doc(hidden)]
+pub mod derived;
+#[doc(hidden)]
 pub mod generated;
 mod helm;
 mod outputs;
 mod overrides;
 mod restore;
+#[doc(hidden)]
+pub mod subchart_defaults;
 #[doc(hidden)]
 pub mod unfinished;
 
@@ -66,6 +70,8 @@ pub struct Patches {
     hidden_settings: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Provenance::is_empty")]
     provenance: Provenance,
+    #[serde(default, skip_serializing_if = "derived::Marks::is_empty")]
+    derived: derived::Marks,
 }
 
 /// One stored change.
@@ -103,8 +109,12 @@ impl From<Patch> for StoredPatch {
 
 impl Patches {
     /// None.
-    pub const EMPTY: Self =
-        Self { entries: Vec::new(), hidden_settings: BTreeMap::new(), provenance: Provenance::EMPTY };
+    pub const EMPTY: Self = Self {
+        entries: Vec::new(),
+        hidden_settings: BTreeMap::new(),
+        provenance: Provenance::EMPTY,
+        derived: derived::Marks::EMPTY,
+    };
 
     /// All of them, in order.
     #[must_use]
@@ -134,6 +144,7 @@ impl Patches {
         let below = format!("{}/", change.pointer);
         self.entries
             .retain(|entry| entry.change.pointer != change.pointer && !entry.change.pointer.starts_with(&below));
+        self.derived.replace(&change.pointer);
         self.provenance.replace(&change.pointer, change.value.as_ref());
         self.entries.push(Patch { hook: hook.to_owned(), change: change.clone() });
     }

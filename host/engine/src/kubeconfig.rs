@@ -17,6 +17,7 @@ pub(crate) mod client;
 mod file;
 mod oidc;
 mod plugin;
+mod pool;
 mod proxy;
 #[cfg(test)]
 mod tests;

@@ -104,10 +104,14 @@ fn request(Exchange { request, response }: &Exchange, secrets: &Secrets) -> Hook
         Request::Kinds(version) => format!("list the kinds of {version}"),
         Request::Http(it) => format!("{} {}", it.method, it.url),
         Request::Duration(..) => "duration".to_owned(),
+        Request::Task => "read the task".to_owned(),
+        Request::Job(name) => format!("get Job/{name}"),
+        Request::BaseValue(pointer) => format!("read the base value {pointer}"),
         Request::Crds => "read crds/".to_owned(),
     };
     let mut outcome = match response {
-        Response::Objects(it) => format!("{} found", it.len()),
+        Response::Task(it) => it.as_ref().map(|it| it.id.clone()).unwrap_or_default(),
+        Response::Objects(it) | Response::Values(it) => format!("{} found", it.len()),
         Response::ApiVersions(it) => format!("{} found", it.len()),
         Response::Kinds(it) => format!("{} found", it.len()),
         Response::Duration(ms) => format!("{ms} ms"),

@@ -300,6 +300,7 @@ pub fn status(application: &Value) -> Status {
         urls: convert(&status["urls"]),
         outputs: convert(&status["outputs"]),
         recent_runs: convert(&status["recentRuns"]),
+        actions: convert(&status["actions"]),
         deletion_step: convert(&status["deletionStep"]),
         suspension_step: convert(&status["suspensionStep"]),
         pending_approval: status["pendingApproval"].clone(),

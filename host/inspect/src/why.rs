@@ -102,6 +102,11 @@ fn diagnose<'a>(
     let path = worst_path(roots);
     it.objects(&path);
     it.conditions(status);
+    for action in status.actions.iter().flatten().filter(|it| it.phase == "Running") {
+        let state = if action.message.is_empty() { "it is queued or running" } else { &action.message };
+        it.causes.push(vec![link("action", format!("{} ({}): {state}", action.name, action.id))]);
+        it.suggest(format!("barbless run {application} --cancel {}", quoted(&action.id)), "end the action where it is");
+    }
     match (status.summary.state.as_str(), status.summary.namespace.is_none()) {
         _ if !it.next.is_empty() => {}
         ("Ready", true) => {
@@ -192,7 +197,7 @@ fn names_own_attachment(message: &str) -> bool {
 fn edit_command(status: &Status) -> String {
     let name = &status.summary.name;
     match &status.summary.namespace {
-        Some(namespace) => format!("kubectl edit applications.deckhouse.io {name} -n {namespace}"),
+        Some(namespace) => format!("kubectl edit bapp {name} -n {namespace}"),
         None => format!("kubectl edit moduleconfigs.deckhouse.io {name}"),
     }
 }

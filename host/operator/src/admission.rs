@@ -33,6 +33,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use crate::shared::Shared;
+use barbless_domain::catalogue::repository::Repository;
 use request::{ALL_NODES, AdmissionReview, Metadata, RawReview, Request};
 
 mod module_configs;
@@ -202,6 +203,12 @@ impl Webhook {
                 Ok((package, _)) => self.neighbours(&id, package, downloads_end + patience / 4).boxed().await,
                 Err(_) => Default::default(),
             };
+            let installed = match found.as_ref().err().and_then(|it| review.version_to_compare(it)) {
+                Some(version) => {
+                    Some(self.package(&version, downloads_end + patience / 4).boxed().await.map(|it| it.0))
+                }
+                None => None,
+            };
             let package = found.clone().map(|(package, _)| package);
             let facts = Facts { package, platform: fleet.platform_for(&id), neighbours, removing };
             let trust = version
@@ -210,10 +217,14 @@ impl Webhook {
                 .map(|it| fleet.configuration().borrow().trust(it.repository(), it.package(), id.namespace()));
             let decide = move || {
                 let redactor = Redactor::default();
+                let known = facts.package.iter().chain(installed.iter().flatten()).next();
                 for object in review.old.iter().chain([&review.new]) {
-                    redactor.add_settings(&object["spec"]["settings"], facts.package.as_ref().ok());
+                    redactor.add_settings(&object["spec"]["settings"], known);
                 }
                 let mut decision = review.decide(&facts);
+                if let Some(installed) = installed {
+                    review.check_immutable(installed, &mut decision);
+                }
                 review.check_attachments(trust.as_ref(), &mut decision);
                 Ok((decision, redactor, held))
             };
@@ -253,7 +264,8 @@ impl Webhook {
         .await
     }
 
-    /// The ApplicationPackageVersion. It may be missing for an operator of one namespace, which scans nothing.
+    /// The ApplicationPackageVersion. It may be missing for an operator of one namespace, which scans nothing, and
+    /// for a repository that is read on demand.
     async fn published(&self, id: &VersionId) -> Result<Option<Value>, Failure> {
         let Shared { config, cluster, .. } = &*self.shared;
         let failed = |error| api_failure(&error);
@@ -261,7 +273,11 @@ impl Webhook {
         if let Some(object) = &object {
             admission::offered(id, true, Published::of(object).as_ref())?;
         } else if config.watch_namespace.is_none()
-            && cluster.catalogue_object(Kind::Repository, id.repository()).await.map_err(failed)?.is_some()
+            && cluster
+                .catalogue_object(Kind::Repository, id.repository())
+                .await
+                .map_err(failed)?
+                .is_some_and(|it| !Repository::of(&it).is_on_demand())
         {
             let package = cluster.catalogue_object(Kind::Package, id.package()).await.map_err(failed)?;
             admission::offered(id, package.is_some(), None)?;

@@ -37,6 +37,7 @@ mod platform;
 mod probes;
 mod record_key;
 mod recovery;
+mod revocation;
 mod scope;
 mod shards;
 mod start_queue;

@@ -2,6 +2,7 @@
 
 use rquickjs::{Array, Coerced, Ctx, Error, FromJs, IntoJs, Object, Result, TypedArray, Value};
 
+use crate::barbless::hooks::task;
 use crate::barbless::hooks::{
     certificates, cluster, event_loop, http, instance, log, patch_collector, release, review, snapshots, types, values,
 };
@@ -159,6 +160,7 @@ records! {
     release::RevisionPlan { action, revision, version, changes }
     release::Transition { action, applied, previous_version, previous_settings }
     review::Allowed { warnings, object }
+    task::Identity { id, start_unix_ms }
     types::HookError { code, message, hint, retry_after_ms }
 }
 

@@ -8,8 +8,8 @@ use rquickjs::{Object, Result};
 use crate::barbless::hooks::certificates::{Issued, KeyPair, Spec};
 use crate::barbless::hooks::patch_collector::{ObjectRef, Options, PatchCollector, Propagation};
 use crate::barbless::hooks::{
-    certificates, cluster, crds, event_loop, http, instance, log, metrics, outputs, password_hashes, random, release,
-    review, script, settings, snapshots, values,
+    base_values, certificates, cluster, crds, event_loop, http, instance, log, metrics, outputs, password_hashes,
+    random, release, review, script, settings, snapshots, task, values,
 };
 use crate::convert::functions;
 
@@ -124,6 +124,15 @@ pub(crate) fn add_to(bridge: &Object<'_>) -> Result<()> {
     let object = interface("settings")?;
     functions!(&object, {
         "get"(pointer: String) => settings::get(&pointer);
+    });
+    let object = interface("task")?;
+    functions!(&object, {
+        "current"() => task::current();
+        "job"(name: String) => task::job(&name);
+    });
+    let object = interface("baseValues")?;
+    functions!(&object, {
+        "get"(pointer: String) => base_values::get(&pointer);
     });
     let object = interface("values")?;
     functions!(&object, {

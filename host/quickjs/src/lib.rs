@@ -29,12 +29,13 @@ wit_bindgen::generate!({
     inline: "
         package barbless:quickjs;
         world quickjs {
-            include barbless:hooks/hook-component@0.2.0;
-            include barbless:hooks/interpreter@0.2.0;
-            include barbless:hooks/external@0.2.0;
-            include barbless:hooks/credentials@0.2.0;
-            include barbless:hooks/script-runtime@0.2.0;
-            export barbless:hooks/check-settings@0.2.0;
+            include barbless:hooks/hook-component@0.2.1;
+            include barbless:hooks/interpreter@0.2.1;
+            include barbless:hooks/external@0.2.1;
+            include barbless:hooks/credentials@0.2.1;
+            include barbless:hooks/script-runtime@0.2.1;
+            include barbless:hooks/run-inputs@0.2.1;
+            export barbless:hooks/check-settings@0.2.1;
         }
     ",
     generate_all,

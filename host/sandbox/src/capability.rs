@@ -11,6 +11,7 @@ use crate::contract::Contract;
 use crate::contract::barbless::hooks::types;
 use crate::state::State;
 
+mod base_values;
 mod clock;
 mod cluster;
 mod crds;
@@ -27,6 +28,7 @@ mod review;
 mod script;
 mod settings;
 pub(crate) mod snapshots;
+mod task;
 pub(crate) mod values;
 pub(crate) mod wasi;
 
@@ -74,9 +76,9 @@ fn link(linker: &mut Linker<State>, interface: &str, add: AddToLinker) -> wasmti
 /// The interface whose grant an import needs.
 pub(crate) fn grant_of(import: &str) -> Option<Interface> {
     match import {
-        "release" | "crds" => Some(Interface::Snapshots),
+        "release" | "crds" | "task" => Some(Interface::Snapshots),
         "event-loop" => Some(Interface::Http),
-        "outputs" => Some(Interface::Values),
+        "outputs" | "base-values" => Some(Interface::Values),
         other => Interface::parse(other).filter(|it| *it != Interface::Wasi),
     }
 }

@@ -162,7 +162,11 @@ impl Component {
         let imports =
             |interface: &Interface| self.0.interfaces.contains(interface) || self.0.optional.contains(interface);
         [Interface::Cluster, Interface::Http].iter().any(imports)
-            || self.0.imports.iter().any(|it| it.starts_with("barbless:hooks/crds@"))
+            || self
+                .0
+                .imports
+                .iter()
+                .any(|it| ["/crds@", "/task@", "/base-values@"].iter().any(|name| it.contains(name)))
     }
 
     pub(crate) fn process_names(&self) -> &[String] {

@@ -39,6 +39,11 @@ pub(crate) mod script_runtime {
     });
 }
 
+/// The inputs that are looked up on request.
+pub(crate) mod run_inputs {
+    wasmtime::component::bindgen!({ path: "wit", world: "run-inputs", imports: { default: async | trappable } });
+}
+
 /// The imports that compute on another thread.
 pub(crate) mod credentials {
     wasmtime::component::bindgen!({ path: "wit", world: "credentials", imports: { default: async | trappable } });
@@ -59,6 +64,8 @@ macro_rules! wit_files {
 /// The files of `wit/`, for tools that generate bindings.
 pub const WIT_FILES: [(&str, &str); 14] = wit_files!("../wit/", "release");
 
+/// Internal. The files of contract 0.2.0, for sources that name its version.
+pub const WIT_0_2_0_FILES: [(&str, &str); 14] = wit_files!("../wit/released/0.2.0/", "release");
 /// Internal. The files of contract 0.1.2, for sources that were written for it.
 pub const WIT_0_1_FILES: [(&str, &str); 13] = wit_files!("../wit/released/0.1.2/");
 
@@ -91,7 +98,7 @@ impl Contract {
     /// Its newest version.
     pub(crate) fn version(self) -> semver::Version {
         match self {
-            Self::Current => semver::Version::new(0, 2, 0),
+            Self::Current => semver::Version::new(0, 2, 1),
             Self::V0_1 => semver::Version::new(0, 1, 2),
         }
     }

@@ -126,6 +126,14 @@ impl State {
     }
 }
 
+/// Why a response has no result.
+pub(crate) fn refusal(response: Response) -> String {
+    match response {
+        Response::Denied(why) | Response::Failed(why) | Response::KindNotServed(why) => why,
+        _ => "the response does not belong to the request".to_owned(),
+    }
+}
+
 fn unavailable() -> Response {
     Response::Failed("requests can be made only while a hook runs".to_owned())
 }

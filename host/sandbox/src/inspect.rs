@@ -308,6 +308,7 @@ fn contract_name(name: &str) -> Option<(&str, Spoken)> {
         match interface {
             "cluster" | "http" | process::INTERFACE if version < Version::new(0, 1, 1) => Spoken::Other,
             "release" | "outputs" | "crds" | "event-loop" if version < Version::new(0, 2, 0) => Spoken::Other,
+            "task" | "base-values" if version < Version::new(0, 2, 1) => Spoken::Other,
             _ if GRANT_FREE.contains(&interface) && version < Version::new(0, 1, 2) => Spoken::Other,
             _ if known || interface == process::INTERFACE || version <= newest => Spoken::Ours,
             _ => Spoken::Newer,

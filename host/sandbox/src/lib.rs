@@ -43,6 +43,8 @@ pub use crate::component::{Component, Sandbox, World};
 pub use crate::config::{Compiler, Config};
 #[doc(hidden)]
 pub use crate::contract::WIT_0_1_FILES;
+#[doc(hidden)]
+pub use crate::contract::WIT_0_2_0_FILES;
 pub use crate::contract::WIT_FILES;
 pub use crate::error::{CallError, LoadError, PrepareError, SandboxError};
 pub use crate::external::{PendingResponse, Recorded, Responder};

@@ -56,6 +56,8 @@ pub struct Lint {
     /// Its attachments.
     #[command(flatten)]
     pub attachments: super::AttachFlags,
+    #[command(flatten)]
+    pub(crate) manifests: super::manifests::ManifestsFlag,
 }
 
 /// `barbless types`

@@ -41,6 +41,9 @@ pub struct Install {
     /// Print the PackageRepository, the approval and the Application instead of creating them.
     #[arg(short, long, value_enum, conflicts_with_all = ["dry_run", "no_operator"])]
     pub output: Option<Manifests>,
+    /// With -o, write the Secret with the secret values of an adopted release to this file.
+    #[arg(long, value_name = "FILE", requires = "output")]
+    pub(crate) secret_out: Option<PathBuf>,
     /// Wait until the objects are ready. Default: wait only for Helm hooks, or as the Application says.
     #[arg(
         long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true",
@@ -96,7 +99,8 @@ pub struct Install {
     /// The Pod Security level that Pods must meet. Default: baseline.
     #[arg(long, value_enum, value_name = "LEVEL", help_heading = WITHOUT_OPERATOR)]
     pub pod_security: Option<PodSecurityLevel>,
-    /// Grant only this (YAML file: one grant, as in the operator configuration) instead of what the package needs.
+    /// Grant only this (YAML file: one grant, as in the operator configuration) instead of what the package needs. A file that
+    /// has only `attachmentGrants` adds to that.
     #[arg(long, value_name = "FILE", conflicts_with = "pod_security", help_heading = WITHOUT_OPERATOR)]
     pub grants: Option<PathBuf>,
     /// Install a package whose hooks on schedules and events will not run.
@@ -160,6 +164,7 @@ impl Install {
             yes: false,
             dry_run: true,
             output: None,
+            secret_out: None,
             wait: None,
             wait_for_jobs: false,
             rollback_on_failure: false,

@@ -30,6 +30,9 @@ pub struct RunAction {
     /// Let the action delete PVCs, Namespaces and CRDs.
     #[arg(long, requires = "action")]
     pub allow_data_loss: bool,
+    /// Cancel the request with this ID. What it has created stays.
+    #[arg(long, value_name = "ID", conflicts_with_all = ["action", "package"])]
+    pub cancel: Option<String>,
     /// How long to wait. An operator continues the action after that.
     #[arg(long, default_value = "5m", value_name = "DURATION", value_parser = duration)]
     pub timeout: Duration,

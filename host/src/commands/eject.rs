@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use barbless_cluster::crd::DeletionPolicy;
 use barbless_cluster::{Cluster, Error, Record, SeenApplication};
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::install::{ApplicationWrite, git_warning};
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::reason::Code;
 use barbless_domain::release::history;
@@ -207,6 +208,8 @@ fn consequences(id: &ApplicationId, application: Option<&SeenApplication>, histo
             "Application {} is deleted. Health checks, drift detection and automatic updates stop.",
             id.name()
         ));
+        let of_git = git_warning(&serde_json::json!(application.metadata), ApplicationWrite::Delete);
+        lines.extend(of_git.map(|it| format!("warning: {}", barbless_engine::report::printable(&it, false))));
         if !application.spec.resource_requests.is_empty() {
             lines.push(
                 "warning: the next helm upgrade undoes spec.resourceRequests; put them into the values".to_owned(),

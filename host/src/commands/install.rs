@@ -11,6 +11,8 @@ use barbless_engine::report::{Exit, Report};
 use barbless_inspect::errors::refusal;
 
 use self::application::Draft;
+pub(super) use self::operator_plan::fall_back;
+pub(super) use self::preview::report_of;
 use self::release::{Reconciler, Release};
 use self::values::ValuesPolicy;
 use super::debug::Session;
@@ -20,12 +22,14 @@ use crate::ui::Ui;
 use crate::value_flags::GivenValues;
 use crate::{local_package, output};
 
+mod adopted;
 mod application;
 mod approvals;
 mod confirmation;
 mod flow;
 mod installed;
-mod manifests;
+mod login;
+pub(super) mod manifests;
 mod operator;
 mod operator_plan;
 pub(super) mod plan;
@@ -274,15 +278,19 @@ pub(super) fn for_command(report: Report) -> Report {
 }
 
 /// Sends a request within `--request-timeout`.
-async fn ask<T>(
+pub(super) async fn ask<T>(
     session: &Session,
     request: impl Future<Output = Result<T, barbless_cluster::Error>>,
 ) -> Result<T, Report> {
-    session.within(async { request.await.map_err(refusal) }).await
+    let result = session.within(async { request.await.map_err(refusal) }).await;
+    for warning in session.cluster.take_warnings() {
+        output::tell(&format!("warning: {}", barbless_engine::report::printable(&warning, false)));
+    }
+    result
 }
 
 /// `None` if RBAC forbids the request.
-async fn ask_if_allowed<T>(
+pub(super) async fn ask_if_allowed<T>(
     session: &Session,
     request: impl Future<Output = Result<T, barbless_cluster::Error>>,
 ) -> Result<Option<T>, Report> {

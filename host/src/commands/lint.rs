@@ -23,7 +23,7 @@ struct Findings {
 }
 
 pub(super) async fn command(
-    Lint { package, strict, settings, platform, limits, attachments }: Lint,
+    Lint { package, strict, settings, platform, limits, attachments, manifests: _ }: Lint,
 ) -> Result<Exit, Report> {
     local_package::manifest(&package)?;
     local_package::build_sources(&package, &Ui::new(true), local_package::Unbuilt::Try)?;

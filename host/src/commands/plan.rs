@@ -24,9 +24,10 @@ use crate::local_platform::LocalPlatform;
 use crate::output::{self, coloured};
 
 mod development;
+pub(super) mod markdown;
 mod module;
 mod request;
-mod target;
+pub(super) mod target;
 pub(crate) mod text;
 
 pub use request::{PlanRequest, foresee, foresee_review};
@@ -64,6 +65,7 @@ impl PlanSettings {
 /// # Errors
 /// A report for the user, if there is no plan or something stands in its way.
 pub async fn command(args: &Args) -> Result<Exit, Report> {
+    markdown::check_flags(args)?;
     let target = PlanTarget::of(args)?;
     let first_line = if matches!(target, PlanTarget::Empty) { NO_CLUSTER } else { "" };
     let planned = tokio::time::timeout(args.timeout, Box::pin(made(args, target))).await;
@@ -71,7 +73,10 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
         let message = format!("planning did not finish within {:?}", args.timeout);
         Err(Report::new(Code::TimedOut.as_str(), message).hint("increase --timeout"))
     })?;
-    output::document(args.output, &review, || format!("{first_line}{}", text::print(&review, coloured())))?;
+    output::document(args.output, &review, || match args.markdown.is_set {
+        true => markdown::print(&[markdown::Section::of(&review)]),
+        false => format!("{first_line}{}", text::print(&review, coloured())),
+    })?;
     let document = &review.document;
     match document.problems.first() {
         None => Ok(document.exit()),

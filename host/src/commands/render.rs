@@ -16,7 +16,9 @@ use barbless_engine::process;
 use barbless_engine::report::{Exit, Report};
 use barbless_template as template;
 
+pub(super) use self::attached::with_hooks;
 use self::request::Request;
+pub(super) use self::request::release_of_manifest;
 use crate::cli::Render;
 use crate::output;
 

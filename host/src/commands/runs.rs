@@ -251,7 +251,9 @@ fn description(run: &Run) -> String {
         None => "",
     };
     line("input", &format!("{}{replay}", header.input_digest));
-    for (binding, snapshot) in &run.snapshots {
+    for (binding, snapshot) in
+        run.snapshots.iter().filter(|(name, _)| barbless_domain::run::facts::name_of(name).is_none())
+    {
         let what = match &snapshot.not_synchronised {
             None => format!("{} objects, {} bytes", snapshot.objects.unwrap_or(0), snapshot.bytes.unwrap_or(0)),
             Some(why) => format!("not synchronised: {why}"),
@@ -264,7 +266,11 @@ fn description(run: &Run) -> String {
     for change in &run.values {
         // The value is in -o yaml, masked unless it is asked for.
         let (verb, pointer) = if change.set.is_some() { ("set", &change.set) } else { ("remove", &change.remove) };
-        line("values", &format!("{verb} {}", pointer.as_deref().unwrap_or_default()));
+        let pointer = pointer.as_deref().unwrap_or_default();
+        match barbless_domain::run::ValuesChange::output_name(pointer) {
+            Some(name) => line("output", &format!("{verb} {name}")),
+            None => line("values", &format!("{verb} {pointer}")),
+        }
     }
     for one in &run.metrics {
         match &one.expire {

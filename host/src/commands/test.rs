@@ -287,7 +287,8 @@ async fn run_all(bench: &mut Bench, files: &[File], wanted: impl Fn(&Case) -> bo
     let mut ran = Vec::new();
     for Ready { file, case, trial, prepared } in ready {
         let begun = Instant::now();
-        let responder = external::CaseResponder::new(case, &prepared.input.instance.namespace, &bench.services.cluster);
+        let base = trial.with_subcharts(prepared.values.without_hooks());
+        let responder = external::CaseResponder::new(case, &prepared.input, &base, &bench.services.cluster);
         let tried = trial.run_with(&prepared.input, &prepared.values, &responder).await?;
         let seconds = begun.elapsed().as_secs_f64();
         let actual = actual_of(tried);

@@ -27,7 +27,7 @@ pub(crate) fn read_password() -> Result<String, Report> {
 }
 
 /// Helm's login for a registry, or else Docker's.
-pub(super) fn stored(access: &Access) -> Result<Option<Credentials>, Report> {
+pub(crate) fn stored(access: &Access) -> Result<Option<Credentials>, Report> {
     of_config(crate::helm_config::registry_config(), access)?.map_or_else(|| of_docker(access), |it| Ok(Some(it)))
 }
 

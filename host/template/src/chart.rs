@@ -140,6 +140,29 @@ pub(crate) fn defaults(input: &Input<'_>) -> Result<Json, Error> {
     coalesce::coalesce_values(&root, Map::new(), &mut warnings).map(Json::Object)
 }
 
+/// The defaults of each subchart, whether or not it is enabled, under its key.
+pub(crate) fn subchart_defaults(input: &Input<'_>) -> Result<Json, Error> {
+    let mut root = load::load(&input.files.0, &input.limits)?;
+    enable_all(&mut root);
+    dependencies::process(&mut root, &Map::new(), &mut Vec::new())?;
+    let mut values = coalesce::coalesce_values(&root, Map::new(), &mut Vec::new())?;
+    values.retain(|key, _| root.children.iter().any(|it| it.name() == key));
+    // The global values of the parent would not follow its settings here.
+    for own in values.values_mut().filter_map(Json::as_object_mut) {
+        own.remove("global");
+    }
+    Ok(Json::Object(values))
+}
+
+fn enable_all(chart: &mut Chart) {
+    chart.metadata.dependencies.retain(|it| chart.children.iter().any(|child| child.name() == it.name));
+    for dependency in &mut chart.metadata.dependencies {
+        dependency.condition.clear();
+        dependency.tags.clear();
+    }
+    chart.children.iter_mut().for_each(enable_all);
+}
+
 /// Adds the charts in `charts/` of a package that has no `Chart.yaml`. `dot` is the root object of its templates.
 pub(crate) fn add_package_subcharts(
     input: &Input<'_>,

@@ -28,7 +28,7 @@ use lookups::{CachedLookup, MaskedLookup};
 pub(crate) use path::Frame;
 use serde_json::Value as Json;
 use state::Entry;
-pub use state::GeneratedValues;
+pub use state::{GeneratedValues, Password};
 pub(crate) use tracker::{Mode, Tracker, intercept};
 
 use crate::{Error, Input, Lookup, Options, Release, Rendered, render};

@@ -35,6 +35,8 @@ mod yaml;
 
 pub use chart::{IgnoreRules, read_values, unpack};
 pub use error::{Error, Frame, Kind};
+#[doc(hidden)]
+pub use generated::Password;
 pub use generated::{
     GeneratedValues, LookupMask, ReleaseRender, ReleaseState, render_detecting_secrets, render_release,
 };
@@ -43,6 +45,8 @@ pub use manifest::{
     Manifest, install_order, install_rank, sort_for_install, sort_for_uninstall, uninstall_order, uninstall_rank,
 };
 pub use options::{CertificateKeys, Options};
+#[doc(hidden)]
+pub use render::subchart_values;
 pub use render::{
     Capabilities, Files, Input, Lookup, NoLookup, Release, Rendered, RenderedFile, check_values, default_values,
     is_release_name, kube_version, render, render_files, render_with, unknown_kind,

@@ -373,6 +373,15 @@ pub fn default_values(input: &Input<'_>) -> Result<serde_json::Value, Error> {
     with_stack(&input.limits, || chart::defaults(input))
 }
 
+/// Internal. The defaults of all subcharts, also of disabled ones.
+///
+/// # Errors
+/// The chart is invalid.
+#[doc(hidden)]
+pub fn subchart_values(input: &Input<'_>) -> Result<serde_json::Value, Error> {
+    with_stack(&input.limits, || chart::subchart_defaults(input))
+}
+
 fn plan(
     input: &Input<'_>,
     options: &Options,

@@ -10,33 +10,39 @@ use crate::{Error, Limit, Limits, Manifest, value::Value, yaml};
 /// # Errors
 /// If a document is not a YAML map, is too large, or is not separated from the next one.
 pub fn read(source: &str, text: &str) -> Result<Vec<Manifest>, Error> {
-    let mut manifests = Vec::new();
+    read_each(source, text).collect()
+}
+
+/// The same, but an invalid document does not hide the others.
+pub fn read_each(source: &str, text: &str) -> impl Iterator<Item = Result<Manifest, Error>> {
     let mut line = 1;
-    for text in documents(text) {
-        let invalid =
-            |inner: usize, message: String| Error { line: line + inner.max(1) - 1, ..Error::chart(source, message) };
-        let value = yaml::read(text, Limits::default().document_nodes).map_err(|it| invalid(it.line, it.message))?;
-        let is_whole = |normalized: &str| unread_line(normalized).is_none();
-        if let Some(inner) =
-            unread_line(text).filter(|_| !barbless_yaml::normalize(text).is_some_and(|it| is_whole(&it)))
-        {
-            return Err(invalid(inner, "text follows the end of the document; put a line `---` before it".to_owned()));
-        }
-        // The last of two equal keys wins, so only the second of two objects would remain.
-        if let Some((inner, _)) = text.lines().enumerate().filter(|(_, it)| it.starts_with("kind:")).nth(1) {
-            return Err(invalid(inner + 1, "`kind` is repeated; put a line `---` between two objects".to_owned()));
-        }
-        match value {
-            Json::Null => {}
-            object @ Json::Object(_) => {
-                let text = text.strip_prefix("---").unwrap_or(text).trim().to_owned();
-                manifests.push(Manifest { source: source.to_owned(), line, object, text });
-            }
-            _ => return Err(invalid(1, "the document is not a map".to_owned())),
-        }
+    documents(text).filter_map(move |text| {
+        let first = line;
         line += text.matches('\n').count();
+        read_document(source, first, text).transpose()
+    })
+}
+
+fn read_document(source: &str, line: usize, text: &str) -> Result<Option<Manifest>, Error> {
+    let invalid =
+        |inner: usize, message: String| Error { line: line + inner.max(1) - 1, ..Error::chart(source, message) };
+    let value = yaml::read(text, Limits::default().document_nodes).map_err(|it| invalid(it.line, it.message))?;
+    let is_whole = |normalized: &str| unread_line(normalized).is_none();
+    if let Some(inner) = unread_line(text).filter(|_| !barbless_yaml::normalize(text).is_some_and(|it| is_whole(&it))) {
+        return Err(invalid(inner, "text follows the end of the document; put a line `---` before it".to_owned()));
     }
-    Ok(manifests)
+    // The last of two equal keys wins, so only the second of two objects would remain.
+    if let Some((inner, _)) = text.lines().enumerate().filter(|(_, it)| it.starts_with("kind:")).nth(1) {
+        return Err(invalid(inner + 1, "`kind` is repeated; put a line `---` between two objects".to_owned()));
+    }
+    match value {
+        Json::Null => Ok(None),
+        object @ Json::Object(_) => {
+            let text = text.strip_prefix("---").unwrap_or(text).trim().to_owned();
+            Ok(Some(Manifest { source: source.to_owned(), line, object, text }))
+        }
+        _ => Err(invalid(1, "the document is not a map".to_owned())),
+    }
 }
 
 /// Where text follows the first document. `yaml::read` ignores that text, as go-yaml does, so its objects would be lost.

@@ -6,7 +6,6 @@ export interface ScriptOptions {
   requestsPermissions: boolean;
   allowsNoMatch: boolean;
   unknownInputs: ("chart" | "name" | "namespace")[];
-  subcharts: string[];
 }
 
 /** The interpreter sets `options` when it loads an attachment. */

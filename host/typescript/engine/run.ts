@@ -27,6 +27,15 @@ function payloadOf(error: unknown): { tag: string; val?: string } {
   return payload;
 }
 
+/** Calls an import whose error case is a message. */
+function read<T>(what: string, call: () => T): T {
+  try {
+    return call();
+  } catch (error) {
+    throw new RangeError(`${what} cannot be read: ${textOf(payloadOf(error))}`);
+  }
+}
+
 function changeValue(pointer: string, text?: string): void {
   try {
     if (text === undefined) imports.values.remove(checkPointer(pointer));
@@ -86,9 +95,10 @@ function measure(it: Measurement): void {
 const opened: Record<string, string[] | undefined> = Object.create(null);
 
 /** What is the same for every run. */
-const shared: Pick<Run, "values" | "snapshot" | "rendered" | "crds" | "release" | "plan" | "failure" | "setOutput"> = {
+const shared: Pick<Run, "values" | "snapshot" | "rendered" | "crds" | "release" | "plan" | "failure" | "task" | "job" | "setOutput"> = {
   values: {
     get: (pointer) => parse(imports.values.get(pointer && checkPointer(pointer))),
+    base: (pointer) => parse(read(`value ${pointer}`, () => imports.baseValues.get(pointer && checkPointer(pointer)))),
     set: (pointer, value) => changeValue(pointer, toJson(value, `value ${pointer}`)),
     remove: (pointer) => changeValue(pointer),
   },
@@ -102,13 +112,12 @@ const shared: Pick<Run, "values" | "snapshot" | "rendered" | "crds" | "release" 
     }
   },
   rendered: () => imports.projections.rendered(),
-  crds() {
-    try {
-      return imports.crds.read();
-    } catch (error) {
-      throw new RangeError(`crds/ cannot be read: ${textOf(payloadOf(error))}`);
-    }
+  crds: () => read("crds/", () => imports.crds.read()),
+  task() {
+    const task = imports.task.current();
+    return task && { id: task.id, startTime: new Date(Number(task.startUnixMs)) };
   },
+  job: (name) => parse(read(`Job ${name}`, () => imports.task.job(name))),
   release() {
     const it = imports.release.current();
     if (!it) return undefined;
@@ -169,7 +178,6 @@ export function runOf({ trigger, attempt, dryRun }: Context, bindings: Bindings<
     events: () => (events ??= eventsOf(trigger, bindings)),
     action: () => (trigger.tag === "action" ? { ...trigger.val, parameters: parse(trigger.val.parameters) } : undefined),
     allowsNoMatch: attachment.options?.allowsNoMatch,
-    subcharts: attachment.options?.subcharts,
     notYet,
     addOperation: (operation, text) => collect(patches, operation, text),
     measure,

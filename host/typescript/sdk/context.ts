@@ -1,9 +1,10 @@
 /** Internal. The context of a run, for the engines and for unit tests. */
 
 import { host } from "./host.ts";
-import type { ActionCall, Context, KubernetesObject, Labels, ObjectRef, PatchOptions, Patches, Plan, Release, Review, RevisionFailure } from "./index.ts";
+import type { ActionCall, Context, KubernetesObject, Labels, ObjectRef, PatchOptions, Patches, Plan, Release, Review, RevisionFailure, Task } from "./index.ts";
+import { runJob } from "./job.ts";
 import { differs, fromJson, toJson } from "./json.ts";
-import { RenderedObjects, referenceOf } from "./rendered.ts";
+import { RenderedObjects, isData, referenceOf } from "./rendered.ts";
 import { textOf } from "./text.ts";
 import { guardedValues, refuseAssignment } from "./values.ts";
 
@@ -39,8 +40,8 @@ export interface Run extends Pick<Context<unknown>, Unchanged> {
   action(): ActionCall<unknown> | undefined;
   /** Whether an edit that matches nothing is a warning instead of an error. */
   allowsNoMatch?: boolean;
-  /** The keys of the values below which defaults are missing. */
-  subcharts?: string[];
+  task(): Task | undefined;
+  job(name: string): KubernetesObject | undefined;
   notYet(reason: string, delaySeconds: number): void;
   /** `text` is the JSON of its object, if that is known. */
   addOperation(operation: Operation, text?: string): void;
@@ -88,7 +89,7 @@ function required(value: unknown, otherwise: string): never {
 /** Call `finish` with the result of the hook. It warns of changes that have no effect. */
 export function contextOf(run: Run): { ctx: Context<never>; finish(result: unknown): void } {
   const objects = new RenderedObjects(run);
-  const { values, unsent, incomplete, hasWritten } = guardedValues(run.values, run.subcharts);
+  const { values, unsent, hasWritten } = guardedValues(run.values);
   const settings = run.trigger === "beforeHelm" ? JSON.stringify(run.settings) : undefined;
   let hasOperations = false;
   const send = (operation: Operation) => {
@@ -123,6 +124,8 @@ export function contextOf(run: Run): { ctx: Context<never>; finish(result: unkno
     plan: () => required(run.plan(), "only a beforeApply run has a plan"),
     failure: () => required(run.failure(), "only an onFailure run has a failure"),
     action: () => required(run.action(), "this is not the run of an action"),
+    task: () => required(run.task(), "only an application's lifecycle, action and schedule runs have a task, and afterRender has none"),
+    runJob: (job) => runJob(ctx, job, run.job),
     setOutput: run.setOutput,
     notYet: (reason, delaySeconds = 5) => run.notYet(textOf(reason), delaySeconds),
     review,
@@ -142,9 +145,10 @@ export function contextOf(run: Run): { ctx: Context<never>; finish(result: unkno
     if (settings && !hasOperations && !hasWritten() && differs(run.settings, settings)) {
       ctx.log.warn("the change of ctx.settings has no effect; use ctx.values.set");
     }
-    for (const pointer of incomplete) {
-      ctx.log.warn(`ctx.values.get("${pointer}") lacks the defaults of the subchart; set the value, or read the rendered objects`);
+    if (lost.length === 0 && isData(result) && !hasOperations && !hasWritten() && !objects.hasEdits) {
+      ctx.log.warn("the value that the hook returns has no effect; use ctx.values.set, ctx.edit or ctx.patches");
     }
+    if (objects.hasNewItems()) ctx.log.warn("adding to the list of ctx.rendered() has no effect; use ctx.patches.create");
     for (const name of objects.missedDeletions()) ctx.log.warn(`the deletion of ${name} has no effect, because it is not rendered`);
   };
   return { ctx, finish };

@@ -208,6 +208,13 @@ export interface ActionCall<Parameters = Record<string, Untyped>> {
   parameters: Parameters;
 }
 
+/** A change of an application, a request for an action, or one time of a schedule. */
+export interface Task {
+  /** The same after `notYet`, a retry and a restart of the operator. It is valid in the name of an object. */
+  id: string;
+  startTime: Date;
+}
+
 /** The argument of a hook. */
 export interface Context<Settings = Record<string, Untyped>> {
   /** The kind of trigger. */
@@ -222,9 +229,11 @@ export interface Context<Settings = Record<string, Untyped>> {
   binding: string;
   instance: Instance;
   settings: Settings;
-  /** The values of the chart, without the defaults of its subcharts. Paths are JSON pointers, such as `/image/tag`. A run reads what it has set. */
+  /** The values of the chart and its subcharts. Paths are JSON pointers, such as `/image/tag`. A run reads what it has set. */
   readonly values: {
     get<T = Untyped>(pointer: string): T | undefined;
+    /** The default or setting, without anything that hooks have set. */
+    base<T = Untyped>(pointer: string): T | undefined;
     set(pointer: string, value: unknown): void;
     remove(pointer: string): void;
   };
@@ -247,6 +256,13 @@ export interface Context<Settings = Record<string, Untyped>> {
   failure(): RevisionFailure;
   /** In the run of an action. */
   action<Parameters = Record<string, Untyped>>(): ActionCall<Parameters>;
+  /** In a lifecycle, action or schedule run of an application, except `afterRender`. */
+  task(): Task;
+  /**
+   * Runs a Job once for this task, whose ID is appended to its name. Returns true once it has succeeded, and throws if it has
+   * failed. Until then it calls `notYet` and returns false. It needs `watch` and `create` on Jobs.
+   */
+  runJob(job: KubernetesObject): boolean;
   /** Sets an entry of `status.outputs`, which appears when the release has been applied. `null` removes it. */
   setOutput(name: string, value: string | null): void;
   /** Ends the run with "not yet" when the hook returns. Its operations are applied, and it runs again after the delay. */
@@ -283,11 +299,16 @@ export interface Permission {
   cluster?: boolean;
 }
 
+/** Where a script may send HTTP requests, such as `api.example.com`, `*.example.com` or `example.com:8443`. */
+export interface HttpPermission {
+  httpHosts: string[];
+}
+
 /** @internal */
-export const permissionRequests: Permission[][] = [];
+export const permissionRequests: (Permission | HttpPermission)[][] = [];
 
 /** For an attached script. Barbless reads the call before the script runs, so it must start a line and have a literal list. */
-export function requestPermissions(permissions: Permission[]): void {
+export function requestPermissions(permissions: (Permission | HttpPermission)[]): void {
   permissionRequests.push(permissions);
 }
 

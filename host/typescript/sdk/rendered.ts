@@ -24,6 +24,15 @@ export function referenceOf({ apiVersion, kind, metadata }: KubernetesObject): O
   return { apiVersion, kind, name: metadata?.name, namespace: metadata?.namespace };
 }
 
+/** Whether a function has returned a list or a plain object. A list of nothing is what `Promise.all` of calls gives. */
+export function isData(result: unknown): boolean {
+  return Array.isArray(result) ? result.some(isData) : result?.constructor === Object;
+}
+
+function contains(tree: unknown, part: unknown): boolean {
+  return tree === part || (typeof tree === "object" && tree !== null && Object.values(tree).some((it) => contains(it, part)));
+}
+
 const describe = (object: KubernetesObject) => `${object.kind} ${object.metadata?.name}`;
 const entriesOf = (texts: string[]): Entry[] => texts.map((text) => ({ shown: text, current: text }));
 
@@ -39,6 +48,10 @@ export class RenderedObjects {
   readonly #missed: string[] = [];
   /** Each object that the hook has got, with the text that the host has of it. */
   readonly #copies = new Map<object, { text: string; wasSent: boolean }>();
+  /** The last result of `copies`. */
+  #list: KubernetesObject[] = [];
+  /** Whether `ctx.edit` has changed anything. */
+  hasEdits = false;
 
   constructor(run: Run) {
     this.#run = run;
@@ -60,12 +73,19 @@ export class RenderedObjects {
   copies(): KubernetesObject[] {
     const all = this.#all();
     if (this.#copies.size > 3 * all.length) this.#copies.forEach(({ text }, object) => differs(object, text) || this.#copies.delete(object));
-    return all.flatMap(({ shown: text }) => {
+    this.#list = all.flatMap(({ shown: text }) => {
       if (text === undefined) return [];
       const object = fromJson<KubernetesObject>(text);
       this.#copies.set(object, { text, wasSent: false });
       return [object];
     });
+    return this.#list;
+  }
+
+  /** Whether the hook has added an object to the list, and passed it to no operation. */
+  hasNewItems(): boolean {
+    const added = this.#list.filter((it) => it?.metadata && !this.#copies.has(it));
+    return added.some((it) => this.#operations.every(({ key }) => key !== this.#keyOf(it)));
   }
 
   /** Notes an operation of `ctx.patches`. */
@@ -132,12 +152,16 @@ export class RenderedObjects {
     if (result === null && !differs(object, before)) {
       host.log.write("warn", `ctx.edit: returning null keeps ${describe(object)}; drop it with ctx.patches.delete(object)`, []);
     }
+    if (isData(result) && !contains(object, result) && !differs(object, before)) {
+      host.log.write("warn", `ctx.edit: the value returned for ${describe(object)} has no effect; change the object itself`, []);
+    }
     const text = toJson(object, describe(object));
     this.#copies.set(object, { text, wasSent: true });
     if (text === before || text === entry.current || !differs(object, before)) return;
     if (entry.isPatched || entry.current !== before) {
       throw new RangeError(`ctx.edit would undo another change of ${describe(object)}; call ctx.edit first, or move it to a later hook`);
     }
+    this.hasEdits = true;
     entry.key = this.#keyOf(object);
     // A patch keeps the position of a renamed object, and the template that it comes from.
     if (entry.key === key) this.#run.addOperation({ operation: "CreateOrUpdate", object }, text);

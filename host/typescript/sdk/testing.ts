@@ -3,7 +3,7 @@
 import { type Tree, checkPointer, contextOf } from "./context.ts";
 import type { KeyPair } from "./contract/barbless-hooks-certificates.js";
 import { type Host, host } from "./host.ts";
-import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure } from "./index.ts";
+import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure, Task, Untyped } from "./index.ts";
 import { hooks, settingsChecks } from "./index.ts";
 import { fromJson, toJson } from "./json.ts";
 import { matches } from "./selector.ts";
@@ -21,6 +21,10 @@ export interface TestInput<Settings = object> extends Partial<Pick<Context<Setti
   instance?: Context<Settings>["instance"];
   settings?: Settings;
   values?: object;
+  /** The values without what hooks have set. Default: `values`. */
+  baseValues?: object;
+  /** The default ID is that of the action, or `test`. */
+  task?: Partial<Task>;
   /** For each binding, the results of its jqFilter or, without one, the objects. */
   snapshots?: Record<string, unknown[]>;
   events?: ChangeEvent<unknown>[];
@@ -36,7 +40,7 @@ export interface TestInput<Settings = object> extends Partial<Pick<Context<Setti
   action?: Partial<ActionCall<object>>;
   /** The request of a webhook. */
   review?: ReviewRequest<unknown>;
-  /** The objects that `barbless/cluster` finds. */
+  /** The objects that `barbless/cluster` and `ctx.runJob` find. */
   cluster?: KubernetesObject[];
   /** Responds to `barbless/http`, and in `runHook` also to `fetch`. Without it, each request fails. */
   http?(request: TestRequest): { status?: number; headers?: Record<string, string>; body?: string };
@@ -46,7 +50,7 @@ export interface TestResult {
   /** The values after the run. */
   values: Tree;
   /** For example `{ operation: "Create", object }` or `{ operation: "MergePatch", kind, name, mergePatch }`. */
-  operations: object[];
+  operations: Record<string, Untyped>[];
   metrics: object[];
   logs: { level: string; message: string; fields: Record<string, string> }[];
   requests: TestRequest[];
@@ -79,7 +83,7 @@ function copy<T>(value: unknown): T {
   return (value === undefined ? value : fromJson(toJson(value, "the value"))) as T;
 }
 
-function valuesOf(root: Tree): Context<never>["values"] {
+function valuesOf(root: Tree): Omit<Context<never>["values"], "base"> {
   const find = (keys: string[]) =>
     keys.reduce<unknown>((node, key) => (node && Object.hasOwn(node, key) ? (node as Tree)[key] : undefined), root);
   return {
@@ -157,7 +161,7 @@ function start(input: TestInput<unknown>): ReturnType<typeof contextOf> & { resu
   const { binding = "", instance = { ...INSTANCE }, settings = {}, events = [] } = input;
   const { attempt = 1, dryRun = false, package: { name, version } = { name: "test-package", version: "0.1.0" } } = input;
   const result: TestResult = { values: structuredClone(input.values ?? {}) as Tree, operations: [], metrics: [], logs: [], requests: [] };
-  const values = valuesOf(result.values);
+  const values = { ...valuesOf(result.values), base: valuesOf((input.baseValues ?? input.values ?? {}) as Tree).get };
   Object.assign(host, hostOf(input, instance.namespace, result));
   const context = contextOf({
     trigger: input.trigger ?? triggerOf(input),
@@ -172,6 +176,8 @@ function start(input: TestInput<unknown>): ReturnType<typeof contextOf> & { resu
     events: () => events,
     rendered: () => input.rendered?.map((it) => toJson(it, "rendered")),
     crds: () => [],
+    task: () => ({ id: input.action?.id ?? "test", startTime: new Date(0), ...input.task }),
+    job: (job) => input.cluster?.find((it) => it.kind === "Job" && it.metadata.name === job),
     release: () => ({ action: input.plan?.action ?? "Install", applied: false, previousVersion: null, previousSettings: null, ...input.release }),
     plan: () => input.plan && { action: "Install", revision: 1, version, changes: [], ...input.plan },
     failure: () => input.failure && { revision: 1, version, reason: "", message: "", ...input.failure },

@@ -30,37 +30,27 @@ interface GuardedValues {
   values: Values;
   /** What the hook has changed in place, if it has set nothing. */
   unsent(): string[];
-  /** What the hook has read and not set, where a default of a subchart may be missing. */
-  incomplete: Set<string>;
   hasWritten(): boolean;
 }
 
-export function guardedValues({ get, set, remove }: Values, subcharts: string[] = []): GuardedValues {
+export function guardedValues({ get, base, set, remove }: Values): GuardedValues {
   let copies: Map<string, unknown> | undefined = new Map();
-  const incomplete = new Set<string>();
-  const noteWrite = (pointer: string) => {
-    copies = undefined;
-    for (const read of incomplete) {
-      if (`${pointer}/`.startsWith(`${read}/`) || read.startsWith(`${pointer}/`)) incomplete.delete(read);
-    }
-  };
   const values: Values = {
     get<T>(pointer: string) {
       const value = get<T>(pointer);
       if (typeof value === "object" && copies && copies.size < COPIES_MAX) copies.set(pointer, value);
-      const mayHaveDefaults = value === undefined || value?.constructor === Object;
-      if (mayHaveDefaults && subcharts.includes(pointer?.split("/")[1])) incomplete.add(pointer);
       return value;
     },
+    base,
     set(pointer, value) {
-      noteWrite(pointer);
+      copies = undefined;
       set(pointer, value);
     },
     remove(pointer) {
-      noteWrite(pointer);
+      copies = undefined;
       remove(pointer);
     },
   };
   const unsent = () => [...(copies ?? [])].filter(([pointer, value]) => differs(value, JSON.stringify(get(pointer)))).map(([pointer]) => pointer);
-  return { values: new Proxy(values, GUARD), unsent, incomplete, hasWritten: () => copies === undefined };
+  return { values: new Proxy(values, GUARD), unsent, hasWritten: () => copies === undefined };
 }

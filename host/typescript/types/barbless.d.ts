@@ -305,6 +305,12 @@ declare module "barbless" {
     /** With the defaults of the schema. */
     parameters: Parameters;
   }
+  /** A change of an application, a request for an action, or one time of a schedule. */
+  export interface Task {
+    /** The same after `notYet`, a retry and a restart of the operator. It is valid in the name of an object. */
+    id: string;
+    startTime: Date;
+  }
   /** The argument of a hook. */
   export interface Context<Settings = Record<string, Untyped>> {
     /** The kind of trigger. */
@@ -322,9 +328,11 @@ declare module "barbless" {
     binding: string;
     instance: Instance;
     settings: Settings;
-    /** The values of the chart, without the defaults of its subcharts. Paths are JSON pointers, such as `/image/tag`. A run reads what it has set. */
+    /** The values of the chart and its subcharts. Paths are JSON pointers, such as `/image/tag`. A run reads what it has set. */
     readonly values: {
       get<T = Untyped>(pointer: string): T | undefined;
+      /** The default or setting, without anything that hooks have set. */
+      base<T = Untyped>(pointer: string): T | undefined;
       set(pointer: string, value: unknown): void;
       remove(pointer: string): void;
     };
@@ -349,6 +357,13 @@ declare module "barbless" {
     failure(): RevisionFailure;
     /** In the run of an action. */
     action<Parameters = Record<string, Untyped>>(): ActionCall<Parameters>;
+    /** In a lifecycle, action or schedule run of an application, except `afterRender`. */
+    task(): Task;
+    /**
+     * Runs a Job once for this task, whose ID is appended to its name. Returns true once it has succeeded, and throws if it has
+     * failed. Until then it calls `notYet` and returns false. It needs `watch` and `create` on Jobs.
+     */
+    runJob(job: KubernetesObject): boolean;
     /** Sets an entry of `status.outputs`, which appears when the release has been applied. `null` removes it. */
     setOutput(name: string, value: string | null): void;
     /** Ends the run with "not yet" when the hook returns. Its operations are applied, and it runs again after the delay. */
@@ -376,8 +391,12 @@ declare module "barbless" {
     /** For cluster-scoped kinds. */
     cluster?: boolean;
   }
+  /** Where a script may send HTTP requests, such as `api.example.com`, `*.example.com` or `example.com:8443`. */
+  export interface HttpPermission {
+    httpHosts: string[];
+  }
   /** For an attached script. Barbless reads the call before the script runs, so it must start a line and have a literal list. */
-  export function requestPermissions(permissions: Permission[]): void;
+  export function requestPermissions(permissions: (Permission | HttpPermission)[]): void;
   /** Throws to reject the settings. It can return warnings. */
   export type SettingsCheck<Settings> = (settings: Settings) => Warnings | Promise<Warnings>;
   type Warnings = string[] | void;
@@ -513,7 +532,7 @@ declare module "barbless/semver" {
 declare module "barbless/testing" {
   /** Runs hooks in a unit test, for example with Vitest. Grants and schemas are not checked; `barbless test` does that. */
   import { type Tree } from "barbless:typescript/sdk/context";
-  import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure } from "barbless";
+  import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure, Task, Untyped } from "barbless";
   export interface TestRequest {
     method: string;
     url: string;
@@ -526,6 +545,10 @@ declare module "barbless/testing" {
     instance?: Context<Settings>["instance"];
     settings?: Settings;
     values?: object;
+    /** The values without what hooks have set. Default: `values`. */
+    baseValues?: object;
+    /** The default ID is that of the action, or `test`. */
+    task?: Partial<Task>;
     /** For each binding, the results of its jqFilter or, without one, the objects. */
     snapshots?: Record<string, unknown[]>;
     events?: ChangeEvent<unknown>[];
@@ -541,7 +564,7 @@ declare module "barbless/testing" {
     action?: Partial<ActionCall<object>>;
     /** The request of a webhook. */
     review?: ReviewRequest<unknown>;
-    /** The objects that `barbless/cluster` finds. */
+    /** The objects that `barbless/cluster` and `ctx.runJob` find. */
     cluster?: KubernetesObject[];
     /** Responds to `barbless/http`, and in `runHook` also to `fetch`. Without it, each request fails. */
     http?(request: TestRequest): {
@@ -554,7 +577,7 @@ declare module "barbless/testing" {
     /** The values after the run. */
     values: Tree;
     /** For example `{ operation: "Create", object }` or `{ operation: "MergePatch", kind, name, mergePatch }`. */
-    operations: object[];
+    operations: Record<string, Untyped>[];
     metrics: object[];
     logs: {
       level: string;
@@ -622,7 +645,7 @@ declare module "barbless:quickjs/runtime/globals" {
 }
 
 declare module "barbless:typescript/sdk/contract/barbless-hooks-certificates" {
-  /** @module Interface barbless:hooks/certificates@0.2.0 **/
+  /** @module Interface barbless:hooks/certificates@0.2.1 **/
   /**
    * Returns `existing` if it is still good, and otherwise creates or renews what is needed.
    *
@@ -699,7 +722,7 @@ declare module "barbless:typescript/sdk/contract/barbless-hooks-certificates" {
 
 declare module "barbless:typescript/sdk/context" {
   /** Internal. The context of a run, for the engines and for unit tests. */
-  import type { ActionCall, Context, Labels, ObjectRef, PatchOptions, Plan, Release, RevisionFailure } from "barbless";
+  import type { ActionCall, Context, KubernetesObject, Labels, ObjectRef, PatchOptions, Plan, Release, RevisionFailure, Task } from "barbless";
   export type Tree = Record<string, unknown>;
   /** One call of `ctx.patches`, as unit tests see it. */
   export interface Operation extends Partial<ObjectRef>, PatchOptions {
@@ -735,8 +758,8 @@ declare module "barbless:typescript/sdk/context" {
     action(): ActionCall<unknown> | undefined;
     /** Whether an edit that matches nothing is a warning instead of an error. */
     allowsNoMatch?: boolean;
-    /** The keys of the values below which defaults are missing. */
-    subcharts?: string[];
+    task(): Task | undefined;
+    job(name: string): KubernetesObject | undefined;
     notYet(reason: string, delaySeconds: number): void;
     /** `text` is the JSON of its object, if that is known. */
     addOperation(operation: Operation, text?: string): void;
@@ -970,7 +993,7 @@ declare module "barbless:quickjs/runtime/url" {
 }
 
 declare module "barbless:typescript/sdk/contract/barbless-hooks-types" {
-  /** @module Interface barbless:hooks/types@0.2.0 **/
+  /** @module Interface barbless:hooks/types@0.2.1 **/
   /**
    * Why a hook failed. Shown to users verbatim.
    */

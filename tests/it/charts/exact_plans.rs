@@ -317,3 +317,59 @@ async fn an_upgrade_does_not_recreate_a_job_that_is_at_work() {
 
     assert!(fixture.upgrade("--set image=second", 1).await.contains("try again when it has ended"));
 }
+
+in_both_modes!(a_password_in_a_variable_is_guarded);
+
+async fn a_password_in_a_variable_is_guarded(mode: Mode) {
+    let variable = "name: c, env: [{name: LOGIN, value: '{{ .Values.given | default (randAlphaNum 16) }}'}],";
+    let fixture = ReleaseFixture::start(mode, &[(DATABASE.0, &DATABASE.1.replace("name: c,", variable)), CLAIM]).await;
+    fixture.upgrade("--set claim=1,given=correct-horse", 0).await;
+
+    assert!(fixture.upgrade("--set claim=1", 1).await.contains("StatefulSet/db: LOGIN gets a generated value"));
+    fixture.upgrade("--set claim=1 --allow-data-loss", 0).await;
+    fixture.upgrade("--set claim=1,image=new", 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_reinstallation_does_not_pass_on_its_permission_to_replace_a_password() {
+    let claim = CLAIM.1.replace("name: data", "name: data, annotations: {helm.sh/resource-policy: keep}");
+    let hook = FAILING_HOOK.1.replace("post-install", "pre-install");
+    let fixture =
+        ReleaseFixture::start(Mode::Standalone, &[PASSWORD, (CLAIM.0, &claim), (FAILING_HOOK.0, &hook)]).await;
+    fixture.upgrade("--set claim=1,given=correct-horse", 0).await;
+    run(&fixture.env, "uninstall web --yes", 0).await;
+
+    for flag in ["--atomic", ""] {
+        assert!(
+            fixture
+                .upgrade(&format!("--set claim=1,fails=1 --allow-data-loss {flag}"), 1)
+                .await
+                .contains("HelmHookFailed")
+        );
+        assert!(fixture.upgrade("--set claim=1", 1).await.contains("Secret/db: login gets a generated value"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_restores_an_immutable_secret_that_has_become_a_helm_hook() {
+    let secret = "{apiVersion: v1, kind: Secret, immutable: true, stringData: {login: '{{ .Release.Revision }}'}, \
+        metadata: {name: db, annotations: { {{ if .Release.IsUpgrade }}helm.sh/hook: pre-upgrade{{ end }} }}}";
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[(PASSWORD.0, secret)]).await;
+    fixture.upgrade("", 0).await;
+    let first = password(&fixture).await;
+    fixture.upgrade("", 0).await;
+    assert_ne!(password(&fixture).await, first);
+
+    run(&fixture.env, "rollback web 1 --yes", 0).await;
+    assert_eq!(password(&fixture).await, first);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_port_can_pass_to_the_next_service() {
+    let services = "{{ range until 4 }}\n---\n{apiVersion: v1, kind: Service, metadata: {name: s{{ . }} }, \
+        spec: {type: NodePort, ports: [{port: 80, nodePort: {{ sub (add 30050 .) $.Release.Revision }} }]}}{{ end }}";
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/services.yaml", services)]).await;
+    fixture.upgrade("", 0).await;
+    fixture.upgrade("", 0).await;
+    assert_eq!(fixture.env.object("v1", "Service", "s1").await["spec"]["ports"][0]["nodePort"], 30049);
+}

@@ -1,5 +1,7 @@
 //! `plan`, `install` and `upgrade` show the operator's plan. See `docs/operating/plan.md`.
 
+mod manifests;
+
 use barbless_cluster::{Access, User, crd};
 use barbless_domain::catalogue::usage::Kind;
 use serde_json::{Value, json};

@@ -317,3 +317,18 @@ async fn get_prints_each_part_of_a_revision_without_its_secrets() {
     assert!(fixture.upgrade("-f values.yaml", 2).await.contains("--show-secrets"));
     assert_eq!(fixture.password().await, password);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_account_that_outlives_its_field_is_pointed_out() {
+    let workload = WORKLOAD
+        .1
+        .replace("spec: {containers", "spec: { {{ if .Values.own }}serviceAccountName: own, {{ end }}containers");
+    let account = ("templates/account.yaml", "{apiVersion: v1, kind: ServiceAccount, metadata: {name: own}}");
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[(WORKLOAD.0, &workload), account]).await;
+    assert!(!fixture.upgrade("--set own=true", 0).await.contains("keeps the ServiceAccount"));
+    let shown = fixture.upgrade("--set own=false", 0).await;
+    let live = fixture.env.object("apps/v1", "Deployment", "web").await;
+    let is_kept = live["spec"]["template"]["spec"]["serviceAccountName"] == "own";
+    assert!(is_kept || !fixture.env.api.is_real());
+    assert_eq!(shown.contains("keeps the ServiceAccount own"), is_kept, "{shown}");
+}

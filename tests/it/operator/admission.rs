@@ -207,8 +207,25 @@ async fn an_application_from_git_may_come_before_its_repository() {
     answers(&env, "POST", "a", object["spec"].clone(), &["Err(", "RepositoryNotFound"]).await;
     send(&env, "POST", &applications(&env, ""), &object).await.unwrap();
     answers(&env, "PATCH", "a", json!({"packageVersion": "2.0.0"}), &["Ok("]).await;
-    answers(&env, "PATCH", "a", json!({"settings": {"a": 1}}), &["Err(", "RepositoryNotFound"]).await;
+    answers(&env, "PATCH", "a", json!({"settings": {"a": 1}}), &["Ok("]).await;
     env.delete("a").await;
+
+    let mut restored = object;
+    restored["metadata"] = json!({"name": "a", "finalizers": [barbless_cluster::FINALIZER]});
+    send(&env, "POST", &applications(&env, "?dryRun=All"), &restored).await.unwrap();
+
+    // A version that is not there yet does not lift the immutability of a field.
+    env.publish(&plain("shop", "1.0.0", ""));
+    env.install("b", "shop", json!({"zone": "north"})).await;
+    env.ready("b").await;
+    let next = |settings| json!({"packageVersion": "2.0.0", "settings": settings});
+    answers(&env, "PATCH", "b", next(json!({"renamed": 1})), &["Err(", "VersionNotFound"]).await;
+    env.cluster
+        .annotate_application(&env.id("b"), barbless_domain::request::AWAIT_PACKAGE, Some("true"))
+        .await
+        .unwrap();
+    answers(&env, "PATCH", "b", next(json!({"renamed": 1})), &["Ok("]).await;
+    answers(&env, "PATCH", "b", next(json!({"zone": "south"})), &["Err(", "FieldImmutable"]).await;
     unguard(&env).await;
     operator.stop().await;
 }

@@ -1,8 +1,11 @@
 //! From `barbless package push` to an installed application, with a real registry.
 
+mod commits;
 mod install;
+mod logins;
 mod modules;
 mod registry;
+mod restores;
 mod signatures;
 mod sources;
 mod updates;

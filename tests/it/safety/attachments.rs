@@ -7,6 +7,7 @@ mod budget;
 mod commands;
 mod copied_secrets;
 mod crds;
+mod durable_work;
 mod extensions;
 mod interruptions;
 mod logged_values;
@@ -240,18 +241,19 @@ async fn an_attachment_inherits_no_permission_and_sees_no_secret_without_one() {
       ctx.patches.createOrUpdate({ ...secret, metadata: { name: "db", labels: { seen: "yes" } } });
       ctx.patches.mergePatch({ apiVersion: "v1", kind: "ConfigMap", name: "web-config" }, { data: { seen } });
     });"#;
-    create(&env, json!({"hooks": [inline("a", reveal)]})).await;
+    let compare = reveal.replace("{ seen }", "{ seen: `${seen.includes('detcader')}` }");
+    create(&env, json!({"hooks": [inline("a", &compare)]})).await;
     env.ready("web").await;
     let secret = env.object("v1", "Secret", "db").await;
     let password =
         base64::Engine::decode(&base64::prelude::BASE64_STANDARD, secret["data"]["password"].as_str().unwrap());
     let reversed = String::from_iter(password.unwrap().into_iter().rev().map(char::from));
     assert_eq!((reversed.len(), &secret["metadata"]["labels"]["seen"]), (24, &json!("yes")));
-    assert_eq!(data(&env).await["seen"], ")0:detcader(");
+    assert_eq!(data(&env).await["seen"], "true");
 
     let copy = reveal.replace(".reverse()", "");
     let write = r#"hook("write", { beforeHelm: 1 }, (ctx) => ctx.patches.create({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "own" } }));"#;
-    for (body, text) in [(copy.as_str(), "HiddenValueWritten"), (write, "create")] {
+    for (body, text) in [(copy.as_str(), "HiddenValueWritten"), (write, "create"), (reveal, "HiddenValueWritten")] {
         env.change("web", json!({"hooks": [inline("a", body)]})).await;
         assert!(!says(&env, text).await.to_string().contains(&String::from_iter(reversed.chars().rev())));
     }

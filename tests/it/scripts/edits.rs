@@ -93,8 +93,6 @@ fn untouched_fields_keep_their_exact_value() {
 fn a_likely_mistake_fails_or_warns() {
     let workspace = Workspace::new(OBJECTS);
     workspace.write("chart/values.yaml", "image: {tag: a}");
-    workspace.write("chart/charts/db/Chart.yaml", "{apiVersion: v2, name: db, version: 1.0.0}");
-    workspace.write("chart/charts/db/values.yaml", "port: 5432");
     let after_render = [
         (
             "for (const it of ctx.rendered()) if (it.data) it.data.a = 'b';",
@@ -120,7 +118,6 @@ fn a_likely_mistake_fails_or_warns() {
     let before_helm = [
         ("ctx.values.replicas = 3;", 1, "ctx.values.set(\"/replicas\", value)"),
         ("ctx.settings.replicas = 3;", 0, "the change of ctx.settings has no effect"),
-        ("ctx.values.get('/db/port');", 0, "lacks the defaults of the subchart"),
         ("ctx.values = {};", 1, "cannot be assigned"),
         ("if (ctx.values.enabled) return;", 0, "ctx.values.get(\"/enabled\")"),
         ("ctx.values.get('/image').tag = 'b';", 0, "the change of the value '/image' has no effect"),

@@ -80,6 +80,11 @@ impl ChartServer {
 
 /// The chart `web`, whose ConfigMap `RELEASE-config` shows its version and values.
 pub(crate) fn archive(version: &str, word: &str) -> Vec<u8> {
+    archive_with(version, word, "")
+}
+
+/// The same with another template.
+pub(crate) fn archive_with(version: &str, word: &str, template: &str) -> Vec<u8> {
     let config = "{apiVersion: v1, kind: ConfigMap, metadata: {name: '{{ .Release.Name }}-config'}, \
                   data: {version: '{{ .Chart.Version }}', word: '{{ .Values.word }}'}}\n\
                   {{ if .Values.role }}\n---\n\
@@ -89,6 +94,7 @@ pub(crate) fn archive(version: &str, word: &str) -> Vec<u8> {
         ("web/Chart.yaml", format!("{{apiVersion: v2, name: web, version: {version}}}")),
         ("web/values.yaml", format!("word: {word}")),
         ("web/templates/config.yaml", config.to_owned()),
+        ("web/templates/more.yaml", template.to_owned()),
     ] {
         let mut header = tar::Header::new_gnu();
         header.set_size(text.len() as u64);

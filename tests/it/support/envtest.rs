@@ -267,6 +267,8 @@ pub(crate) struct Programs {
     peer: u16,
     api: u16,
     token: String,
+    /// The requests per second of each controller, and its burst.
+    pub(crate) rate_limit: (u32, u32),
 }
 
 /// A port that was free a moment ago.
@@ -286,7 +288,7 @@ impl Programs {
         getrandom::fill(&mut random).map_err(|error| error.to_string())?;
         let token = random.iter().map(|byte| format!("{byte:02x}")).collect();
         let (etcd, peer, api) = (free_port(), free_port(), free_port());
-        Ok(Self { programs: programs.to_owned(), state, etcd, peer, api, token })
+        Ok(Self { programs: programs.to_owned(), state, etcd, peer, api, token, rate_limit: (1000, 2000) })
     }
 
     pub(crate) fn kubeconfig(&self) -> String {
@@ -379,9 +381,8 @@ impl Programs {
                 format!("--service-account-private-key-file={private}"),
                 format!("--root-ca-file={certificates}/apiserver.crt"),
                 "--secure-port=0".to_owned(),
-                // The controllers share the machine with nobody but the tests.
-                "--kube-api-qps=1000".to_owned(),
-                "--kube-api-burst=2000".to_owned(),
+                format!("--kube-api-qps={}", self.rate_limit.0),
+                format!("--kube-api-burst={}", self.rate_limit.1),
                 "--concurrent-namespace-syncs=20".to_owned(),
                 "--profiling=false".to_owned(),
             ],

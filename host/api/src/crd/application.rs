@@ -20,6 +20,7 @@ use super::{
         group = "deckhouse.io",
         version = "v1alpha1",
         kind = "Application",
+        shortname = "bapp",
         namespaced,
         status = "ApplicationStatus",
         derive = "PartialEq",

@@ -25,6 +25,10 @@ pub struct ApplicationStatus {
     // Atomic: server-side apply turns a granular map whose last key is removed into null, which is refused.
     #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
     pub last_applied_configuration: Option<Value>,
+    /// JSON pointers of the values in force that only the adopted Helm release supplies. The annotation `reset-values` drops them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inherited_values: Vec<String>,
     /// A human-readable summary of the state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<Summary>,
@@ -37,6 +41,18 @@ pub struct ApplicationStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
     pub previous_change: Option<Box<super::ChangeStatus>>,
+    /// The requests for actions that are under way, and the last five that have ended.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub actions: Vec<super::ActionSummary>,
+    /// Since when no ApplicationApproval covers the installed revision, RFC 3339.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approval_revoked_time: Option<String>,
+    /// The schedules of hooks. A time that no operator has handled leads to one run.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub schedules: Vec<super::ScheduleStatus>,
     /// Progress or result of the last apply, rollback or removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "tracking")]

@@ -388,9 +388,14 @@ reasons! {
         HookWaitTimedOut(Failed, "A hook has answered \"not yet\" for longer than `spec.release.timeout`.")
             .fix("Provide what it waits for, or raise the timeout.")
             .except("4 in commands that change a release"),
-        ActionOutcomeUnknown(Failed, "The operator no longer knows the request, usually after a restart. It does not repeat it.")
+        ActionOutcomeUnknown(Failed, "The request is not known, or was interrupted while it could send HTTP requests. It is not repeated.")
             .fix("Check `barbless runs` and the cluster before you run the action again."),
+        ValueKept(Failed, "An attachment's stored value differs from that of a new installation, and stays."),
+        JobFailed(Failed, "A Job that a Rust hook waits for has failed."),
+        ValueAccumulates(Failed, "An attachment builds a value of the chart on its own earlier output."),
         ActionStarted(Failed, "An Event that names an action and the user who has requested it."),
+        ActionSucceeded(Failed, "An Event: a request for an action has succeeded."),
+        ActionFailed(Failed, "An Event: a request for an action has failed, timed out or was cancelled."),
         ActionUnavailable(Failed, "The application cannot run the action now.").fix("Run `barbless why`."),
         BadParameters(Usage, "The parameters do not satisfy the schema of the action.")
             .fix("`barbless run APPLICATION` lists the actions with their parameters."),
@@ -539,6 +544,7 @@ reasons! {
             .fix("Compare it with the output of `barbless render`."),
         ExtensionNotFound(NotFound, "No extension of this name and version ships with Barbless.")
             .fix("Correct them, or set `packageRepositoryName`."),
+        PermissionIneffective(Denied, "An attachment requests a permission that its hooks can never use."),
         HiddenValueWritten(Denied, "An attachment would write the placeholder of a secret that it may not see.")
             .fix("Leave that field as it is, or give the attachment the permission to read Secrets."),
         PatchMatchesNothing(Failed, "A patch selects no rendered object.")
@@ -583,6 +589,8 @@ reasons! {
         ObjectNotOwned(Failed,
             "An object of the release already exists and does not belong to this application.")
             .fix("Remove or rename it, or label it as this application's to adopt it."),
+        ObjectsPrunable(Failed, "Argo CD's label tracking would delete the objects of an existing release in its first sync.")
+            .fix("Run the `kubectl annotate` command of the hint."),
         OrphansNotPurged(Failed,
             "Some objects of the kinds in `orphanResources` could not be listed or deleted."),
         ReleaseExists(Failed, "An install was attempted, but a revision is already deployed."),
@@ -626,6 +634,7 @@ reasons! {
         ApiTimedOut(Failed, "The API server did not respond in time. The request may have been applied."),
         ApiUnreachable(Failed, "The API server cannot be reached.")
             .fix("Check the cluster with `kubectl cluster-info`."),
+        ApiWarning(Failed, "The API server sent a warning, such as one of Pod Security or about a deprecated API. Nothing has failed."),
         BadRequest(Failed,
             "A name cannot be used in a request, or the admission webhook rejected an invalid Application.")
             .except("2 if the API server reports it to a command that queries the operator"),

@@ -10,6 +10,7 @@ use super::signed_secret::SignedSecret;
 use super::{RecordKey, chart_files, store};
 use crate::Cluster;
 use crate::error::Error;
+use crate::limits::RECORD_BYTES;
 
 const KEY: &str = "barbless-hook-values.json";
 
@@ -25,6 +26,9 @@ pub struct UnrecordedValues {
     /// The runs whose operations have begun, and whose values are not among these yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfinished_runs: Vec<UnfinishedRun>,
+    /// The requests for actions whose results are not in the status yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub actions: Vec<barbless_domain::action::StoredAction>,
     /// Whether they continue the values of a release. If not, records that are restored later take precedence.
     pub continue_release: bool,
     /// Whether the Secret lacks a valid signature.
@@ -34,6 +38,16 @@ pub struct UnrecordedValues {
 
 #[doc(hidden)]
 impl UnrecordedValues {
+    /// By how many bytes these values exceed their part of a release record, which is three quarters.
+    #[must_use]
+    pub fn excess_bytes(values: &Patches) -> usize {
+        const BYTES_MAX: usize = RECORD_BYTES / 4 * 3;
+        if serde_json::to_vec(values).is_ok_and(|it| it.len() < BYTES_MAX / 2) {
+            return 0;
+        }
+        chart_files::encode(&json!(values)).len().saturating_sub(BYTES_MAX)
+    }
+
     /// The Secret. It is named after the application, whose hooks run before it has claimed the name of a release. No
     /// package may write a Secret with the prefix of release records.
     #[must_use]

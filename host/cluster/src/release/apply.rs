@@ -4,7 +4,8 @@ use std::borrow::Cow;
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::ReleaseAction;
-use barbless_domain::release::conflict::{self, Settled, Settlement};
+use barbless_domain::release::conflict::{self, Settled};
+use barbless_domain::release::is_kept;
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
@@ -12,6 +13,7 @@ use barbless_domain::release::{
 };
 use serde_json::{Value, json};
 
+use super::pods::runs_container;
 use super::precondition::{only_over, uid};
 use super::{Ended, Progress, ReleaseError, Run, with_creator};
 use crate::discovery::Resource;
@@ -26,6 +28,19 @@ pub(super) const INITIAL_MANAGER: &str = "barbless-initial";
 const APPLIES_PER_ATTEMPT: u32 = 3;
 
 impl crate::Cluster {
+    /// Whether an object with a changed immutable field is recreated without an annotation that asks for it. The new form of a
+    /// Job has to run, but only a rollback cuts off one that is at work. What a Helm hook has left is recreated like that hook.
+    pub(crate) async fn is_replaceable(&self, action: ReleaseAction, target: &ObjectRef, live: Option<&Value>) -> bool {
+        if is_job(target) {
+            let Some(job) = live.filter(|it| it["status"]["active"].as_u64() > Some(0)) else { return true };
+            let pods = Box::pin(self.pods_of(target, metadata(job, "uid").unwrap_or_default()));
+            return action == ReleaseAction::Rollback || pods.await.is_ok_and(|it| !it.iter().any(runs_container));
+        }
+        let is_of_hook =
+            live.is_some_and(|it| it["metadata"]["annotations"]["helm.sh/hook"].is_string() && !is_kept(it));
+        is_of_hook && (target.gvk.is_core("Secret") || target.gvk.is_core("ConfigMap"))
+    }
+
     /// Gives the replica count of a new object to a manager of its own, so that later applies do not reset it.
     pub(super) async fn hold_initial_replicas(
         &self,
@@ -87,7 +102,7 @@ impl Run<'_> {
             before = resized.as_ref();
         }
         let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable)
-            || is_replaceable_job(self.plan.action, target, before);
+            || self.cluster.is_replaceable(self.plan.action, target, before).await;
         let may_recreate = asked && !policies.contains(&ResourcePolicy::SkipRecreate);
         let applied = match directives.replicas_on_creation {
             Some(replicas) => self.apply_replicas(step, target, object, before, replicas, may_recreate).await?,
@@ -297,7 +312,7 @@ impl Run<'_> {
     ) -> Result<(Value, bool), ReleaseError> {
         let target = at.object;
         let fields: Vec<&str> = conflict.fields.iter().map(|it| it.field.as_str()).collect();
-        let rules = [self.rules.clone(), conflict.platform_rules(Settlement::Take)].concat();
+        let rules = [self.rules.clone(), conflict.release_rules(self.application())].concat();
         match conflict::settle(target, wanted, &fields, &rules) {
             Settled::Open(open) => {
                 let fields = open.into_iter().filter_map(|index| conflict.fields.get(index).cloned()).collect();
@@ -332,12 +347,6 @@ impl Run<'_> {
     pub(super) async fn served(&self, target: &ObjectRef) -> Result<Resource, ReleaseError> {
         Ok(self.cluster.resolve_new(&target.gvk).await?)
     }
-}
-
-/// A Job is recreated without being asked, because its new form has to run. Only a rollback cuts off one whose Pods are at work.
-pub(crate) fn is_replaceable_job(action: ReleaseAction, target: &ObjectRef, live: Option<&Value>) -> bool {
-    let is_running = live.is_some_and(|it| it["status"]["ready"].as_u64() > Some(0));
-    is_job(target) && (action == ReleaseAction::Rollback || !is_running)
 }
 
 pub(crate) fn is_job(target: &ObjectRef) -> bool {

@@ -12,6 +12,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::deploy::Moment;
+use super::pods::runs_container;
 use super::pods::troubles;
 use super::waiter::{Verdict, outcome};
 use super::{Ended, Progress, ReleaseError, Run, foreign_owner};
@@ -120,7 +121,7 @@ impl Run<'_> {
 
     /// Whether the cluster reports that no container of an unfinished hook runs, and that none is about to.
     async fn cannot_start(&self, target: &ObjectRef, hook: &Value, uid: &str, waited: Duration) -> bool {
-        let Ok(pods) = self.pods_of(target, uid).await else { return false };
+        let Ok(pods) = self.cluster.pods_of(target, uid).await else { return false };
         if !pods.is_empty() {
             return pods.iter().all(|pod| !runs_container(pod) && !troubles(target, pod).is_empty());
         }
@@ -174,9 +175,4 @@ impl Run<'_> {
         }
         self.delete_applied(target, uid, propagation).await
     }
-}
-
-fn runs_container(pod: &Value) -> bool {
-    let statuses = ["initContainerStatuses", "containerStatuses"].iter().filter_map(|it| pod["status"][it].as_array());
-    statuses.flatten().any(|it| it["state"]["running"].is_object())
 }

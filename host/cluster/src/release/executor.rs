@@ -22,7 +22,7 @@ use super::waiter::{Ask, Goal, Verdict, Waiter, Waiting, Wanted, finalizers};
 use super::{Change, Ended, Progress, ReleaseError, ReleaseOptions, Remaining, Run};
 use crate::Cluster;
 use crate::error::Error;
-use crate::limits::{CLEAN_UP, DRAIN, PARALLEL};
+use crate::limits::{CLEAN_UP, DRAIN, LATE_FINISH, PARALLEL};
 use crate::record::HookPhase;
 use crate::request::metadata;
 
@@ -267,8 +267,8 @@ struct PlanExecutor<'r> {
     asks: u64,
     /// What was applied, as it was then.
     applied: BTreeMap<ObjectRef, Value>,
-    /// Uids of what was deleted.
-    deleted: BTreeMap<ObjectRef, String>,
+    /// What was deleted, with its UID unless it went at once.
+    deleted: BTreeMap<ObjectRef, Option<String>>,
     errors: Vec<ReleaseError>,
     /// When it may be told again how far it is.
     tell_at: Option<Instant>,
@@ -301,6 +301,7 @@ impl<'r> PlanExecutor<'r> {
 
     async fn carry_out(&mut self) -> Result<(), ReleaseError> {
         let run = self.run;
+        let mut until = run.until;
         let stop = loop {
             self.begin();
             if self.execution.is_complete() {
@@ -316,7 +317,12 @@ impl<'r> PlanExecutor<'r> {
             tokio::select! {
                 biased;
                 () = run.options.cancel.cancelled() => break Stop::Cancelled,
-                () = tokio::time::sleep_until(run.until) => break Stop::TimeUp,
+                () = tokio::time::sleep_until(until) => {
+                    if until != run.until || !Box::pin(self.read_again(self.waiter.all())).await {
+                        break Stop::TimeUp;
+                    }
+                    until = Instant::now() + LATE_FINISH;
+                }
                 Some((step, ended)) = self.work.next() => self.ended(step, ended),
                 Some((step, ended)) = self.awaits.next() => self.ended(step, ended),
                 Some((who, found)) = self.looks.next() => self.looked(who, found),
@@ -329,13 +335,44 @@ impl<'r> PlanExecutor<'r> {
                 // What has changed since it was told is told.
                 () = tokio::time::sleep_until(self.tell_at.unwrap_or(run.until)) => {}
                 () = tokio::time::sleep_until(idle_at.unwrap_or(run.until)), if idle_at.is_some() => {
-                    for (who, why) in self.waiter.idle(Instant::now()) {
+                    let idle = self.waiter.idle(Instant::now());
+                    Box::pin(self.read_again(idle.iter().map(|(who, _)| *who).collect())).await;
+                    for (who, why) in idle {
                         self.judge(who, Verdict::Failed(why));
                     }
                 }
             }
         };
         Err(self.stop(&stop).await)
+    }
+
+    /// Reads the objects of these waits, because their watch may be silent. Returns whether that has ended all of them.
+    async fn read_again(&mut self, waits: Vec<Waiting>) -> bool {
+        let mut unread =
+            BTreeMap::from_iter(waits.iter().filter_map(|who| Some((*who, self.waiter.target(*who)?.clone()))));
+        let cluster = self.run.cluster;
+        // The first attempt may get the dead connection.
+        for _ in 0..2 {
+            let looks = unread
+                .clone()
+                .into_iter()
+                .map(|(who, target)| async move { (who, cluster.get(&target).await) }.boxed());
+            let looks: Vec<Look<'r>> = looks.collect();
+            let mut looks = futures::stream::iter(looks).buffer_unordered(PARALLEL);
+            let deadline = Instant::now() + DRAIN;
+            while let Ok(Some((who, found))) = tokio::time::timeout_at(deadline, looks.next()).await {
+                unread.remove(&who);
+                let verdict = found.ok().and_then(|it| self.waiter.confirmed(who, it.as_ref()));
+                // The reason of a wait stays, because it may say what is wrong with the watch.
+                if let Some(verdict @ (Verdict::Done | Verdict::Failed(_))) = verdict {
+                    self.judge(who, verdict);
+                }
+            }
+        }
+        for who in unread.into_keys() {
+            self.judge(who, Verdict::Pending("its state is unknown: the API server does not respond".to_owned()));
+        }
+        !waits.is_empty() && waits.iter().all(|who| self.waiter.target(*who).is_none())
     }
 
     /// Tells how far it is, to whoever wants to know.
@@ -427,7 +464,8 @@ impl<'r> PlanExecutor<'r> {
             Work::Ready { object } => self.begin_ready(id, *object),
             Work::HookEnd { event, hook } => self.begin_hook_end(id, *event, *hook),
             Work::Gone { target } => match self.deleted.get(target).cloned() {
-                Some(uid) => self.add(id, target, Goal::Gone { uid }),
+                Some(Some(uid)) => self.add(id, target, Goal::Gone { uid }),
+                Some(None) => self.reached(id, target),
                 None => self.execution.complete(id, Outcome::Done),
             },
         }
@@ -513,8 +551,8 @@ impl<'r> PlanExecutor<'r> {
             if let Some(object) = object {
                 self.applied.insert(target.clone(), without_managed_fields(object));
             }
-            if let Some(uid) = deleted {
-                self.deleted.insert(target.clone(), uid);
+            if outcome == Outcome::Deleted {
+                self.deleted.insert(target.clone(), deleted);
             }
             let target = target.clone();
             match (&step.work, &outcome) {

@@ -21,7 +21,7 @@ impl Run<'_> {
         }
         let asking = async {
             let mut said = String::new();
-            for speaker in speakers(&self.pods_of(target, uid).await?) {
+            for speaker in speakers(&self.cluster.pods_of(target, uid).await?) {
                 let output =
                     self.cluster.container_log(&target.namespace, &speaker.pod, &speaker.container, false).await?;
                 if let Some(words) = last_words(&output) {
@@ -39,20 +39,22 @@ impl Run<'_> {
 
     /// What is wrong with the Pods of a hook that failed, as a part of a message; empty if that cannot be told.
     pub(super) async fn trouble_of(&self, target: &ObjectRef, uid: &str) -> String {
-        let pods = tokio::time::timeout(OUTPUT_WAIT, self.pods_of(target, uid)).await;
+        let pods = tokio::time::timeout(OUTPUT_WAIT, self.cluster.pods_of(target, uid)).await;
         let found = pods.into_iter().flatten().flatten().flat_map(|pod| troubles(target, &pod)).next();
         found.map(|trouble| format!(" ({trouble})")).unwrap_or_default()
     }
+}
 
+impl crate::Cluster {
     /// The Pods that a hook has made, or is. Others are none of its business, whatever labels they have.
     pub(super) async fn pods_of(&self, target: &ObjectRef, uid: &str) -> Result<Vec<Value>, Error> {
         if target.gvk.kind == "Pod" {
-            let pod = self.cluster.get(target).await?;
+            let pod = self.get(target).await?;
             return Ok(pod.into_iter().filter(|pod| metadata(pod, "uid") == Some(uid)).collect());
         }
         let kind = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Pod".to_owned() };
         let selector = format!("job-name={}", target.name);
-        let mut pods = self.cluster.list(&kind, Some(&target.namespace), &selector).await?;
+        let mut pods = self.list(&kind, Some(&target.namespace), &selector).await?;
         let is_owner = |owner: &Value| owner.get("uid").and_then(Value::as_str) == Some(uid);
         pods.retain(|pod| {
             let owners = pod.pointer("/metadata/ownerReferences").and_then(Value::as_array);

@@ -1,35 +1,21 @@
-//! Whose an object is. For that, what is there is looked at before anything is written, with few requests:
-//!
-//! 1. Of a kind of which an earlier apply left two or more objects, all objects with the label of the application are
-//!    listed, whole; of a page nothing else is kept, and there are few pages. An upgrade that finds everything in its place
-//!    asks for nothing else.
-//! 2. Of those that this did not show, if there are four or more of a kind, the metadata of all objects of the kind in the
-//!    namespace is listed, one page of it: an installation learns so that nothing is there. Nothing that others keep in
-//!    their Secrets is read. If there is more than a page, what is not on it stays in doubt.
-//! 3. What is still in doubt, what lacks our label, and what is rare is read one by one.
-//!
-//! Where the host may not list, everything is read one by one.
+//! Whose an object is.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::grant::{INSTANCE_LABEL, other_owner};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::release::helm_marks::{RELEASE_NAME, RELEASE_NAMESPACE};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     APPLICATION_ANNOTATION, CREATOR_ANNOTATION, Directives, Ownership, belongs_to_host, defined_by,
 };
-use futures::{FutureExt as _, StreamExt, TryStreamExt};
 use serde_json::Value;
 
-use super::{Foreign, ReleaseError, Run, Work, is_job};
+use super::{Foreign, ReleaseError, Run, is_job};
 use crate::application::MANAGER;
-use crate::discovery::Resource;
-use crate::error::Error;
-use crate::limits::{LIST_NAMES, LIST_OURS, OWN_PAGE_MORE, OWN_PAGES_MORE, PAGE, PARALLEL};
 use crate::record::{helm_marks, hook_identity};
-use crate::request::{Selection, Target, annotation, label, metadata};
+use crate::request::{annotation, label};
 
 /// Whose a live object is, if it is not the application's. `managed` says that an earlier apply left it, by its record:
 /// then a label that somebody took off is no reason. A record is a Secret that others in the namespace may have forged, so
@@ -192,7 +178,10 @@ impl Run<'_> {
         let managed: BTreeSet<_> =
             plan.previous.iter().map(|it| (&it.gvk.group, &it.gvk.kind, &it.namespace, &it.name)).collect();
         let is_managed = |it: &ObjectRef| managed.contains(&(&it.gvk.group, &it.gvk.kind, &it.namespace, &it.name));
-        let live = self.live_objects(targets.iter().map(|(target, _)| *target), &is_managed, &defined).await?;
+        let live = self
+            .cluster
+            .live_objects(self.application(), targets.iter().map(|(target, _)| *target), &is_managed, &defined)
+            .await?;
 
         let hooks_of_helm = match take_over {
             true => self.cluster.hooks_of_helm(self.application()).await?,
@@ -220,120 +209,4 @@ impl Run<'_> {
         }
         if foreign.is_empty() { Ok(live) } else { Err(ReleaseError::NotOurs { objects: foreign }) }
     }
-
-    /// Those of the objects that are there; see the module for how they are looked for. `is_managed` says that an earlier
-    /// apply left one; kinds that are `defined` by the release may be served later.
-    async fn live_objects<'r>(
-        &self,
-        targets: impl Iterator<Item = &'r ObjectRef>,
-        is_managed: &(dyn Fn(&ObjectRef) -> bool + Sync),
-        defined: &BTreeSet<(String, String)>,
-    ) -> Result<BTreeMap<ObjectRef, Value>, ReleaseError> {
-        let mut kinds: BTreeMap<(&Gvk, &str), Vec<&ObjectRef>> = BTreeMap::new();
-        for target in targets {
-            kinds.entry((&target.gvk, &target.namespace)).or_default().push(target);
-        }
-        // Collected before they are polled: the compiler cannot prove that a stream of borrowing closures is `Send`.
-        let looks: Vec<Work<'_, Seen>> = kinds
-            .into_iter()
-            .map(|((gvk, namespace), wanted)| {
-                async move {
-                    let resource = match self.cluster.resolve(gvk).await {
-                        Ok(resource) => resource,
-                        // Its definition comes with the release.
-                        Err(Error::KindNotServed { .. })
-                            if defined.contains(&(gvk.group.clone(), gvk.kind.clone())) =>
-                        {
-                            return Ok(Seen::default());
-                        }
-                        Err(error) => return Err(ReleaseError::from(error)),
-                    };
-                    let namespace = (!namespace.is_empty()).then_some(namespace);
-                    let ours = wanted.iter().filter(|target| is_managed(target)).count();
-                    Ok(self.listed(resource, namespace, &wanted, ours).await?)
-                }
-                .boxed()
-            })
-            .collect();
-        let seen: Vec<Seen> = futures::stream::iter(looks).buffered(PARALLEL).try_collect().await?;
-        let mut live = BTreeMap::new();
-        let mut reads: Vec<Work<'_, Option<(ObjectRef, Value)>>> = Vec::new();
-        for Seen { found, doubtful } in seen {
-            live.extend(found);
-            for (resource, target) in doubtful {
-                reads.push(
-                    async move {
-                        let found = self.cluster.get_in(&Target { resource: &resource, object: &target }).await?;
-                        Ok(found.map(|object| (target, object)))
-                    }
-                    .boxed(),
-                );
-            }
-        }
-        let read: Vec<_> = futures::stream::iter(reads).buffered(PARALLEL).try_collect().await?;
-        live.extend(read.into_iter().flatten());
-        Ok(live)
-    }
-
-    /// What lists show of objects of a kind, of which `ours` were left by an earlier apply.
-    async fn listed(
-        &self,
-        resource: Resource,
-        namespace: Option<&str>,
-        wanted: &[&ObjectRef],
-        ours: usize,
-    ) -> Result<Seen, Error> {
-        let mut doubtful: BTreeMap<&str, &ObjectRef> = wanted.iter().map(|it| (it.name.as_str(), *it)).collect();
-        let mut found = Vec::new();
-        let mut may_list = resource.serves("list");
-        if may_list && ours >= LIST_OURS {
-            let labels = format!("{INSTANCE_LABEL}={}", self.application().label());
-            let page = u32::try_from(ours.saturating_add(OWN_PAGE_MORE)).unwrap_or(PAGE).min(PAGE);
-            let pages = ours / PAGE as usize + 1 + OWN_PAGES_MORE;
-            let names: BTreeSet<&str> = doubtful.keys().copied().collect();
-            let only = Some(&names);
-            let selection =
-                Selection { labels: &labels, metadata_only: false, managed_fields: true, only, page, pages };
-            match self.cluster.list_some(&resource, namespace, &selection).await {
-                Ok(listed) => {
-                    for object in listed.objects {
-                        if let Some(target) = metadata(&object, "name").and_then(|name| doubtful.remove(name)) {
-                            found.push((target.clone(), object));
-                        }
-                    }
-                }
-                Err(error) if cannot_list(&error) => may_list = false,
-                Err(error) => return Err(error),
-            }
-        }
-        if may_list && doubtful.len() >= LIST_NAMES {
-            let selection =
-                Selection { labels: "", metadata_only: true, managed_fields: false, only: None, page: PAGE, pages: 1 };
-            match self.cluster.list_some(&resource, namespace, &selection).await {
-                Ok(listed) if listed.whole => {
-                    let names: BTreeSet<&str> = listed.objects.iter().filter_map(|it| metadata(it, "name")).collect();
-                    doubtful.retain(|name, _| names.contains(name));
-                }
-                Ok(_) => {}
-                Err(error) if cannot_list(&error) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        let doubtful = doubtful.into_values().map(|target| (resource.clone(), target.clone())).collect();
-        Ok(Seen { found, doubtful })
-    }
-}
-
-/// What lists have shown of one kind.
-#[derive(Default)]
-struct Seen {
-    found: Vec<(ObjectRef, Value)>,
-    /// What has to be read.
-    doubtful: Vec<(Resource, ObjectRef)>,
-}
-
-/// Whether single objects may be read all the same: lists are forbidden or not served, or one took so long that the API
-/// server forgot where it was.
-fn cannot_list(error: &Error) -> bool {
-    matches!(error.code(), Some(403 | 404 | 405 | 410))
 }

@@ -159,6 +159,11 @@ const WAITING: [&str; 8] = [
     "ErrImageNeverPull",
 ];
 
+pub(super) fn runs_container(pod: &Value) -> bool {
+    let statuses = ["initContainerStatuses", "containerStatuses"].iter().filter_map(|it| pod["status"][it].as_array());
+    statuses.flatten().any(|it| it["state"]["running"].is_object())
+}
+
 /// What is wrong with a Pod.
 pub(super) fn troubles(workload: &ObjectRef, pod: &Value) -> Vec<PodTrouble> {
     let text = |value: &Value, field: &str| value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();

@@ -10,7 +10,7 @@ use super::ownership::{foreign_owner, other_release, owner_before_deletion};
 use super::waiter::Goal;
 use super::{Ended, Foreign, Progress, ReleaseError, Run};
 use crate::error::Error;
-use crate::request::{Target, metadata};
+use crate::request::{Deletion, Target, metadata};
 
 impl Run<'_> {
     /// Deletes an object that an earlier apply left, if it is still ours and nothing keeps it.
@@ -91,9 +91,10 @@ impl Run<'_> {
                 return Ok(Ended::left(why));
             }
             let uid = metadata(&live, "uid").unwrap_or_default().to_owned();
-            match self.cluster.delete_in(&at, propagation, Some(&uid)).await {
-                Ok(true) => return Ok(Ended { deleted: Some(uid), ..Ended::of(Outcome::Deleted) }),
-                Ok(false) => return Ok(Ended::of(Outcome::Done)),
+            match self.cluster.delete_with_result(&at, propagation, Some(&uid)).await {
+                Ok(Deletion::Finished) => return Ok(Ended::of(Outcome::Deleted)),
+                Ok(Deletion::Begun) => return Ok(Ended { deleted: Some(uid), ..Ended::of(Outcome::Deleted) }),
+                Ok(Deletion::NotFound) => return Ok(Ended::of(Outcome::Done)),
                 Err(error) if error.is_lost_race() => resolved = Ok(resource),
                 Err(error) => return Err(error.into()),
             }

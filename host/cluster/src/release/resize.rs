@@ -63,6 +63,15 @@ fn growth_patch(size: &Value) -> Value {
     json!({"spec": {"resources": {"requests": {"storage": size}}}})
 }
 
+fn why_replaced(application: &ApplicationId, live: &Value) -> String {
+    let own = Vec::from_iter(helm_managers(application, live).chain([MANAGER]));
+    let effect = match volumes::other_template_managers(live, &own).join(" and ").as_str() {
+        "" => "its Pods and PVCs stay".to_owned(),
+        others => format!("its Pods restart without the fields of {others}, its PVCs stay"),
+    };
+    format!("the size of a claim template changes; {effect}, and no PVC shrinks")
+}
+
 /// Fails if a plan asks for smaller volumes than a live StatefulSet has.
 pub(super) fn needs_replacement(
     plan: &Plan,
@@ -199,9 +208,8 @@ impl Cluster {
                         let left = PlannedChange::Left(NOT_OF_THE_SET.to_owned());
                         result.extend(skipped.into_iter().map(|it| claim(it, left.clone())));
                         if replaces {
-                            let why =
-                                "the size of a claim template changes; its Pods and PVCs stay, and no PVC shrinks";
-                            seen.outlook = PlannedChange::Recreated(why.to_owned());
+                            let live = seen.before.as_ref().unwrap_or(&Value::Null);
+                            seen.outlook = PlannedChange::Recreated(why_replaced(&plan.application, live));
                         }
                     }
                     Err(ReleaseError::Request(error @ Error::Unreachable { .. })) => return Err(error),

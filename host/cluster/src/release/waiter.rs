@@ -225,6 +225,8 @@ impl<'a> Waiter<'a> {
         let selection = match wanted.goal {
             // Nothing else of somebody else is looked at.
             Goal::Present => Selection::Named(name.clone()),
+            // A namespace can have thousands of these.
+            Goal::Gone { .. } if gvk.is_core("Secret") || gvk.is_core("ConfigMap") => Selection::Named(name.clone()),
             // Whoever takes the label off does not make it be gone.
             Goal::Gone { .. } | Goal::Established => Selection::All,
             Goal::Ready if own() && self.can_resume(wanted) => Selection::OnlyOwn(name.clone()),
@@ -289,6 +291,10 @@ impl<'a> Waiter<'a> {
             self.selectors.remove(reference);
             self.failures.remove(reference);
         }
+    }
+
+    pub(super) fn all(&self) -> Vec<Waiting> {
+        self.targets.keys().copied().collect()
     }
 
     /// What is waited for by one.

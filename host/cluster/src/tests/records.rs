@@ -253,12 +253,11 @@ async fn what_hooks_set_is_kept_in_the_record_and_brought_up_to_date_if_it_fits(
     assert_eq!(devcluster.request_count(), requests, "what is so already is not written");
 
     let large = patches(&json!(noise(1_100_000)));
-    cluster.keep_patches(&mut latest().await, &large, now()).await.expect("written without");
-    assert!(latest().await.patches.is_empty(), "what is out of date is worse than nothing");
+    cluster.keep_patches(&mut latest().await, &large, now()).await.expect_err("too large");
     let new = NewRevision { patches: &large, ..revision(&plan, &settings, "me", now()) };
-    let record = cluster.begin_release(&app(), new).await.expect("a release does not fail for it");
-    assert!(record.patches.is_empty());
-    assert!(latest().await.patches.is_empty());
+    let refused = cluster.begin_release(&app(), new).await.map(drop).expect_err("too large");
+    assert!(refused.to_string().contains("the values of hooks"), "{refused}");
+    assert_eq!(latest().await.patches, two);
 }
 
 #[tokio::test]

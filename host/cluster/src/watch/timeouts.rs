@@ -2,7 +2,7 @@
 //!
 //! An API server, or something on the way to it, may accept a request and never answer. A list then has to be there as a
 //! whole within a time; a watch has to begin within one, and ends by itself once the API server was to end it: the
-//! watcher sees to that (five minutes, and some seconds more). Otherwise a snapshot would silently grow old.
+//! watcher sees to that. The client of a kubeconfig notices a dead connection much earlier.
 
 use std::time::Duration;
 

@@ -47,6 +47,8 @@ pub const IN_A_ROW: u32 = 3;
 const DELAY_MAX: Duration = Duration::from_millis(40);
 /// How long a watch lives that is ended early, at most.
 const WATCH_LIFE_MAX: Duration = Duration::from_millis(1500);
+/// It stands for the time that a client needs to notice a dead connection.
+const STALL_MAX: Duration = Duration::from_secs(2);
 /// How long a broken watch waits for something to break off in the middle of.
 const BREAK_WAIT: Duration = Duration::from_secs(1);
 /// Bytes of an answer that is taken as a whole.
@@ -85,6 +87,8 @@ pub struct FaultRates {
     /// An older answer, for a read or list with `resourceVersion=0`. A server may do that there only, where it answers from
     /// its cache; any other read is of the newest state.
     pub stale: u32,
+    /// A watch delivers nothing, and breaks off after two seconds at most.
+    pub watch_stalled: u32,
 }
 
 impl Default for FaultRates {
@@ -102,6 +106,7 @@ impl Default for FaultRates {
             watch_broken: 2500,
             expired: 500,
             stale: 3000,
+            watch_stalled: 500,
         }
     }
 }
@@ -120,6 +125,7 @@ impl FaultRates {
         watch_broken: 0,
         expired: 0,
         stale: 0,
+        watch_stalled: 0,
     };
 }
 
@@ -147,6 +153,8 @@ pub enum FaultKind {
     Expired,
     /// See [`FaultRates::stale`].
     Stale,
+    /// See [`FaultRates::watch_stalled`].
+    WatchStalled,
 }
 
 /// A request that was hit.
@@ -263,6 +271,7 @@ impl FaultInjector {
             (asked.watches, odds.watch_broken, FaultKind::WatchBroken),
             (asked.may_expire, odds.expired, FaultKind::Expired),
             (asked.cached, odds.stale, FaultKind::Stale),
+            (asked.watches, odds.watch_stalled, FaultKind::WatchStalled),
         ];
         let mut left = u32::try_from(chance % 10_000).unwrap_or_default();
         let drawn = possible.into_iter().filter(|(possible, ..)| *possible).find_map(|(_, odds, blow)| {
@@ -403,6 +412,13 @@ async fn pass(State((weather, router)): State<(FaultInjector, Router)>, request:
         }
         FaultKind::WatchEnded => cut_short(ask(router, request).await, share(WATCH_LIFE_MAX, manner), false),
         FaultKind::WatchBroken => cut_short(ask(router, request).await, share(WATCH_LIFE_MAX, manner), true),
+        FaultKind::WatchStalled => {
+            let silence = async move {
+                tokio::time::sleep(share(STALL_MAX, manner)).await;
+                Err::<Bytes, _>(std::io::Error::from(std::io::ErrorKind::TimedOut))
+            };
+            Response::new(Body::from_stream(futures::stream::once(silence)))
+        }
         FaultKind::Expired => {
             let message = "too old resource version";
             match asked.watches && manner % 2 == 0 {

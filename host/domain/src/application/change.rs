@@ -182,6 +182,15 @@ impl ChangeLog {
         origin.is_some()
     }
 
+    /// Forgets a request for a rollback that was removed during the current change. Returns whether it has been made again.
+    pub(crate) fn forget_cleared_rollback(&mut self, input: &ApplicationInput) -> bool {
+        let current = self.current.as_mut().filter(|it| input.requests.rollback_cleared.as_ref() == Some(&it.id));
+        let Some((current, id)) = current.zip(input.requests.rollback_to.map(rollback_id)) else { return false };
+        current.requests.retain(|it| *it != id);
+        current.expired_requests.retain(|it| *it != id);
+        true
+    }
+
     /// The IDs of the annotations that must have no more effect, because their change was replaced.
     pub(crate) fn expired(&self, input: &ApplicationInput) -> Vec<String> {
         let Some(current) = self.current.as_ref().filter(|_| !input.observed.is_deleting) else { return Vec::new() };
@@ -242,10 +251,14 @@ fn origin_of_spec(current: &ChangeStatus, input: &ApplicationInput) -> ChangeOri
     }
 }
 
-fn short_digest(value: &Value) -> String {
+pub(crate) fn short_digest(value: &Value) -> String {
     crate::values::digest(value).trim_start_matches("sha256:").chars().take(16).collect()
 }
 
 pub(crate) fn format_time(time: Time) -> String {
     whole_seconds(Timestamp::from_millisecond(time.0.cast_signed()).unwrap_or_default())
+}
+
+pub(crate) fn parse_time(text: &str) -> Option<Time> {
+    Some(Time(text.parse::<Timestamp>().ok()?.as_millisecond().unsigned_abs()))
 }

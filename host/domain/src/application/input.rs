@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use barbless_api::crd::{ActionSummary, ScheduleStatus};
 use barbless_api::crd::{ApplicationSpec, ApplicationStatus, DriftMode, Maintenance, UpdateMode};
 use serde_json::{Value, json};
 
@@ -46,6 +47,10 @@ pub struct Observed {
     pub uid: String,
     /// The changes in its status. They count when `recorded` does.
     pub changes: ChangeLog,
+    /// The actions in the status. Only the first input of a process is read.
+    pub actions: Vec<ActionSummary>,
+    /// The schedules in the status, likewise.
+    pub schedules: Vec<ScheduleStatus>,
     /// `spec.packageVersion`, if an automatic update or rollback has selected another version.
     pub replaced_version: Option<String>,
     /// With `settingsFrom`: the digest of `spec.settings` alone.
@@ -70,6 +75,10 @@ pub struct Observed {
     pub dependencies: Vec<DependencyStatus>,
     /// Why a deletion of the object does not uninstall the release.
     pub retention: Option<Retention>,
+    /// See [`crate::gitops::is_applied_with_others`].
+    pub is_applied_with_others: bool,
+    /// The label of the object by which Argo CD may track it.
+    pub tracking_label: Option<String>,
     /// Changes when a script of `scriptFrom` does.
     pub scripts_digest: String,
     /// The revision that `spec.autoRollback` returns to.
@@ -122,6 +131,8 @@ impl ApplicationInput {
         let observed = Observed {
             generation,
             changes: stored.map(ChangeLog::of).unwrap_or_default(),
+            actions: stored.map(|it| it.actions.clone()).unwrap_or_default(),
+            schedules: stored.map(|it| it.schedules.clone()).unwrap_or_default(),
             inline_settings: (!spec.settings_from.is_empty())
                 .then(|| digest(spec.settings.as_ref().unwrap_or(&NO_SETTINGS))),
             deletion_step: stored.and_then(status::deletion_step),
@@ -140,6 +151,7 @@ impl ApplicationInput {
         self.observed.changes = ChangeLog::default();
         self.requests.confirmation = None;
         self.observed.automatic_rollback = None;
+
         self.observed.recorded = Recorded::default();
         self.observed.is_reconciled = false;
         self

@@ -1,15 +1,18 @@
 //! What an effect is performed with.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_api::crd::CrdPolicy;
+use serde_json::{Value, json};
 
-use super::{ApplicationInput, Retention};
+use super::{AnnotationRequests, ApplicationInput, Retention};
 use crate::failure::Failure;
 use crate::release::conflict::{self, Rule};
 use crate::release::scope::PlanScope;
 use crate::release::{Plan, ReleaseAction};
+use crate::request::{ROLLBACK_CLEARED, ROLLBACK_TO};
 
 /// For how long an application is reconciled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -46,10 +49,16 @@ pub struct Intent {
     pub is_follow_up: bool,
     /// Whether that change is unfinished, and no attempt at it has failed.
     pub is_first_try: bool,
+    /// Whether that change is unfinished, and the first of its Application. If there is a release, both were restored.
+    pub is_first_change: bool,
     /// How long the apply may take, if it continues an attempt that was interrupted.
     pub time_left: Option<Duration>,
     /// Whether a load has to find out if a rollback holds.
     pub looks_for_hold: bool,
+    /// What the run of a hook is a part of.
+    pub task: Option<crate::run::facts::RunTask>,
+    /// Where the schedules continue when the bindings start.
+    pub schedules: Vec<barbless_api::crd::ScheduleStatus>,
 }
 
 impl Intent {
@@ -83,14 +92,26 @@ impl Intent {
         }
     }
 
+    /// Whether an Application without a status continues a release that it has found. Nobody has asked for an upgrade.
+    #[must_use]
+    pub fn is_restore(&self) -> bool {
+        self.is_first_change && self.mode == ReconcileMode::Continuous && self.input.requests.upgrade.is_none()
+    }
+
+    /// The annotations that remove the request for a rollback, unless `live` has a newer request than this intent knows.
+    #[must_use]
+    pub fn rollback_removal(&self, live: &BTreeMap<String, String>, revision: u32) -> Option<Value> {
+        let (live, _) = AnnotationRequests::read(live);
+        let is_newer =
+            live.rollback_cleared.as_ref() == Some(&self.change) || live.command != self.input.requests.command;
+        (live.rollback_to == Some(revision) && !is_newer)
+            .then(|| json!({ROLLBACK_TO: null, ROLLBACK_CLEARED: self.change}))
+    }
+
     /// What the attempts at an apply of this package have in common. The same command again is such an attempt.
     #[must_use]
     pub fn apply_work(&self, package_digest: &str) -> String {
-        crate::values::digest(&serde_json::json!([
-            self.input.inputs_digest(),
-            package_digest,
-            self.input.requests.rotations
-        ]))
+        crate::values::digest(&json!([self.input.inputs_digest(), package_digest, self.input.requests.rotations]))
     }
 
     /// What the attempts at a rollback to this revision have in common.

@@ -9,8 +9,9 @@ use crate::reason::Code;
 use crate::release::{conflict, rendering};
 use crate::request::refused::RefusedRequest;
 use crate::request::{
-    COMMAND, CONFIRMED_PLAN, FIELD_CONFLICTS, FORCE_CONFLICTS, KEEP_SECRETS, RESET_VALUES, RETRY, ROLLBACK_TO,
-    SKIP_DELETE_HOOKS, SKIP_HOOKS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM, UNDO_UPGRADE, UPGRADE,
+    COMMAND, CONFIRMED_PLAN, FIELD_CONFLICTS, FORCE_CONFLICTS, KEEP_SECRETS, RESET_VALUES, RETRY, ROLLBACK_CLEARED,
+    ROLLBACK_TO, SKIP_DELETE_HOOKS, SKIP_HOOKS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM, UNDO_UPGRADE,
+    UPGRADE,
 };
 
 /// What goes back with a rollback that undoes a failed upgrade.
@@ -44,6 +45,8 @@ pub struct AnnotationRequests {
     pub retry: String,
     /// [`ROLLBACK_TO`].
     pub rollback_to: Option<u32>,
+    /// [`ROLLBACK_CLEARED`].
+    pub rollback_cleared: Option<String>,
     /// [`UNDO_UPGRADE`].
     pub undo: Option<UndoExtent>,
     /// [`UPGRADE`].
@@ -153,6 +156,7 @@ impl AnnotationRequests {
             skip_hooks: skip_hooks.into_iter().collect(),
             retry: text(RETRY).unwrap_or_default().to_owned(),
             rollback_to,
+            rollback_cleared: text(ROLLBACK_CLEARED).map(str::to_owned),
             undo,
             upgrade: text(UPGRADE).filter(|it| !it.is_empty()).map(str::to_owned),
             forces_conflicts,

@@ -21,6 +21,8 @@ mod tests;
 pub struct Publication {
     /// The effective settings.
     pub settings: Arc<Value>,
+    /// See [`ApplicationStatus::inherited_values`].
+    pub inherited_values: Vec<String>,
     /// The addresses of its objects.
     pub endpoints: Vec<Endpoint>,
     /// What its hooks have published.
@@ -54,9 +56,11 @@ pub fn merged(
     keep_transition_times(&mut status.conditions, stored, now);
     status.suspension_step.clone_from(&stored.suspension_step);
     status.update.clone_from(&stored.update);
+    status.approval_revoked_time.clone_from(&stored.approval_revoked_time);
     // A process that has applied nothing yet leaves what an earlier one has applied.
     if status.current_version.is_some() && status.last_applied_configuration.is_none() {
         status.last_applied_configuration.clone_from(&stored.last_applied_configuration);
+        status.inherited_values.clone_from(&stored.inherited_values);
         status.urls.clone_from(&stored.urls);
         status.outputs.clone_from(&stored.outputs);
     }

@@ -56,6 +56,13 @@ impl AttachmentGrant {
         self.name == attachment.attachment.name && self.digest.as_ref().is_none_or(|it| *it == attachment.digest)
     }
 
+    /// The same with hosts that a person has reviewed.
+    #[must_use]
+    pub fn with_hosts(mut self, hosts: Vec<HostPattern>) -> Self {
+        self.http_hosts.extend(hosts);
+        self
+    }
+
     /// Where and how the attachment may send HTTP requests.
     #[must_use]
     pub fn http(&self) -> (HttpGrant, HttpTransport) {

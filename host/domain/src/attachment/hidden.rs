@@ -3,15 +3,26 @@
 //! Each secret becomes a numbered placeholder. A placeholder is restored only in the field that it came from, at any position
 //! of a list. So a hook can edit the text around it and reorder containers, but cannot move a password into an annotation.
 
+use std::sync::LazyLock;
+
+use regex::Regex;
 use serde_json::Value;
+use serde_json::json;
 
 use crate::failure::Failure;
 use crate::package::document::join;
 use crate::reason::Code;
+use crate::run::RunOutcome;
 use crate::sensitive::REDACTED;
 
 /// The start of every placeholder, and of [`REDACTED`].
 const MARK: &str = "(redacted";
+const SUFFIX: &str = "zQ7xK";
+const NAME_FIELDS: [&str; 8] =
+    ["claimName", "containerName", "image", "name", "secretName", "serviceAccountName", "serviceName", "targetPort"];
+const LABEL_FIELDS: [&str; 3] = ["labels", "matchLabels", "selector"];
+/// Their keys are not fields.
+const DATA_FIELDS: [&str; 4] = ["annotations", "binaryData", "data", "stringData"];
 
 /// The secrets of one object.
 #[derive(Default)]
@@ -102,6 +113,69 @@ fn around_secret<'a>(text: &'a str, shown: &str) -> Option<(&'a str, &'a str, &'
     let secret = text.strip_prefix(before)?.strip_suffix(after)?;
     let parts = (text.get(..before.len())?, secret, text.get(before.len() + secret.len()..)?);
     (!before.contains(MARK) && !after.contains(MARK)).then_some(parts)
+}
+
+/// Puts names, labels and images back into a redacted object or document. They are public even if a Secret has the same text.
+pub fn reveal_names(original: &Value, redacted: &mut Value) {
+    match (original, redacted) {
+        (Value::Object(original), Value::Object(redacted)) => {
+            for (key, shown) in redacted.iter_mut().filter(|(key, _)| !DATA_FIELDS.contains(&key.as_str())) {
+                let Some(own) = original.get(key) else { continue };
+                let is_labels = LABEL_FIELDS.contains(&key.as_str());
+                if is_labels || (own.is_string() && NAME_FIELDS.contains(&key.as_str())) {
+                    shown.clone_from(own);
+                } else {
+                    reveal_names(own, shown);
+                }
+            }
+        }
+        (Value::Array(original), Value::Array(redacted)) => {
+            original.iter().zip(redacted).for_each(|(it, shown)| reveal_names(it, shown))
+        }
+        _ => {}
+    }
+}
+
+/// Puts the names of the release's objects and images back into redacted values.
+pub fn reveal_images(original: &Value, redacted: &mut Value, is_image: bool) {
+    for (key, shown) in redacted.as_object_mut().into_iter().flatten() {
+        let is_part = is_image && ["name", "registry", "repository", "tag"].contains(&key.as_str());
+        let is_name = is_part || ["image", "nameOverride", "fullnameOverride"].contains(&key.as_str());
+        if is_name && original[key].is_string() {
+            shown.clone_from(&original[key]);
+        } else {
+            reveal_images(&original[key], shown, key == "image");
+        }
+    }
+}
+
+/// The same value with longer placeholders. A hook that only passes them on has the same result but for them.
+#[must_use]
+pub fn with_other_placeholders(value: &Value) -> Value {
+    static PLACEHOLDER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\(redacted(:\d+)?\)").expect("the pattern is valid"));
+    match value {
+        Value::String(text) => PLACEHOLDER.replace_all(text, format!("${{0}}{SUFFIX}")).into(),
+        Value::Array(items) => items.iter().map(with_other_placeholders).collect(),
+        Value::Object(map) => map.iter().map(|(key, it)| (key.clone(), with_other_placeholders(it))).collect(),
+        other => other.clone(),
+    }
+}
+
+/// Where a run with [other placeholders](with_other_placeholders) has had another result.
+#[must_use]
+pub fn dependent_place(first: &RunOutcome, second: &RunOutcome) -> Option<String> {
+    let outputs = |run: &RunOutcome| {
+        let values = run.values.iter().map(|it| (format!("the value {}", it.pointer), json!(it.value)));
+        let operations = run.operations.iter().map(|it| (it.target.to_string(), json!(it.action)));
+        Vec::from_iter(values.chain(operations).map(|(place, it)| (place, it.to_string().replace(SUFFIX, ""))))
+    };
+    let others = outputs(second);
+    outputs(first)
+        .into_iter()
+        .enumerate()
+        .find(|(index, it)| others.get(*index) != Some(it))
+        .map(|(_, (place, _))| place)
 }
 
 /// Puts the empty strings of a document back into its redacted copy, so that a hook can tell that a password is unset.

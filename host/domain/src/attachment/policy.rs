@@ -92,6 +92,19 @@ impl AttachmentPolicy {
         self.grants.iter().find(|it| it.is_for(attachment)).cloned().unwrap_or_default()
     }
 
+    /// Whether a user's confirmation or an approval has covered an attachment that runs.
+    #[must_use]
+    pub fn is_reviewed(&self, is_signed: bool) -> bool {
+        self.grants_any_permission || self.requires_approval(is_signed)
+    }
+
+    fn requires_approval(&self, is_signed: bool) -> bool {
+        self.mode == AttachmentMode::Approved
+            || is_signed
+            || self.is_package_approved
+            || !self.allowed_packages.is_empty()
+    }
+
     /// Whether any attachment may send HTTP requests.
     #[must_use]
     pub fn grants_http(&self) -> bool {
@@ -147,11 +160,15 @@ impl AttachmentPolicy {
         if let Some(it) = own(all).find(|it| !is_reviewable(&it.permissions)) {
             return Err(it.attachment.locate(Code::TooManyPermissions.failure("it requests too many permissions")));
         }
-        let is_guarded = is_signed || self.is_package_approved || !self.allowed_packages.is_empty();
-        if self.mode == AttachmentMode::Approved || is_guarded {
+        if self.requires_approval(is_signed) {
             return Ok(true);
         }
         for it in own(all) {
+            if !it.http_hosts().is_empty() && self.grant_of(it).http_hosts.is_empty() {
+                let failure = Code::AttachmentsDenied.failure("it requests HTTP hosts that are not granted");
+                let hint = "ask an administrator to list them in `attachmentGrants`, or to set `attachments: Approved`";
+                return Err(it.attachment.locate(failure.hint(hint)));
+            }
             let missing = added(application, &it.permissions, &self.permissions);
             if !missing.is_empty() {
                 let hint = format!(

@@ -2,15 +2,10 @@
 //!
 //! Both are found in its text, without a JavaScript parser. The interpreter fails on an import or a request that was missed.
 
-use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use regex::Regex;
 use serde::Serialize;
-
-use crate::package::PackageSource;
-use crate::package::chart::CHART;
-use crate::package::document::Document;
 
 pub mod permissions;
 #[cfg(test)]
@@ -36,8 +31,6 @@ pub struct ScriptOptions {
     pub allows_no_match: bool,
     /// The inputs that the script fails on when it reads them.
     pub unknown_inputs: Vec<UnknownInput>,
-    /// The keys of the values below which the script does not see all defaults.
-    pub subcharts: BTreeSet<String>,
 }
 
 /// An input of a hook that a post-renderer does not get from its caller.
@@ -50,17 +43,6 @@ pub enum UnknownInput {
     Name,
     /// The namespace of the release.
     Namespace,
-}
-
-/// The keys of the values that belong to the subcharts that a chart declares, or has as folders.
-#[must_use]
-pub fn subchart_keys(source: &PackageSource) -> BTreeSet<String> {
-    let text = String::from_utf8_lossy(source.get(CHART).unwrap_or_default());
-    let chart = Document::parse_lenient(CHART, &text).map(|it| it.value).unwrap_or_default();
-    let dependencies = chart["dependencies"].as_array().into_iter().flatten();
-    let declared = dependencies.filter_map(|it| it["alias"].as_str().or(it["name"].as_str()));
-    let folders = source.iter().filter_map(|(path, _)| Some(path.strip_prefix("charts/")?.split_once('/')?.0));
-    declared.chain(folders).map(str::to_owned).collect()
 }
 
 /// Whether a path is that of a JavaScript or TypeScript module.

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::signature::Verification;
-use super::{Meta, SCAN_ANNOTATION, VersionId, items, text};
+use super::{Meta, ON_DEMAND_ANNOTATION, SCAN_ANNOTATION, VersionId, items, text};
 use crate::failure::Failure;
 use crate::grant::matches_glob;
 use crate::limits::{SCAN_INTERVAL, SCAN_INTERVAL_MIN};
@@ -40,6 +40,7 @@ pub struct Repository {
     charts: BTreeMap<String, Option<Constraint>>,
     /// Whether it is a chart repository with an `index.yaml`, and not a registry.
     has_index: bool,
+    is_on_demand: bool,
     interval: Duration,
     /// Patterns of the namespaces whose templates get the credentials.
     shared_with: Vec<String>,
@@ -238,6 +239,7 @@ impl Repository {
             credentials_from: registry["secretRef"]["name"].as_str().map(str::to_owned),
             charts: charts.clone().unwrap_or_default(),
             has_index: is_url(text(registry, "/repo")),
+            is_on_demand: object["metadata"]["annotations"][ON_DEMAND_ANNOTATION] == "true",
             meta: Meta::of(object),
             generation: object["metadata"]["generation"].as_i64().unwrap_or_default(),
             access: charts.and_then(|_| Access::of(registry)),
@@ -287,6 +289,13 @@ impl Repository {
     #[must_use]
     pub fn has_index(&self) -> bool {
         self.has_index
+    }
+
+    /// Internal. Whether a version enters the catalog only when an Application uses it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_on_demand(&self) -> bool {
+        self.is_on_demand
     }
 
     /// Internal. The address for which the pins of its versions hold.

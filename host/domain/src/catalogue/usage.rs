@@ -33,6 +33,7 @@ pub struct User {
     name: String,
     /// The wanted one and, during an upgrade, the installed one.
     versions: BTreeSet<VersionId>,
+    has_updates: bool,
 }
 
 impl User {
@@ -43,7 +44,50 @@ impl User {
             namespace: text(object, "/metadata/namespace").to_owned(),
             name: text(object, "/metadata/name").to_owned(),
             versions: VersionId::of(object).into_iter().chain(VersionId::installed(object)).collect(),
+            has_updates: object["spec"]["update"].is_object(),
         }
+    }
+}
+
+/// Internal. The versions of a repository that Applications use.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Demand {
+    /// Those that they name.
+    pub versions: BTreeSet<VersionId>,
+    /// Those that automatic updates start from.
+    floors: BTreeSet<VersionId>,
+}
+
+impl User {
+    /// Internal. Whether its package is of this repository.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn uses(&self, repository: &str) -> bool {
+        self.versions.iter().any(|id| id.repository() == repository)
+    }
+}
+
+impl Demand {
+    /// That of these users.
+    #[must_use]
+    pub fn of(users: &[User]) -> Self {
+        Self {
+            versions: users.iter().flat_map(|it| &it.versions).cloned().collect(),
+            floors: users.iter().filter(|it| it.has_updates).filter_map(|it| it.versions.first()).cloned().collect(),
+        }
+    }
+
+    /// Whether a scan has to read this version.
+    #[must_use]
+    pub fn includes(&self, id: &VersionId) -> bool {
+        self.versions.contains(id) || self.floors.iter().any(|it| it.package() == id.package() && it < id)
+    }
+
+    /// Whether a scan for `earlier` has left something out.
+    #[must_use]
+    pub fn exceeds(&self, earlier: &Self) -> bool {
+        !self.versions.is_subset(&earlier.versions) || !self.floors.is_subset(&earlier.floors)
     }
 }
 
@@ -87,20 +131,20 @@ pub fn plan(objects: &Objects) -> Vec<Write> {
     let mut writes = Vec::new();
     for repository in &objects.repositories {
         let meta = &repository.meta;
-        let is_user = |user: &&User| user.versions.iter().any(|id| id.repository() == meta.name);
-        let users: Vec<&User> = objects.users.iter().filter(is_user).collect();
+        let users: Vec<&User> = objects.users.iter().filter(|it| it.uses(&meta.name)).collect();
         writes.extend(finalizer(Kind::Repository, meta, REPOSITORY_FINALIZER, !users.is_empty()));
         writes.extend(terminating_status(repository, &users));
     }
     let mut offered: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for Published { meta, id, exists, usage, .. } in &objects.versions {
+    for version @ Published { meta, id, exists, usage, .. } in &objects.versions {
         let users = by_version.get(id).map(Vec::as_slice).unwrap_or_default();
         let has_repository =
             id.repository() == LOCAL || objects.repositories.iter().any(|it| it.meta.name == id.repository());
         let available = *exists && has_repository && !meta.deleting;
         writes.extend(finalizer(Kind::Version, meta, VERSION_FINALIZER, !users.is_empty()));
         if users.is_empty() && !available {
-            writes.extend((!meta.deleting).then(|| Write::Delete(Kind::Version, meta.clone())));
+            let awaits_repository = version.is_restored() && !has_repository;
+            writes.extend((!meta.deleting && !awaits_repository).then(|| Write::Delete(Kind::Version, meta.clone())));
             continue;
         }
         offered.entry(id.package()).or_default().extend(available.then_some(id.repository()));

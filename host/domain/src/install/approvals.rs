@@ -8,6 +8,28 @@ use crate::catalogue::LOCAL;
 use crate::grant::Permission;
 use crate::grant::approval::{Approval, ApprovalRequest};
 
+/// What the grant of an application wants approved.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ApprovalNeeds {
+    /// The permissions of the package.
+    pub permissions: bool,
+    /// The attachments.
+    pub attachments: bool,
+    /// Whether the package declares no permissions, and gets those of the widest approval.
+    pub takes_widest: bool,
+}
+
+impl ApprovalNeeds {
+    /// The permissions of the approval that `existing` lacks, if it lacks one.
+    #[must_use]
+    pub fn missing_permissions(self, request: &ApprovalRequest<'_>, existing: &[Approval]) -> Option<Vec<Permission>> {
+        let permissions = if self.takes_widest { request.with_widest(existing) } else { request.permissions.to_vec() };
+        let is_covered = ApprovalRequest { permissions: &permissions, ..*request }.changes(existing).is_none();
+        (self.permissions && !is_covered).then_some(permissions)
+    }
+}
+
 /// What a command does about one approval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ApprovalAction {

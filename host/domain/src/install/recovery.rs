@@ -75,8 +75,9 @@ pub fn check_uninstall(plan: &PlanScope, earlier: &BTreeSet<ObjectRef>) -> Resul
         | GuardedWrite::HookDelete { object, .. } = write
             && earlier.contains(object)
         {
-            let message =
-                format!("the release stays, because an uninstall would delete {object}, which existed before");
+            let message = format!(
+                "the release stays, because an uninstall would delete {object}, which existed before or may own a PVC that did"
+            );
             return Err(Code::ApprovalRequired
                 .failure(message)
                 .hint("correct the cause and upgrade it, or run barbless uninstall"));

@@ -57,6 +57,12 @@ pub enum Limit {
     ReconciliationsPerMinute,
     /// Bytes that the hooks of one application add to the operator's log.
     LogSizePerMinute,
+    /// Bytes in the operations of all hooks of one application.
+    WriteSizePerMinute,
+    /// Reads of the cluster by all hooks of one application.
+    ReadsPerMinute,
+    /// CPU time of all hooks of one application.
+    CpuTimePerMinute,
 }
 
 #[derive(Clone, Copy)]
@@ -89,6 +95,9 @@ impl Limit {
         Self::OperationsPerMinute,
         Self::ReconciliationsPerMinute,
         Self::LogSizePerMinute,
+        Self::WriteSizePerMinute,
+        Self::ReadsPerMinute,
+        Self::CpuTimePerMinute,
     ];
 
     /// Key, unit, lowest and highest value. The lowest values reject a forgotten unit, as in `memory: 128`.
@@ -114,6 +123,9 @@ impl Limit {
             Self::OperationsPerMinute => ("operationsPerMinute", Unit::Count, 1, 1_000_000),
             Self::ReconciliationsPerMinute => ("reconciliationsPerMinute", Unit::Count, 1, 1_000_000),
             Self::LogSizePerMinute => ("logSizePerMinute", Unit::Bytes, 1024, 1024 * MIB),
+            Self::WriteSizePerMinute => ("writeSizePerMinute", Unit::Bytes, 1024, 1024 * MIB),
+            Self::ReadsPerMinute => ("readsPerMinute", Unit::Count, 1, 1_000_000),
+            Self::CpuTimePerMinute => ("cpuTimePerMinute", Unit::Milliseconds, 1, HOUR_MS),
         }
     }
 
@@ -183,7 +195,10 @@ impl Limit {
             | Self::RunsPerMinute
             | Self::OperationsPerMinute
             | Self::ReconciliationsPerMinute
-            | Self::LogSizePerMinute => {}
+            | Self::LogSizePerMinute
+            | Self::WriteSizePerMinute
+            | Self::ReadsPerMinute
+            | Self::CpuTimePerMinute => {}
         }
     }
 }
@@ -332,7 +347,9 @@ mod tests {
             if overrides.snapshot_bytes() > LimitOverrides::default().snapshot_bytes() {
                 changed.insert("snapshotBytes".to_owned());
             }
-            for resource in [Resource::Runs, Resource::Operations, Resource::Reconciliations, Resource::LogBytes] {
+            for resource in
+                [Resource::Runs, Resource::Reconciliations, Resource::LogBytes].into_iter().chain(Resource::COSTS)
+            {
                 if Bucket::new(resource, &overrides) != Bucket::new(resource, &LimitOverrides::default()) {
                     changed.insert(format!("{resource:?}"));
                 }

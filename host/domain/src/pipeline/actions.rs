@@ -1,62 +1,62 @@
-//! Requests for actions. A request gets its ID first, and starts at most once: a repeated start, and the start of an ID that
-//! this process does not know, do nothing. A failed run is not retried.
+//! Requests for actions. A request gets its ID first, and starts at most once. A failed run is not retried.
+//!
+//! They run one after the other. Only the first has a task in a queue, and gets a new one when the hooks have been restarted.
 
 use std::sync::Arc;
 
-use super::App;
+use barbless_api::crd::ActionSummary;
+
+use self::requests::Request;
 use super::answers::failure_of;
-use super::task::HookTask;
-use crate::action::{ActionCall, ActionState, full_name};
+use super::{App, HookTask};
+use crate::action::{ActionCall, ActionState, StoredAction};
 use crate::effect::Effect;
 use crate::event::{Answer, Failure};
 use crate::hook::Trigger;
 use crate::limits::APPLY_DEADLINE;
-use crate::queue::{Ticket, Time};
+use crate::queue::{Entry, Ticket, Time};
 use crate::reason::Code;
+
+mod requests;
+
+pub(super) use requests::Requests;
 
 /// No hook can declare a queue of this name.
 const QUEUE: &str = "(actions)";
-/// Requests that are remembered.
-const REQUESTS_MAX: usize = 64;
 /// Requests that can be queued or waiting.
 const ACTIVE_MAX: usize = 16;
-
-/// Oldest first.
-pub(super) type Requests = Vec<Request>;
-
-#[derive(Debug, Clone, PartialEq)]
-pub(super) struct Request {
-    hook: String,
-    call: Arc<ActionCall>,
-    state: ActionState,
-    /// No run starts after this.
-    deadline: Time,
-}
-
-impl Request {
-    fn has(&self, task: &HookTask) -> bool {
-        matches!(&task.trigger, Trigger::Action(call) if call.id == self.call.id)
-    }
-
-    fn is_active(&self) -> bool {
-        matches!(self.state, ActionState::Running | ActionState::Waiting(_))
-    }
-}
 
 impl App {
     /// Internal. The request with this ID, if it is still known.
     #[doc(hidden)]
     #[must_use]
     pub fn action(&self, id: &str) -> Option<(&ActionCall, &ActionState)> {
-        self.actions.iter().find(|it| it.call.id == id).map(|it| (&*it.call, &it.state))
+        self.actions.get(id).map(|it| (&*it.call, &it.state))
     }
 
-    /// Internal. The full name of the action of a request that has not started.
+    /// Internal. The full name of the action of a request.
     #[doc(hidden)]
     #[must_use]
-    pub fn unstarted_action(&self, id: &str) -> Option<String> {
-        let request = self.actions.iter().find(|it| it.call.id == id && it.state == ActionState::Prepared)?;
-        Some(full_name(&request.hook, &request.call.name))
+    pub fn action_name(&self, id: &str) -> Option<String> {
+        self.actions.get(id).map(Request::name)
+    }
+
+    /// Internal. The hook of a request that has not started.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unstarted_action(&self, id: &str) -> Option<&str> {
+        self.actions.get(id).filter(|it| it.state == ActionState::Prepared).map(|it| it.hook.as_str())
+    }
+
+    /// Internal. Whether the requests of earlier processes are known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn are_actions_resumed(&self) -> bool {
+        self.actions.resumed_at.is_some()
+    }
+
+    pub(crate) fn action_summaries(&self) -> Vec<ActionSummary> {
+        self.actions.summaries()
     }
 
     pub(super) fn is_action(&self, ticket: Ticket) -> bool {
@@ -68,71 +68,101 @@ impl App {
     }
 
     pub(super) fn prepare_action(&mut self, hook: String, call: Arc<ActionCall>) {
-        if self.actions.len() >= REQUESTS_MAX
-            && let Some(oldest) = self.actions.iter().position(|it| !it.is_active())
-        {
-            self.actions.remove(oldest);
-        }
-        self.actions.push(Request { hook, call, state: ActionState::Prepared, deadline: Time::NEVER });
+        self.actions.add(Request::new(hook, call, ActionState::Prepared, Time::default()));
     }
 
+    pub(super) fn resume_actions(&mut self, stored: Vec<StoredAction>, now: Time) {
+        self.actions.resume(stored, now);
+    }
+
+    /// A request that cannot run now is refused. It would otherwise start at a time that its user has not chosen.
     pub(super) fn start_action(&mut self, id: &str, now: Time) {
-        let Some(index) = self.actions.iter().position(|it| it.call.id == id && it.state == ActionState::Prepared)
-        else {
-            return;
-        };
-        let is_full = self.actions.iter().filter(|it| it.is_active()).count() >= ACTIVE_MAX;
+        let Some(request) = self.actions.get(id).filter(|it| it.state == ActionState::Prepared) else { return };
+        let is_full = self.active_actions().count() >= ACTIVE_MAX;
         let obstacle = self
-            .obstacle(&self.actions[index])
+            .lasting_obstacle(request)
+            .or_else(|| self.passing_obstacle(request))
             .or(self.paused.then_some("modules are being installed or configured"))
             .or(is_full.then_some("too many actions are under way"));
-        let timeout = self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE);
-        let request = &mut self.actions[index];
-        if let Some(why) = obstacle {
+        let state = obstacle.map_or(ActionState::Running, |why| {
             let failure = Code::ActionUnavailable.failure(format!("the action has not run: {why}"));
-            request.state = ActionState::Ended(Err(failure.hint("`barbless why` shows the state of the application")));
-            return;
-        }
-        request.state = ActionState::Running;
-        request.deadline = now.after(timeout);
-        let task = HookTask {
-            hook: request.hook.clone(),
-            trigger: Trigger::Action(Arc::clone(&request.call)),
-            awaited: false,
-        };
-        self.enqueue_hook(QUEUE.to_owned(), task, now);
+            ActionState::Ended(Err(failure.hint("`barbless why` shows the state of the application")))
+        });
+        self.actions.add(Request { state, start: now, ..request.clone() });
     }
 
-    /// Why a request is refused. It would otherwise run at a time that its user has not chosen.
-    fn obstacle(&self, request: &Request) -> Option<&'static str> {
+    /// A run that has begun ends first.
+    pub(super) fn cancel_action(&mut self, id: &str, user: &str) {
+        for request in self.actions.all.iter_mut().filter(|it| it.call.id == id && it.is_active()) {
+            request.cancelled_by = Some(user.to_owned());
+        }
+    }
+
+    fn active_actions(&self) -> impl Iterator<Item = &Request> {
+        self.actions.all.iter().filter(|it| it.is_active())
+    }
+
+    fn task_of(&self, request: &Request) -> Option<&Entry<HookTask>> {
+        self.hooks
+            .get(QUEUE)?
+            .head()
+            .filter(|it| matches!(&it.task.trigger, Trigger::Action(call) if call.id == request.call.id))
+    }
+
+    /// The requests that are under way, except one whose hook is running.
+    fn idle_actions(&self) -> impl Iterator<Item = &Request> {
+        self.active_actions().filter(|it| self.task_of(it).is_none_or(|task| task.running.is_none()))
+    }
+
+    fn lasting_obstacle(&self, request: &Request) -> Option<&'static str> {
         let is_declared = self
             .declaration(&request.hook)
             .is_some_and(|it| it.actions().any(|action| action.name == request.call.name));
         let obstacles = [
             (self.removing, "the application is being deleted"),
             (!self.unmet().is_empty() || self.is_suspending(), "the application is suspended"),
+            (self.bindings && !is_declared, "the package has changed"),
+            (self.is_skipped(&request.hook), "its hook is skipped"),
+        ];
+        obstacles.into_iter().find_map(|(holds, why)| holds.then_some(why))
+    }
+
+    fn passing_obstacle(&self, request: &Request) -> Option<&'static str> {
+        let obstacles = [
             (self.frozen().is_some(), "the application is frozen"),
             (!self.bindings || self.are_bindings_for_rollback, "the hooks have not started"),
-            (!is_declared, "the package has changed"),
-            (self.is_skipped(&request.hook), "its hook is skipped"),
             (self.degraded(&request.hook).is_some(), "a snapshot of its hook is not synchronised"),
         ];
         obstacles.into_iter().find_map(|(holds, why)| holds.then_some(why))
     }
 
+    /// When a hook that has waited since `start` fails.
+    pub(super) fn wait_deadline(&self, start: Time) -> Time {
+        start.after(self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE))
+    }
+
+    fn action_deadline(&self, request: &Request) -> Option<Time> {
+        // The time without an operator does not count against it.
+        Some(self.wait_deadline(request.start.max(self.actions.resumed_at.unwrap_or_default())))
+            .filter(|_| !request.hook.is_empty())
+    }
+
+    pub(super) fn actions_wake(&self) -> Option<Time> {
+        self.idle_actions().filter_map(|it| self.action_deadline(it)).min()
+    }
+
     pub(super) fn action_answered(&mut self, id: &str, answer: &Answer, now: Time, out: &mut Vec<Effect>) {
-        let Some(queue) = self.hooks.get_mut(QUEUE) else { return };
-        let Some((head, request)) = queue.head_mut().zip(self.actions.iter_mut().find(|it| it.call.id == id)) else {
-            return;
-        };
-        request.state = match failure_of(answer) {
+        let head = self.hooks.get_mut(QUEUE).and_then(|it| it.head_mut());
+        let Some((head, request)) = head.zip(self.actions.all.iter_mut().find(|it| it.call.id == id)) else { return };
+
+        let hook = request.hook.clone();
+        let state = match failure_of(answer) {
             None => ActionState::Ended(Ok(())),
-            Some(_) if head.cancelled => ActionState::Ended(Err(cancelled())),
+            Some(_) if head.cancelled && *answer == Answer::Cancelled => request.state.clone(),
             Some(failure) => match Code::parse(&failure.reason) {
                 Some(Code::HookNotYet) => {
                     head.not_before = now.after(self.intervals.hooks.wait(1, failure.retry_after_ms));
-                    request.state = ActionState::Waiting(failure.message);
-                    return;
+                    ActionState::Waiting(failure.message)
                 }
                 Some(Code::ApprovalRequired) => ActionState::Ended(Err(
                     failure.hint("no operation of this run was applied; to allow it, add --allow-data-loss")
@@ -140,66 +170,52 @@ impl App {
                 _ => ActionState::Ended(Err(failure)),
             },
         };
-        let hook = request.hook.clone();
-        queue.pop();
-        if queue.is_empty() {
+        if head.cancelled || matches!(state, ActionState::Ended(_)) {
             self.hooks.remove(QUEUE);
         }
+        self.actions.set_state(id, &state);
         if matches!(answer, Answer::HookRan { values_changed: true }) {
+            if self.facts.held.is_some() && self.restored.is_none() {
+                let message = format!(
+                    "the objects of this rollback are frozen, so the values of hook '{hook}' wait until it ends"
+                );
+                out.push(Effect::Warn(Code::RolledBack.failure(message)));
+            }
             self.reconcile_values(&hook, now, out);
         }
     }
 
-    /// Whether a task is the run of an action, while another action waits between two of its runs.
-    pub(super) fn is_behind_action(&self, task: &HookTask) -> bool {
-        let Trigger::Action(call) = &task.trigger else { return false };
-        self.actions.iter().any(|it| matches!(it.state, ActionState::Waiting(_)) && it.call.id != call.id)
+    /// Why a request gets no further run.
+    fn end_of_action(&self, request: &Request, now: Time) -> Option<Failure> {
+        let failure = match (&request.cancelled_by, self.lasting_obstacle(request), &request.state) {
+            (Some(user), ..) => Code::HookCancelled.failure(format!("the action was cancelled by {user}")),
+            (_, Some(why), _) => Code::HookCancelled.failure(format!("the action was cancelled: {why}")),
+            _ if now < self.action_deadline(request)? => return None,
+            (.., ActionState::Waiting(message)) => Code::HookWaitTimedOut.failure(message),
+            _ => Code::HookWaitTimedOut.failure("the action was still queued after spec.release.timeout"),
+        };
+        Some(failure.hint("it does not run again, and what it has created stays; `barbless runs` shows that"))
     }
 
-    /// The requests that have a run in the queue that has not started.
-    fn queued_actions(&self) -> impl Iterator<Item = (usize, &Request)> {
-        let entries = self.hooks.get(QUEUE).into_iter().flat_map(|it| it.iter()).filter(|it| it.running.is_none());
-        entries.filter_map(|entry| self.actions.iter().enumerate().find(|(_, it)| it.has(&entry.task)))
-    }
-
-    pub(super) fn actions_wake(&self) -> Option<Time> {
-        self.queued_actions().map(|(_, it)| it.deadline).min()
-    }
-
-    /// Ends the queued requests that are overdue, or would be refused now.
-    pub(super) fn drop_obsolete_actions(&mut self, now: Time) {
-        let obsolete = self.queued_actions().filter_map(|(index, request)| {
-            let failure = match (self.obstacle(request), &request.state) {
-                (Some(why), _) => Code::HookCancelled.failure(format!("the action was cancelled: {why}")),
-                (None, _) if now < request.deadline => return None,
-                (None, ActionState::Waiting(message)) => Code::HookWaitTimedOut.failure(message),
-                (None, _) => Code::HookWaitTimedOut.failure("the action was still queued after spec.release.timeout"),
-            };
-            Some((index, failure.hint("it does not run again; `barbless runs` shows what it has done")))
+    /// Ends the requests that get no further run, and gives the first of the others its task.
+    pub(super) fn queue_actions(&mut self, now: Time) {
+        let ended = self.idle_actions().filter_map(|it| Some((it.call.id.clone(), self.end_of_action(it, now)?)));
+        for (id, failure) in Vec::from_iter(ended) {
+            self.actions.set_state(&id, &ActionState::Ended(Err(failure)));
+        }
+        let next = self.active_actions().next().filter(|it| self.passing_obstacle(it).is_none());
+        let is_running = self.hooks.get(QUEUE).and_then(|it| it.head()).is_some_and(|it| it.running.is_some());
+        if is_running || next.is_some_and(|it| self.task_of(it).is_some()) {
+            return;
+        }
+        let task = next.map(|it| HookTask {
+            hook: it.hook.clone(),
+            trigger: Trigger::Action(Arc::clone(&it.call)),
+            awaited: false,
         });
-        for (index, failure) in Vec::from_iter(obsolete) {
-            let request = &mut self.actions[index];
-            request.state = ActionState::Ended(Err(failure));
-            if let Some(queue) = self.hooks.get_mut(QUEUE) {
-                queue.retain_waiting(|task| !request.has(task));
-            }
-            self.hooks.retain(|_, queue| !queue.is_empty());
+        self.hooks.remove(QUEUE);
+        if let Some(task) = task {
+            self.enqueue_hook(QUEUE.to_owned(), task, now);
         }
     }
-
-    /// Ends the requests whose runs have been removed from the queue.
-    pub(super) fn end_dropped_actions(&mut self) {
-        for request in self.actions.iter_mut().filter(|it| it.is_active()) {
-            let mut queued = self.hooks.get(QUEUE).into_iter().flat_map(|it| it.iter());
-            if !queued.any(|it| request.has(&it.task)) {
-                request.state = ActionState::Ended(Err(cancelled()));
-            }
-        }
-    }
-}
-
-fn cancelled() -> Failure {
-    Code::HookCancelled
-        .failure("the action was cancelled, because its hook was replaced, skipped or stopped")
-        .hint("`barbless runs` shows what it has done")
 }

@@ -4,7 +4,6 @@ use super::App;
 use super::hooks::{NOT_SYNCHRONISED, not_synchronised};
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 use crate::application::ApplicationInput;
-use crate::budget::Resource;
 use crate::effect::{Cause, Effect};
 use crate::event::Failure;
 use crate::hook::{Stage, Trigger};
@@ -56,13 +55,13 @@ impl App {
         if self.end_hold_without_release(now, out) || self.start_follow_up(now, out) {
             return true;
         }
-        if self.lifecycle_waits() || self.is_held() {
+        if self.lifecycle_waits() || self.is_held() || now < self.arrival.quiet_until {
             return false;
         }
         let Some(head) = self.lifecycle.due(now) else { return false };
         let attempt = head.failures.saturating_add(1);
         let task = head.task.clone();
-        if self.next_lifecycle_run_at() > now && self.is_exhausted(Resource::Operations, now, out) {
+        if self.next_lifecycle_run_at() > now && self.delays_run(now, out) {
             return false;
         }
         if self.leave_accepted_version(&task, now, out) {

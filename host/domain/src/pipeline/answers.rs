@@ -128,6 +128,7 @@ impl App {
             }
             (Task::Enable(EnableAt::Bindings), _) => {
                 self.enqueue_synchronization(now);
+                self.follow_schedules(now);
                 self.become_task(Task::Enable(EnableAt::Synchronization));
             }
             (
@@ -477,6 +478,7 @@ impl App {
             Task::Enable(_) => {
                 self.started = true;
                 self.facts.enabled();
+                self.follow_schedules(now);
             }
             Task::Run { .. } => {
                 let version = self.loaded.as_ref().map(|loaded| loaded.version.clone()).unwrap_or_default();

@@ -35,6 +35,8 @@ pub(super) struct ChangeState {
     pub(super) time_left: Option<Duration>,
     /// The last revision that is known to have succeeded.
     pub(super) deployed_revision: Option<u32>,
+    /// The revision that a render last found deployed. Failed attempts do not change it.
+    pub(super) base_revision: Option<u32>,
     /// Whether the running step began before the command that now waits for a result.
     pub(super) is_step_outdated: bool,
     /// Whether the running step was stopped in order to start again.
@@ -68,24 +70,43 @@ impl App {
     /// Takes a new input. The scheduler drives a module, and a released program that calls `step` stores no change.
     pub(super) fn receive(&mut self, mut input: ApplicationInput, now: Time, out: &mut Vec<Effect>) {
         let stored = std::mem::take(&mut input.observed.changes);
+        let actions = std::mem::take(&mut input.observed.actions);
+        let schedules = std::mem::take(&mut input.observed.schedules);
+        if self.change.received.is_none() {
+            self.actions.read_status(actions);
+            self.schedules.read_status(schedules, now);
+        }
         let log = &mut self.change.log;
+        let mut is_new = false;
         let mut is_new_command = false;
+        let mut asks_for_rollback = false;
         if !self.id.is_module() && !input.observed.is_partial {
             match &self.change.received {
                 None => *log = stored,
                 Some(old) if old.release().timeout != input.release().timeout => log.update(|it| it.deadline = None),
                 Some(_) => {}
             }
-            let is_new = log.follow(&input, self.facts.installed || input.observed.recorded.version.is_some(), now);
+            let is_installed = self.facts.installed || input.observed.recorded.version.is_some();
+            let is_repeated = log.forget_cleared_rollback(&input);
+            is_new = log.follow(&input, is_installed, now);
+            // The last process may have cleared it during a change that it never wrote to the status.
+            if log.forget_cleared_rollback(&input) {
+                log.follow(&input, is_installed, now);
+            }
             is_new_command = is_new && log.unfinished().is_some_and(|it| it.command.is_some());
+            asks_for_rollback =
+                (is_repeated || is_new_command) && log.unfinished().is_some_and(|it| it.kind == ChangeKind::Rollback);
             self.change.to_remove = log.expired(&input);
         }
-        let unfinished = self.rollback.filter(|_| self.facts.refused_rollback.is_some() || self.rollback_under_way());
+        let begun = self.rollback;
         self.change.received = Some(Arc::new(input));
+        if is_new {
+            self.begin_arrival(now);
+        }
         self.select_input(now, out);
 
-        // A command has repeated a rollback, so that annotation is the same.
-        if let Some(revision) = unfinished.filter(|_| is_new_command && !self.removing && self.rollback == unfinished) {
+        // The annotation of a repeated request is the same.
+        if let Some(revision) = begun.filter(|_| asks_for_rollback && !self.removing && self.rollback == begun) {
             self.begin_rollback(revision, now, out);
         } else if is_new_command {
             self.forget_earlier_failure(now, out);
@@ -171,6 +192,7 @@ impl App {
             (_, Answer::Rendered(rendered)) => {
                 let deployed = rendered.released.as_ref().filter(|it| it.deployed).map(|it| it.revision);
                 self.change.deployed_revision = deployed;
+                self.change.base_revision = deployed.or(self.change.base_revision);
             }
             (Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }, _) if is_done => {
                 self.change.deployed_revision = attempt.revision.or(self.change.deployed_revision);

@@ -38,7 +38,7 @@ impl App {
 
     /// Regular checks are spread by the name of the application.
     pub(super) fn plan_drift_check(&mut self, now: Time) {
-        if self.maintenance() || !self.release {
+        if self.maintenance() || !(self.release || self.is_change_waiting()) {
             return;
         }
         let spread = self.id.to_string().bytes().fold(7u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));

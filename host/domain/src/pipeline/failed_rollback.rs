@@ -21,7 +21,7 @@ impl App {
             format!("run `kubectl annotate modules.deckhouse.io {} {ROLLBACK_TO}-`", self.id.name())
         } else {
             let namespace = self.id.namespace();
-            format!("run `kubectl annotate applications.deckhouse.io {} -n {namespace} {ROLLBACK_TO}-`", self.id.name())
+            format!("run `kubectl annotate bapp {} -n {namespace} {ROLLBACK_TO}-`", self.id.name())
         };
         let known = failure.hint.as_ref().map(|hint| format!("; to let it succeed: {hint}")).unwrap_or_default();
         Failure {

@@ -157,8 +157,9 @@ impl App {
                         continue;
                     }
                 }
-                if self.delays_run(now, out) {
-                    return;
+                let is_part_of_change = task.awaited && !repeats && self.is_serving_user();
+                if !is_part_of_change && self.delays_run(now, out) {
+                    break;
                 }
                 // There are only as many first synchronization runs as there are bindings.
                 if repeats || !matches!(task.trigger, Trigger::Synchronization(_)) {
@@ -194,6 +195,9 @@ impl App {
         let ticket = self.ticket();
         let Some(head) = self.hooks.get_mut(queue).and_then(Queue::head_mut) else { return };
         head.running = Some(ticket);
+        if let Trigger::Schedule(name) = &task.trigger {
+            self.schedules.begin(&task.hook, name);
+        }
         let attempt = head.failures.saturating_add(1);
         let limit = self.declaration(&task.hook).and_then(|declaration| declaration.rate_limit);
         if let Some(limit) = limit {
@@ -213,7 +217,7 @@ impl App {
     fn is_free(&self, task: &HookTask, busy: &Busy) -> bool {
         looked();
         let early = matches!(task.trigger, Trigger::Events(_)) && busy.synchronising.contains(&task.hook);
-        !early && !busy.running.contains(&task.hook) && !self.lacks_snapshot(task) && !self.is_behind_action(task)
+        !early && !busy.running.contains(&task.hook) && !self.lacks_snapshot(task)
     }
 
     /// Whether a task waits for a snapshot. It lets others pass even if it has failed: a run that is under way when a snapshot
@@ -360,9 +364,26 @@ impl App {
         if policy == FailurePolicy::NotReady && !dropped {
             self.probed(&hook, failure_of(answer));
         }
+        let failure = failure_of(answer);
+        let next_attempt = failure
+            .as_ref()
+            .filter(|_| !dropped && !skipped)
+            .and_then(|it| self.next_scheduled_attempt(&hook, &trigger, it, now));
         let Some(queue) = self.hooks.get_mut(queue_name) else { return };
+        if let Some((at, head)) = next_attempt.zip(queue.head_mut()) {
+            head.not_before = at;
+            return;
+        }
+        match (&trigger, &failure) {
+            (_, Some(_)) if dropped => {}
+            (Trigger::Schedule(name), Some(_)) if policy == FailurePolicy::Retry && !skipped => {
+                self.schedules.fail(&hook, name)
+            }
+            (Trigger::Schedule(name), _) => self.schedules.finish(&hook, name),
+            _ => {}
+        }
         let mut values_changed = false;
-        match failure_of(answer) {
+        match failure {
             _ if dropped => {
                 queue.pop();
             }
@@ -404,6 +425,7 @@ impl App {
         if self.hooks.get(queue_name).is_some_and(Queue::is_empty) {
             self.hooks.remove(queue_name);
         }
+        self.queue_schedules(now);
         // A run of the lifecycle that has not begun reads these values anyway.
         let will_render = |entry: &Entry<Task>| matches!(entry.task, Task::Run { at: RunAt::Before(_), .. });
         let read_later =

@@ -77,8 +77,8 @@ impl App {
         let Some(head) = self.lifecycle.head().filter(|it| it.running.is_none()) else { return false };
         let has_failed =
             head.failure.as_ref().is_some_and(|it| it.reason != Code::ApprovalRequired) && !self.id.is_module();
-        matches!(head.task, Task::Configure | Task::Enable(_) | Task::Run { .. })
-            && self.release
+        let is_change = matches!(head.task, Task::Configure | Task::Enable(_) | Task::Run { .. }) && self.release;
+        (is_change || self.is_download_for_release(&head.task))
             && self.mode == ReconcileMode::Continuous
             && (has_failed || self.waiting_hook().is_some())
     }

@@ -11,8 +11,9 @@ impl App {
     /// A task has failed, and waits for its next attempt.
     pub(super) fn keep_accepted_running(&mut self, task: &Task, now: Time) {
         self.is_rejected = matches!(task, Task::Configure | Task::Run { at: RunAt::Before(_) | RunAt::Render, .. });
-        let is_change = matches!(task, Task::Configure | Task::Run { .. });
-        if !is_change || !self.release || self.id.is_module() || self.mode == ReconcileMode::Once {
+        let is_change = matches!(task, Task::Configure | Task::Run { .. }) && self.release;
+        if !(is_change || self.is_download_for_release(task)) || self.id.is_module() || self.mode == ReconcileMode::Once
+        {
             return;
         }
         if self.next_drift.is_none() {
@@ -26,6 +27,11 @@ impl App {
         } else if *task == Task::Configure {
             self.load_accepted_version(now);
         }
+    }
+
+    /// Whether a task fetches a package while a release is installed. After a restart, only the status knows of that release.
+    pub(super) fn is_download_for_release(&self, task: &Task) -> bool {
+        matches!(task, Task::Deploy { .. }) && self.facts.installed && !self.facts.suspended && !self.removing
     }
 
     /// Returns to the hooks of the installed version, once a new version has rejected its settings twice. Another attempt would

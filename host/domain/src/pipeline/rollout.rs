@@ -140,6 +140,9 @@ impl App {
 
     fn installed_rollout(&self) -> Rollout {
         let facts = &self.facts;
+        if facts.is_health_outdated {
+            return Rollout::Unassessed;
+        }
         let degraded = facts.health.as_ref().filter(|it| it.status == "Degraded").map(|it| it.message.clone());
         if let Some(why) = degraded.or_else(|| facts.availability.stalled()) {
             return Rollout::Degraded(why);

@@ -17,6 +17,7 @@ use crate::limits;
 use crate::status::Status;
 
 mod actions;
+mod arrival;
 mod budget;
 mod depends_on;
 mod drift;

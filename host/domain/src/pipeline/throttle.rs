@@ -20,7 +20,8 @@ const HOOKS_NAMED: usize = 5;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Budget {
     pub(super) runs: Bucket,
-    operations: Bucket,
+    /// Those of [`Resource::COSTS`].
+    costs: Box<[Bucket; 4]>,
     reconciliations: Bucket,
     /// The hook whose values wait for a reconciliation, and since when.
     delayed_values: Option<(String, Time)>,
@@ -31,7 +32,7 @@ impl Budget {
     pub(super) fn new(limits: &LimitOverrides) -> Self {
         Self {
             runs: Bucket::new(Resource::Runs, limits),
-            operations: Bucket::new(Resource::Operations, limits),
+            costs: Box::new(Resource::COSTS.map(|it| Bucket::new(it, limits))),
             reconciliations: Bucket::new(Resource::Reconciliations, limits),
             delayed_values: None,
             reported_until: BTreeMap::new(),
@@ -40,7 +41,7 @@ impl Budget {
 
     /// The time from which a hook queue may start a run.
     pub(super) fn next_run_at(&self) -> Time {
-        self.runs.available_at().max(self.operations.available_at())
+        self.costs.iter().map(Bucket::available_at).fold(self.runs.available_at(), Time::max)
     }
 }
 
@@ -64,8 +65,11 @@ impl App {
     }
 
     pub(super) fn charge(&mut self, usage: BTreeMap<String, HookUsage>, now: Time, out: &mut Vec<Effect>) {
-        for (hook, HookUsage { operations, floods_log }) in usage {
-            self.budget.operations.spend(&hook, operations, now);
+        for (hook, HookUsage { operations, written_bytes, reads, cpu_us, floods_log }) in usage {
+            let amounts = self.budget.costs.iter_mut().zip([operations, written_bytes, reads, cpu_us / 1000]);
+            for (bucket, amount) in amounts.filter(|(_, amount)| *amount > 0) {
+                bucket.spend(&hook, amount, now);
+            }
             if floods_log {
                 self.report_delay(Throttle::Budget(Resource::LogBytes), vec![hook], now, out);
             }
@@ -73,27 +77,39 @@ impl App {
     }
 
     pub(super) fn is_run_delay_reported(&self) -> bool {
-        [Resource::Runs, Resource::Operations]
-            .iter()
-            .any(|it| self.facts.throttled.contains_key(&Throttle::Budget(*it)))
+        self.facts.throttled.keys().any(|it| matches!(it, Throttle::Budget(resource) if resource.delays_runs()))
     }
 
     /// Whether a run of a hook queue has to wait.
     pub(super) fn delays_run(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
-        self.is_exhausted(Resource::Operations, now, out) || self.is_exhausted(Resource::Runs, now, out)
+        Resource::COSTS.into_iter().chain([Resource::Runs]).any(|it| self.is_exhausted(it, now, out))
+    }
+
+    /// Whether the lifecycle works on what a user has asked for. The budget does not delay that.
+    pub(super) fn is_serving_user(&self) -> bool {
+        if self.changes().current.is_some() { self.changes().unfinished().is_some() } else { self.cause.is_wish() }
     }
 
     /// The time from which the head of the lifecycle queue may run its hook.
     pub(super) fn next_lifecycle_run_at(&self) -> Time {
-        let at = self.budget.operations.available_at();
-        if at != Time::default() && self.next_lifecycle_hook().is_some() { at } else { Time::default() }
+        let exhausted = || self.budget.costs.iter().filter(|it| it.available_at() != Time::default());
+        let Some(hook) = exhausted().next().and_then(|_| self.next_lifecycle_hook()) else { return Time::default() };
+        // A hook that keeps answering "not yet" or failing pays for its own repetitions.
+        let repeats = self.waiting_hook().is_some() || self.lifecycle.head().is_some_and(|it| it.failures > 0);
+        let applies =
+            |it: &&Bucket| !self.is_serving_user() || (repeats && it.main_spenders().any(|name| *name == hook));
+        exhausted().filter(applies).map(Bucket::available_at).max().unwrap_or_default()
     }
 
     /// Whether nothing is left of a resource. If so, that is reported.
     pub(super) fn is_exhausted(&mut self, resource: Resource, now: Time, out: &mut Vec<Effect>) -> bool {
+        let [operations, written_bytes, reads, cpu_time] = &*self.budget.costs;
         let bucket = match resource {
             Resource::Runs => &self.budget.runs,
-            Resource::Operations => &self.budget.operations,
+            Resource::Operations => operations,
+            Resource::WrittenBytes => written_bytes,
+            Resource::Reads => reads,
+            Resource::CpuTime => cpu_time,
             Resource::Reconciliations => &self.budget.reconciliations,
             Resource::LogBytes => return false,
         };

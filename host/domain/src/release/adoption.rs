@@ -6,6 +6,7 @@ use crate::reason::Code;
 use crate::request::{KEEP_SECRETS, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM};
 
 mod changes;
+mod flux;
 mod number_types;
 mod pins;
 mod rejection;
@@ -14,9 +15,14 @@ mod verdict;
 
 pub use changes::{changed_fields, disruptive_changes};
 #[doc(hidden)]
+pub use flux::check_helm_releases;
+#[doc(hidden)]
 pub use number_types::IntegerSearch;
 pub use pins::{PinnedAnnotation, apply_pins, pin_annotations};
-pub use values::{drop_spent_nulls, settings_over, with_helm_values, without_helm_values, without_taken_back};
+pub use values::{
+    drop_spent_nulls, inherited_values, settings_over, value_pointers, with_helm_values, without_helm_values,
+    without_taken_back,
+};
 #[doc(hidden)]
 pub use verdict::Adoption;
 

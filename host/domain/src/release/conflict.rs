@@ -101,9 +101,10 @@ pub fn own_rules(objects: &[ReleaseObject]) -> Vec<Rule> {
             let object = format!("{}/{}", qualified_kind(target), target.name);
             rules.push(Rule { object, field, settlement: Settlement::Yield });
         }
-        if target.gvk.kind == "HorizontalPodAutoscaler" {
+        let is_of_keda = target.gvk.group == "keda.sh" && target.gvk.kind == "ScaledObject";
+        if target.gvk.kind == "HorizontalPodAutoscaler" || is_of_keda {
             let text = |field: &str| object.pointer(&format!("/spec/scaleTargetRef/{field}")).and_then(Value::as_str);
-            if let (Some(kind), Some(name)) = (text("kind"), text("name")) {
+            if let (Some(kind), Some(name)) = (text("kind").or(is_of_keda.then_some("Deployment")), text("name")) {
                 let (object, field) = (format!("{kind}/{name}"), ".spec.replicas".to_owned());
                 rules.push(Rule { object, field, settlement: Settlement::Yield });
             }

@@ -119,3 +119,19 @@ pub fn refusal(seen: &Foreseen) -> Option<Failure> {
         _ => None,
     }
 }
+
+/// Internal. The warning for a workload whose ServiceAccount is no longer rendered, and stays. The API server restores
+/// `serviceAccountName` from the deprecated field `serviceAccount`, which nobody owns.
+#[doc(hidden)]
+#[must_use]
+pub fn surviving_account(rendered: &Value, foreseen: &Foreseen) -> Option<String> {
+    let pointer = ["/spec/template/spec", "/spec/jobTemplate/spec/template/spec"]
+        .into_iter()
+        .find(|it| rendered.pointer(it).is_some())?;
+    let pod = rendered.pointer(pointer)?;
+    let name =
+        foreseen.after.as_ref()?.pointer(pointer)?["serviceAccountName"].as_str().filter(|it| *it != "default")?;
+    (pod["serviceAccountName"].is_null() && pod["serviceAccount"].is_null()).then(|| {
+format!("{} keeps the ServiceAccount {name}, which it no longer names; to drop it, set serviceAccountName to default", foreseen.target)
+})
+}

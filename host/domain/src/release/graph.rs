@@ -273,6 +273,10 @@ impl Graph {
                 let mut applied = Vec::new();
                 for index in kind {
                     let steps = self.object(*index, stage, objects, &gate, &mut pending);
+                    // As in Helm, an earlier Service can give up the port or address that this one asks for.
+                    if objects.get(*index).is_some_and(|(it, _)| reserves_address(it)) {
+                        applied.iter().for_each(|earlier| self.add_edge(steps.apply, *earlier));
+                    }
                     applied.push(steps.apply);
                     of_object.insert(*index, steps);
                 }
@@ -467,6 +471,13 @@ impl Graph {
         steps.sort_by_key(|step| step.id);
         Ok(steps)
     }
+}
+
+fn reserves_address(service: &ReleaseObject) -> bool {
+    let spec = &service.object["spec"];
+    let has_port = spec["ports"].as_array().into_iter().flatten().any(|it| it["nodePort"].is_number());
+    let has_address = spec["clusterIP"].as_str().is_some_and(|it| !it.is_empty() && it != "None");
+    service.target.gvk.is_core("Service") && (has_port || has_address)
 }
 
 /// Where in the order of installation an object stands.

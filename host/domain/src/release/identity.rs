@@ -67,6 +67,10 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub imported: BTreeSet<ObjectRef>,
+    /// Internal. Later settings that gave the same objects, and so made no revision. Hooks may depend on them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub later_settings: Option<serde_json::Value>,
     /// The PackageRepository of a module. It protects the release if its Module is lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub module_repository: Option<String>,
@@ -141,6 +145,14 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<RecordedChange>,
+    /// Internal. `spec.packageVersion`, if an update or an automatic rollback has selected this version in its place.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced_version: Option<String>,
+    /// Internal. Whether its objects ask Argo CD not to prune them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_argo_marks: bool,
     /// Internal. Set while a rollback holds.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -199,6 +211,7 @@ impl ReleaseIdentity {
     #[must_use]
     pub fn new(name: String) -> Self {
         Self {
+            later_settings: None,
             name,
             ecdsa_certificates: false,
             keeps_empty_values: true,
@@ -231,6 +244,8 @@ impl ReleaseIdentity {
             upgrade_request: None,
             keeps_heritage: true,
             change: None,
+            replaced_version: None,
+            has_argo_marks: false,
             hold: None,
         }
     }

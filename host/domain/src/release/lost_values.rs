@@ -42,30 +42,6 @@ pub fn has_data_of(application: &ApplicationId, manifests: &[&Value], claim: &Va
         || manifests.iter().any(|it| is_claim_of(application, std::slice::from_ref(it), &BTreeSet::new(), claim))
 }
 
-/// Whether a variable of a workload gets its value from this key of a Secret, and had another source before.
-#[must_use]
-pub fn redirects_variable(old: &[&Value], new: &[&Value], secret: &str, key: &str) -> bool {
-    let reads_key = |variable: &Value| {
-        let source = &variable["valueFrom"]["secretKeyRef"];
-        source["name"] == secret && source["key"] == key
-    };
-    let has_other_source = |it: &&Value| {
-        (it["valueFrom"].is_object() || it["value"].as_str().is_some_and(|it| !it.is_empty())) && !reads_key(it)
-    };
-    new.iter().any(|workload| {
-        let before = old
-            .iter()
-            .filter(|it| it["kind"] == workload["kind"] && it["metadata"]["name"] == workload["metadata"]["name"]);
-        let mut others = before.flat_map(|it| variables(it)).filter(has_other_source);
-        others.any(|old| variables(workload).any(|it| it["name"] == old["name"] && reads_key(it)))
-    })
-}
-
-fn variables(workload: &Value) -> impl Iterator<Item = &Value> {
-    let containers = workload["spec"]["template"]["spec"]["containers"].as_array().into_iter().flatten();
-    containers.filter_map(|it| it["env"].as_array()).flatten()
-}
-
 /// Whether the items of [`ROTATE_SECRETS`] ask for a new value of this key.
 #[must_use]
 pub fn is_rotation_requested(requests: &BTreeSet<String>, (secret, key): &SecretKey) -> bool {

@@ -15,9 +15,11 @@ use super::{AppliedAttachments, ReleaseAction, ReleaseIdentity, Rendered, data_l
 use crate::application::{Intent, ReconcileMode, UndoExtent};
 use crate::attachment::Resolved;
 use crate::attachment::draft::Change;
+use crate::failure::Failure;
 use crate::grant::Permission;
 use crate::grant::policy::Exemptions;
 use crate::identity::ApplicationId;
+use crate::reason::Code;
 
 #[cfg(test)]
 mod tests;
@@ -106,6 +108,7 @@ pub fn rendered_identity(
 ) -> ReleaseIdentity {
     identity.generated_values = Some(render.generated_values);
     identity.render = render.context;
+    identity.replaced_version.clone_from(&intent.input.observed.replaced_version);
     identity.hold = intent.input.restored().map(|it| it.hold.clone());
     identity.upgrade_request = intent.input.requests.upgrade.clone().or(identity.upgrade_request);
     identity.attachments = AppliedAttachments {
@@ -115,6 +118,8 @@ pub fn rendered_identity(
     };
     // Adding the marks to the objects of an existing release would be an upgrade.
     identity.has_helm_marks |= source.uses_helm_values && lineage != Lineage::Own;
+    let tracked_as = intent.input.observed.tracking_label.as_ref();
+    identity.has_argo_marks |= tracked_as.is_some_and(|it| lineage != Lineage::Own || *it == identity.name);
     identity.package_hooks = Some(source.hooks.clone());
     identity.hook_object_names = source.object_names;
     identity.requested_permissions = Some(source.requested.to_vec());
@@ -144,11 +149,29 @@ pub fn recorded_change(intent: &Intent, package_digest: &str, continued: Option<
     }
 }
 
+/// Fails if a restored Application would get other files than the deployed revision of its version has.
+///
+/// # Errors
+/// `TagMoved`.
+pub fn check_restored_package(deployed: Option<RecordedChange>, package_digest: &str) -> Result<(), Failure> {
+    if deployed.is_none_or(|it| it.package == package_digest) {
+        return Ok(());
+    }
+    Err(Code::TagMoved
+        .failure("the repository has other files for this version than the release was deployed with")
+        .hint(
+            "restore its ApplicationPackageVersion, or use another version; `barbless upgrade` accepts the new files",
+        ))
+}
+
 /// Adds what the identity of a release asks for to its rendered objects.
 pub fn mark_objects(application: &ApplicationId, identity: &ReleaseIdentity, objects: &mut [Rendered]) {
     apply_pins(&identity.pinned_annotations, objects);
     if identity.has_helm_marks {
         helm_marks::add(application, objects);
+    }
+    if identity.has_argo_marks {
+        objects.iter_mut().for_each(|it| crate::gitops::prevent_pruning(&mut it.object));
     }
 }
 
@@ -228,6 +251,7 @@ pub fn restored_identity(
     identity.requested_permissions = Some(target.requested);
     identity.chart_values = target.chart_values;
     identity.hold = target.hold;
+    identity.replaced_version.clone_from(&intent.input.observed.replaced_version);
     let change = target.identity.as_ref().and_then(|it| it.change.clone());
     let is_follow_up = intent.input.rollback_to().is_none();
     identity.change = change.map(|it| RecordedChange { id: intent.change.clone(), is_follow_up, ..it });

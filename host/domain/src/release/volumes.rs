@@ -204,6 +204,20 @@ impl ReplacedSet {
     }
 }
 
+/// The managers whose fields of the Pod template a replacement loses, which restarts the Pods. `own` are those of the release.
+#[must_use]
+pub fn other_template_managers<'a>(live: &'a Value, own: &[&str]) -> Vec<&'a str> {
+    let loses_fields = |entry: &&Value| {
+        let template = &entry["fieldsV1"]["f:spec"]["f:template"];
+        let metadata =
+            ["f:labels", "f:annotations"].into_iter().filter_map(|it| template["f:metadata"][it].as_object());
+        let mut keys = metadata.flatten().filter_map(|(key, _)| key.strip_prefix("f:"));
+        !template["f:spec"].is_null() || keys.any(|it| it != RESTARTED_AT)
+    };
+    let entries = live["metadata"]["managedFields"].as_array().into_iter().flatten();
+    entries.filter(loses_fields).filter_map(|it| it["manager"].as_str()).filter(|it| !own.contains(it)).collect()
+}
+
 /// The apply with which another field manager holds what a successor has kept, so that the release does not reset it.
 #[must_use]
 pub fn kept_fields(live: &Value) -> Option<Value> {

@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 
 use super::{RunInput, Snapshot, SnapshotItem, SnapshotState};
 use crate::hook::RELEASE_SNAPSHOT;
+use crate::hook::{Stage, Trigger};
+use crate::queue::Time;
 
 /// A part of the input of a run.
 pub trait RunFact: Serialize + DeserializeOwned {
@@ -24,6 +26,38 @@ pub trait RunFact: Serialize + DeserializeOwned {
     fn of(input: &RunInput) -> Option<Self> {
         let SnapshotState::Ready(snapshot) = input.snapshots.get(Self::SNAPSHOT)? else { return None };
         Self::deserialize(&snapshot.items.first()?.projection).ok()
+    }
+}
+
+/// What users call the fact that a snapshot holds, if it holds one.
+#[must_use]
+pub fn name_of(snapshot: &str) -> Option<&str> {
+    snapshot.strip_prefix("barbless:")
+}
+
+/// The change, request or scheduled time that a run is a part of.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunTask {
+    /// The same in each of its runs, and valid in the name of an object.
+    pub id: String,
+    /// When it started, in whole seconds.
+    pub start_unix_ms: u64,
+}
+
+impl RunTask {
+    /// A task for a run with this trigger, if such runs have one.
+    #[must_use]
+    pub fn of(trigger: &Trigger, id: &str, start: Time) -> Option<Self> {
+        let id = match trigger {
+            Trigger::Action(call) => &call.id,
+            Trigger::Lifecycle(Stage::AfterRender)
+            | Trigger::Events(_)
+            | Trigger::Synchronization(_)
+            | Trigger::Review(_) => return None,
+            Trigger::Lifecycle(_) | Trigger::Schedule(_) => id,
+        };
+        Some(Self { id: id.to_owned(), start_unix_ms: start.0 / 1000 * 1000 })
     }
 }
 

@@ -1,7 +1,10 @@
 //! Which of several schedules are due. The clock of the machine is an argument, and may be set while they are waited for.
 
+use barbless_api::crd::ScheduleStatus;
+
 use super::{Schedule, Zone};
 use crate::limits::CLOCK_SET_BACK;
+use crate::queue::Time;
 
 /// Schedules with what each is for, and when each is due next.
 #[derive(Debug, Clone)]
@@ -10,6 +13,46 @@ pub struct Agenda<T> {
     zone: Zone,
     /// The latest moment that was seen, in milliseconds since the epoch.
     seen: i64,
+}
+
+/// Internal. One time of a schedule.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Occurrence {
+    /// The last time that has come.
+    pub due: Time,
+    /// When it was noticed.
+    pub fired: Time,
+    /// The time after it. It equals `due` for a run that a user has asked for.
+    pub next: Time,
+}
+
+pub(crate) fn crontab_digest(crontab: &str) -> String {
+    crate::values::digest(&crontab.into()).trim_start_matches("sha256:").chars().take(8).collect()
+}
+
+/// The last time up to `now`, of a schedule that was due at `first`. The search begins at the end, because a frequent schedule
+/// can be months behind.
+fn last_due(schedule: &Schedule, zone: &Zone, first: i64, now: i64) -> i64 {
+    let after = |time: i64| schedule.next(time, zone).filter(|next| time < *next && *next <= now);
+    if after(first).is_none() {
+        return first;
+    }
+    let found = (0..40).find_map(|doublings| after((now - (1000 << doublings)).max(first)));
+    std::iter::successors(found, |time| after(*time)).last().unwrap_or(first)
+}
+
+impl Agenda<(String, String)> {
+    /// Internal. Continues a schedule of a hook where the status has left it, unless its crontab has changed.
+    #[doc(hidden)]
+    pub fn resume(&mut self, status: &ScheduleStatus, crontab: &str) {
+        let Ok(handled) = status.handled_until.parse::<jiff::Timestamp>() else { return };
+        for ((hook, name), schedule, next) in &mut self.entries {
+            if *hook == status.hook && *name == status.name && status.digest == crontab_digest(crontab) {
+                *next = schedule.next(handled.as_millisecond().min(self.seen), &self.zone);
+            }
+        }
+    }
 }
 
 impl<T> Agenda<T> {
@@ -34,6 +77,12 @@ impl<T> Agenda<T> {
     /// Schedules follow the clock: if it was set back by more than [`CLOCK_SET_BACK`], the times after the new moment
     /// count, those that come again included. By less, each time counts once.
     pub fn due(&mut self, now_unix_ms: i64) -> Vec<&T> {
+        self.occurrences(now_unix_ms).into_iter().map(|(what, _)| what).collect()
+    }
+
+    /// Internal. As [`Self::due`], with the times.
+    #[doc(hidden)]
+    pub fn occurrences(&mut self, now_unix_ms: i64) -> Vec<(&T, Occurrence)> {
         let back = i64::try_from(CLOCK_SET_BACK.as_millis()).unwrap_or(i64::MAX);
         let set_back = self.seen.saturating_sub(now_unix_ms) > back;
         self.seen = if set_back { now_unix_ms } else { self.seen.max(now_unix_ms) };
@@ -41,9 +90,14 @@ impl<T> Agenda<T> {
         for (what, schedule, next) in &mut self.entries {
             if set_back {
                 *next = schedule.next(now_unix_ms, &self.zone);
-            } else if next.is_some_and(|at| at <= now_unix_ms) {
+            } else if let Some(first) = next.filter(|at| *at <= now_unix_ms) {
                 *next = schedule.next(now_unix_ms, &self.zone);
-                due.push(&*what);
+                let occurrence = Occurrence {
+                    due: Time(last_due(schedule, &self.zone, first, now_unix_ms).unsigned_abs()),
+                    fired: Time(now_unix_ms.unsigned_abs()),
+                    next: next.map_or(Time::NEVER, |it| Time(it.unsigned_abs())),
+                };
+                due.push((&*what, occurrence));
             }
         }
         due

@@ -82,6 +82,7 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
         }
         _ if facts.is_rolled_back() && !app.id().is_module() => stalled(Code::RolledBack.as_str()),
         _ if app.input().is_some_and(|it| it.is_version_rolled_back()) => stalled(Code::UpgradeRolledBack.as_str()),
+        _ if facts.is_health_outdated => reconciling("Reconciling"),
         (_, Some(unhealthy)) if unhealthy.is_temporary => reconciling(unhealthy.reason),
         (_, Some(unhealthy)) => stalled(unhealthy.reason),
         _ if facts.awaits_health() => reconciling("Reconciling"),

@@ -46,6 +46,8 @@ pub(crate) enum Probe {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Facts {
     pub(crate) generation: i64,
+    /// The health is that of an earlier revision.
+    pub(crate) is_health_outdated: bool,
     /// Generation of the last reconciliation that ended well.
     pub(super) reconciled: i64,
     /// Version that an update leads to.

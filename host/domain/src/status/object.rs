@@ -15,6 +15,8 @@ impl App {
     #[must_use]
     pub fn application_status(&self, conditions: &Status, history: StatusHistory) -> ApplicationStatus {
         let mut status = ApplicationStatus::from(conditions);
+        status.actions = self.action_summaries();
+        status.schedules = self.schedule_statuses();
         status.blocked_by = self.blocked_by();
         status.change.clone_from(&self.changes().current);
         status.previous_change.clone_from(&self.changes().previous);
@@ -29,6 +31,7 @@ impl App {
             let urls = publication.endpoints.iter();
             status.urls = urls.map(|it| Url { url: it.url.clone(), description: it.description.clone() }).collect();
             status.last_applied_configuration = Some(Value::clone(&publication.settings));
+            status.inherited_values.clone_from(&publication.inherited_values);
             status.outputs.clone_from(&publication.outputs);
         }
         status.recent_runs = history.recent_runs;

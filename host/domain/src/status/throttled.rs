@@ -25,7 +25,11 @@ impl Throttle {
         match self {
             Self::Budget(resource) => {
                 let effect = match resource {
-                    Resource::Runs | Resource::Operations => "runs are delayed and merged",
+                    Resource::Runs
+                    | Resource::Operations
+                    | Resource::WrittenBytes
+                    | Resource::Reads
+                    | Resource::CpuTime => "runs are delayed and merged",
                     Resource::Reconciliations => "changes of values are delayed and merged",
                     Resource::LogBytes => "lines are dropped from the operator's log",
                 };

@@ -135,6 +135,24 @@ impl UpdateStatus {
         self
     }
 
+    /// Internal. The same if the release record says that its version has replaced that of the spec, with or without a policy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn restored(mut self, spec: &UpdateSpec, deployed: &str, replaced: &str) -> Self {
+        if self.selected.is_some() || replaced != spec.package_version || deployed == spec.version() {
+            return self;
+        }
+        let mut selection = Selection::new(deployed, spec);
+        if semver::Version::parse(deployed).ok() < semver::Version::parse(spec.version()).ok() {
+            let from = spec.version().to_owned();
+            self.failed
+                .push(FailedVersion { version: from.clone(), message: "it failed before the backup".to_owned() });
+            selection.rollback =
+                Some(Rollback { from, settings_digest: spec.settings_digest.clone(), ..Rollback::default() });
+        }
+        Self { selected: Some(selection), ..self }
+    }
+
     /// Whether updates were paused at the last decision.
     #[must_use]
     pub fn is_paused(&self) -> bool {

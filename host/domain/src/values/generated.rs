@@ -23,6 +23,7 @@ mod unused;
 pub use self::overwrite::{Overwrite, accept_deliberate, keep_previous, with_replacements};
 use self::search::SecretContents;
 pub use self::search::SecretKey;
+pub(super) use self::search::leaves;
 use self::unused::UnusedValue;
 
 /// What is known about the stored changes, beside the hooks that made them.
@@ -43,7 +44,7 @@ pub(super) struct Provenance {
 struct GeneratedChange {
     /// Its hook was removed or has lost its other values, so the next run may not know that the value exists.
     is_carried_over: bool,
-    /// Its hook has replaced it with another random value.
+    /// Its hook has replaced it with another random value, or with one from a Secret.
     is_rotated: bool,
 }
 

@@ -48,6 +48,13 @@ impl ValuesChange {
         format!("{PREFIX}{name}")
     }
 
+    /// Internal. The name of the output that a pointer stands for.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn output_name(pointer: &str) -> Option<&str> {
+        pointer.strip_prefix(PREFIX)
+    }
+
     /// Internal. Whether it sets or removes an output.
     #[doc(hidden)]
     #[must_use]

@@ -12,8 +12,12 @@ use super::{Patch, Patches, digest};
 impl Patches {
     pub(super) fn filtered(&self, keep: impl Fn(&Patch) -> bool) -> Self {
         let entries = self.entries.iter().filter(|entry| keep(entry)).cloned().collect();
-        let mut filtered =
-            Self { entries, hidden_settings: self.hidden_settings.clone(), provenance: self.provenance.clone() };
+        let mut filtered = Self {
+            entries,
+            hidden_settings: self.hidden_settings.clone(),
+            provenance: self.provenance.clone(),
+            derived: self.derived.clone(),
+        };
         filtered.forget_unused_digests();
         filtered
     }
@@ -24,6 +28,7 @@ impl Patches {
 
     pub(super) fn forget_unused_digests(&mut self) {
         self.provenance.retain(&self.entries);
+        self.derived.retain(&self.entries);
         if !self.hidden_settings.is_empty() {
             let used = BTreeSet::from_iter(self.entries.iter().map(|entry| &entry.change.pointer));
             self.hidden_settings.retain(|pointer, _| used.contains(pointer));

@@ -420,3 +420,17 @@ fn global_is_an_ordinary_value_of_an_application() {
     let values = values.unwrap().apply_changes("a", &[set("/global", json!(1))]).unwrap();
     assert_eq!(*values.own(), json!({"global": 1, "shop": {"a": 1}}));
 }
+
+#[test]
+fn stored_values_without_a_classification_are_state_until_they_get_one() {
+    let empty = Values::new(package(&[]), json!({}), Patches::default(), None, 1 << 20).unwrap();
+    let mut stored = empty.apply_changes("h", &[set("/image", json!("mirror/a")), set("/login", json!("b"))]).unwrap();
+    let hooks = ["h".to_owned()];
+    assert_eq!(stored.without_derived(&hooks).computed().values["image"], "mirror/a");
+    assert_eq!(stored.without_unclassified("h").unwrap().computed().values, empty.computed().values);
+
+    stored.mark_derived("h", &[("/image".to_owned(), derived::Evidence::Transforms)].into());
+    assert!(stored.without_unclassified("h").is_none());
+    let seen = stored.without_derived(&hooks);
+    assert_eq!((seen.computed().values.get("image"), &seen.computed().values["login"]), (None, &json!("b")));
+}

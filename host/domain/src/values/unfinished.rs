@@ -20,6 +20,12 @@ pub struct UnfinishedRun {
     pub operations: Vec<Operation>,
     /// Its changes to the values.
     pub values: Vec<ValuesChange>,
+    /// Which of them are derived, if the run can derive values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub derived: Option<super::derived::Derived>,
+    /// The ID of the request that it ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub action: Option<String>,
 }
 
 impl UnfinishedRun {

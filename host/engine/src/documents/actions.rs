@@ -29,6 +29,8 @@ pub enum ActionRequest {
     Prepare(ActionInput),
     /// Starts a request unless it has started, waits a moment for its end, and responds with its status.
     Start { id: String },
+    /// Ends a request before its next run, and responds with its status.
+    Cancel { id: String },
 }
 
 /// An action of an application.

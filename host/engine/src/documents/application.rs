@@ -65,6 +65,8 @@ pub struct Status {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outputs: Option<std::collections::BTreeMap<String, String>>,
     pub recent_runs: Option<Vec<RecentRun>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub actions: Option<Vec<RecentAction>>,
     pub deletion_step: Option<String>,
     pub suspension_step: Option<String>,
     pub pending_approval: Value,
@@ -212,4 +214,17 @@ pub struct Health {
 pub struct ContainerProblem {
     pub name: String,
     pub problem: String,
+}
+
+/// A request for an action that is under way, or has ended recently.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RecentAction {
+    pub id: String,
+    pub name: String,
+    pub user: String,
+    pub phase: String,
+    pub reason: String,
+    pub message: String,
+    pub start_time: String,
 }

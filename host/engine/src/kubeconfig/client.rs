@@ -1,7 +1,8 @@
 //! Builds the Kubernetes client. It differs from that of the library in these ways:
 //!
 //! * It sets `TCP_NODELAY`. Otherwise the first request of each TLS connection waits about 40 ms for a delayed
-//!   acknowledgement, and every watch uses up a connection.
+//!   acknowledgement.
+//! * It uses HTTP/2, and notices dead connections (`pool`).
 //! * It accepts the certificates that Go accepts (`tls`).
 //! * It runs a credential plugin as kubectl does (`plugin`), and repeats a request once after a 401.
 
@@ -9,13 +10,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Uri, header};
 use barbless_domain::reason::Code;
+use futures::FutureExt as _;
 use hyper_rustls::{FixedServerNameResolver, HttpsConnectorBuilder};
 use hyper_timeout::TimeoutConnector;
-use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::client::legacy::connect::{Connection, HttpConnector};
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
-use hyper_util::rt::TokioExecutor;
 use kube::client::middleware::AuthLayer;
 use kube::client::retry::RetryPolicy;
 use kube::client::{AuthError, Body, ConfigExt as _};
@@ -29,6 +29,7 @@ use tower::{BoxError, Service, ServiceBuilder, ServiceExt as _};
 
 use super::invalid;
 use super::plugin::{Credential, Plugin};
+use super::pool::ConnectionPool;
 use super::tls::{self, Identity};
 use crate::report::Report;
 
@@ -175,7 +176,7 @@ fn transport(config: &kube::Config, identity: Option<&Identity>) -> Result<kube:
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
-    let Some(url) = &config.proxy_url else { return client_over(tcp, config, tls) };
+    let Some(url) = &config.proxy_url else { return client_over(&tcp, config, &tls) };
 
     // The matcher separates the login from the address, and decodes it.
     let proxy = Matcher::builder().all(url.to_string()).build().intercept(&config.cluster_url);
@@ -186,11 +187,11 @@ fn transport(config: &kube::Config, identity: Option<&Identity>) -> Result<kube:
         if let Some((user, password)) = proxy.raw_auth() {
             socks = socks.with_auth(user.to_owned(), password.to_owned());
         }
-        return client_over(socks, config, tls);
+        return client_over(&socks, config, &tls);
     }
     // As in Go, an HTTPS proxy is verified with the CA of the cluster.
     let to_proxy = HttpsConnectorBuilder::new().with_tls_config(tls.clone()).https_or_http().enable_http1();
-    client_over(tunnel(&proxy, to_proxy.wrap_connector(tcp)), config, tls)
+    client_over(&tunnel(&proxy, to_proxy.wrap_connector(tcp)), config, &tls)
 }
 
 fn tunnel<C>(proxy: &Intercept, connector: C) -> Tunnel<C> {
@@ -201,31 +202,43 @@ fn tunnel<C>(proxy: &Intercept, connector: C) -> Tunnel<C> {
     }
 }
 
-fn client_over<C>(connector: C, config: &kube::Config, tls: ClientConfig) -> Result<kube::Client, Report>
+fn client_over<C>(connector: &C, config: &kube::Config, tls: &ClientConfig) -> Result<kube::Client, Report>
 where
     C: Service<Uri> + Clone + Send + Sync + 'static,
     C::Response: Connection + hyper::rt::Read + hyper::rt::Write + Send + Unpin + 'static,
     C::Future: Send + 'static,
     C::Error: Into<BoxError>,
 {
-    let mut https = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
-    if let Some(name) = config.tls_server_name.clone() {
-        let name = ServerName::try_from(name).map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &error))?;
-        https = https.with_server_name_resolver(FixedServerNameResolver::new(name));
-    }
-    let mut connector = TimeoutConnector::new(https.enable_http1().wrap_connector(connector));
-    connector.set_connect_timeout(config.connect_timeout);
-    connector.set_read_timeout(config.read_timeout);
-    connector.set_write_timeout(config.write_timeout);
-    connector.set_reset_reader_on_write(config.reset_reader_on_write);
-    let http: Client<_, Body> = Client::builder(TokioExecutor::new()).build(connector);
+    let server_name = config
+        .tls_server_name
+        .clone()
+        .map(ServerName::try_from)
+        .transpose()
+        .map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &error))?;
+    let connect = |offers_http2: bool| {
+        let mut https = HttpsConnectorBuilder::new().with_tls_config(tls.clone()).https_or_http();
+        if let Some(name) = server_name.clone() {
+            https = https.with_server_name_resolver(FixedServerNameResolver::new(name));
+        }
+        let mut connector = TimeoutConnector::new(match offers_http2 {
+            true => https.enable_all_versions().wrap_connector(connector.clone()),
+            false => https.enable_http1().wrap_connector(connector.clone()),
+        });
+        connector.set_connect_timeout(config.connect_timeout);
+        connector.set_read_timeout(config.read_timeout);
+        connector.set_write_timeout(config.write_timeout);
+        connector.set_reset_reader_on_write(config.reset_reader_on_write);
+        connector
+    };
+    let offers_http2 = std::env::var_os("DISABLE_HTTP2").is_none_or(|it| it.is_empty());
+    let pool = Arc::new(ConnectionPool::new(connect(offers_http2), connect(false)));
+    let http = tower::service_fn(move |request| Arc::clone(&pool).send(request).boxed());
     let service = ServiceBuilder::new()
         .map_err(without_secrets)
         .layer(config.base_uri_layer())
         .option_layer(config.default_retry.then(|| RetryLayer::new(RetryPolicy::server_retry())))
         .option_layer(auth_layer(config)?)
         .layer(config.extra_headers_layer().map_err(unusable)?)
-        .map_err(BoxError::from)
         .service(http);
     Ok(kube::Client::new(service, config.default_namespace.clone()))
 }

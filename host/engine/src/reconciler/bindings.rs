@@ -17,6 +17,7 @@ use barbless_domain::limits::{
 use barbless_domain::pipeline::NOT_SYNCHRONISED;
 use barbless_domain::reason::Code;
 use barbless_domain::run::SnapshotState;
+use barbless_domain::schedule::ScheduleStatus;
 use barbless_domain::schedule::{Agenda, Schedule, Zone};
 use barbless_domain::snapshot::{self, Projected, SnapshotStore};
 use futures::StreamExt as _;
@@ -111,10 +112,10 @@ struct Waiting {
 }
 
 /// Starts everything and waits until every snapshot is there.
-pub(crate) async fn start(bindings: &Arc<Bindings>, token: &CancellationToken) -> Answer {
+pub(crate) async fn start(bindings: &Arc<Bindings>, positions: &[ScheduleStatus], token: &CancellationToken) -> Answer {
     bindings.stop().await;
     let mut tasks = JoinSet::new();
-    match begin(bindings, token, &mut tasks).await {
+    match begin(bindings, positions, token, &mut tasks).await {
         Ok(barrier) => {
             *bindings.running.lock().await = Some(Running { tasks, barrier });
             Answer::Done
@@ -132,6 +133,7 @@ pub(crate) async fn start(bindings: &Arc<Bindings>, token: &CancellationToken) -
 
 async fn begin(
     bindings: &Arc<Bindings>,
+    positions: &[ScheduleStatus],
     token: &CancellationToken,
     tasks: &mut JoinSet<()>,
 ) -> Result<EventBarrier, Answer> {
@@ -165,7 +167,7 @@ async fn begin(
             tasks.spawn(async move { watched.run(&selection, tell, opened).await });
         }
     }
-    tasks.spawn(schedules(Arc::clone(&bindings.env), Arc::clone(&package), opened));
+    tasks.spawn(schedules(Arc::clone(&bindings.env), Arc::clone(&package), positions.to_vec(), opened));
     let deadline = Instant::now() + SYNCHRONISATION_WAIT;
     for Waiting { name, synced, problem } in waiting {
         tokio::select! {
@@ -512,7 +514,12 @@ pub(crate) async fn project(
 }
 
 /// Tells the application of each schedule that is due.
-async fn schedules(env: Arc<Environment>, package: Arc<LoadedPackage>, mut opened: watch::Receiver<bool>) {
+async fn schedules(
+    env: Arc<Environment>,
+    package: Arc<LoadedPackage>,
+    positions: Vec<ScheduleStatus>,
+    mut opened: watch::Receiver<bool>,
+) {
     let mut entries: Vec<((String, String), Schedule)> = Vec::new();
     for (_, hook) in package.all_hooks() {
         for (name, schedule) in &hook.schedules {
@@ -525,6 +532,12 @@ async fn schedules(env: Arc<Environment>, package: Arc<LoadedPackage>, mut opene
     // Schedules follow the clock of the machine; those without a zone of their own mean UTC, wherever the host runs.
     let moment = || i64::try_from(now().0).unwrap_or(i64::MAX);
     let mut agenda = Agenda::new(entries, moment(), Zone::utc());
+    for position in positions {
+        let hook = package.all_hooks().map(|(_, it)| &it.declaration).find(|it| it.name == position.hook);
+        if let Some(binding) = hook.and_then(|it| it.schedules().find(|it| it.name == position.name)) {
+            agenda.resume(&position, &binding.crontab);
+        }
+    }
     while let Some(first) = agenda.next() {
         let wait = u64::try_from(first.saturating_sub(moment())).unwrap_or(0);
         // The clock may be set: a long wait looks at it again.
@@ -533,8 +546,8 @@ async fn schedules(env: Arc<Environment>, package: Arc<LoadedPackage>, mut opene
             // The loop of the application has ended.
             () = env.events.closed() => return,
         }
-        for (hook, schedule) in agenda.due(moment()) {
-            let event = Event::ScheduleDue { hook: hook.clone(), schedule: schedule.clone() };
+        for ((hook, schedule), occurrence) in agenda.occurrences(moment()) {
+            let event = Event::ScheduleFired { hook: hook.clone(), schedule: schedule.clone(), occurrence };
             if env.events.send(event).await.is_err() {
                 return;
             }

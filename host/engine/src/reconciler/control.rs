@@ -23,6 +23,7 @@ use super::release::Release;
 use super::webhooks::Webhooks;
 use crate::state::Changes;
 
+mod action_results;
 mod actions;
 mod derived_request;
 pub(crate) mod draft;

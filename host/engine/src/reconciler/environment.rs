@@ -79,6 +79,14 @@ impl Environment {
         self.notice(Notice::Progress { text });
     }
 
+    /// Shows a warning in commands and plans, and as an Event of a real run.
+    pub(crate) async fn warn_user(&self, warning: Failure) {
+        self.caution(warning.message.clone());
+        if self.instance.uid.is_some() && !self.instance.is_preview() {
+            Box::pin(self.warn(warning)).await;
+        }
+    }
+
     /// Shows a warning in the output of a local command.
     pub(crate) fn caution(&self, mut text: String) {
         self.instance.redactor.redact(&mut text);

@@ -21,6 +21,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::scope::PlanScope;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{Plan, PlanInput, ReleaseAction};
+use barbless_domain::request::ROLLBACK_TO;
 
 use super::environment::instance::DeletionApproval;
 use super::environment::{Environment, cluster_failure, locked};
@@ -238,12 +239,15 @@ pub(crate) async fn propose(
 }
 
 /// Removes the approval or single-use request with this ID. After an error, the next reconciliation tries again.
-pub(crate) async fn clear_approval(env: &Environment, approval: &str) {
+pub(crate) async fn clear_approval(env: &Environment, intent: &Intent, approval: &str) {
     let (cluster, id) = (&env.cluster, &env.id);
     let cleared = async {
         let annotations = cluster.application_annotations(id).await?;
         let used = annotations.iter().find(|(name, live)| AnnotationRequests::has_id(name, live, approval));
         match used {
+            Some((name, live)) if name == ROLLBACK_TO => {
+                cluster.clear_rollback(id, intent, live.parse().unwrap_or_default()).await
+            }
             Some((name, live)) => cluster.replace_annotation(id, name, live, None).await,
             None => Ok(false),
         }

@@ -5,7 +5,9 @@
 //! again every [`HEALTH_RECHECK`].
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use barbless_cluster::{Observation, WatchSpec};
 use barbless_domain::application::Intent;
@@ -31,16 +33,22 @@ use crate::health::{Assessed, Assessor, Component, summarize};
 mod fingerprints;
 mod observe;
 
+/// How long the successor of a degraded revision is not reported as degraded. A Deployment keeps its failure for a moment after it
+/// has observed a new generation.
+const RECOVERY: Duration = Duration::from_secs(5);
+
 /// The health of one application.
 pub(crate) struct HealthMonitor {
     env: Arc<Environment>,
     packages: Arc<Packages>,
     watch: Mutex<Option<Monitor>>,
+    /// Whether the last report was Degraded.
+    is_degraded: Arc<AtomicBool>,
 }
 
 impl HealthMonitor {
     pub(crate) fn new(env: Arc<Environment>, packages: Arc<Packages>) -> Self {
-        Self { env, packages, watch: Mutex::default() }
+        Self { env, packages, watch: Mutex::default(), is_degraded: Arc::default() }
     }
 
     pub(crate) fn stop(&self) {
@@ -53,7 +61,7 @@ struct Monitor {
     /// Of the release and of the components that judge it: verdicts are valid for these alone.
     digests: Vec<String>,
     detects_drift: bool,
-    _task: AbortOnDropHandle<()>,
+    task: AbortOnDropHandle<()>,
 }
 
 /// Watches the objects of a release, unless just that is watched already.
@@ -71,8 +79,26 @@ pub(crate) fn watch(health: &HealthMonitor, intent: &Intent, digest: &str, objec
             || (!components.is_empty() && Assessor::is_for_components(&one.object));
         (is_judged || detects_drift).then(|| (one.clone(), is_judged))
     });
-    let task = tokio::spawn(run(Arc::clone(&health.env), watched.collect(), components, detects_drift));
-    *monitor = Some(Monitor { digests, detects_drift, _task: AbortOnDropHandle::new(task) });
+    let task = tokio::spawn(run(
+        Arc::clone(&health.env),
+        watched.collect(),
+        components,
+        detects_drift,
+        Arc::clone(&health.is_degraded),
+    ));
+    *monitor = Some(Monitor { digests, detects_drift, task: AbortOnDropHandle::new(task) });
+}
+
+/// Watches a revision that has just been applied. The health of its predecessor no longer counts.
+pub(crate) async fn watch_applied(health: &HealthMonitor, intent: &Intent, digest: &str, objects: &[ReleaseObject]) {
+    let earlier = locked(&health.watch).take_if(|it| it.digests.last().is_none_or(|it| it != digest));
+    if let Some(Monitor { task, .. }) = earlier {
+        task.abort();
+        // No report of it may follow the event.
+        let _ = task.await;
+        let _ = health.env.events.send(Event::HealthOutdated).await;
+    }
+    watch(health, intent, digest, objects);
 }
 
 /// Watches what an earlier process has deployed, for one that does not get as far as rendering: those objects still serve.
@@ -94,7 +120,9 @@ async fn run(
     objects: Vec<(ReleaseObject, bool)>,
     components: Vec<Arc<LinkedComponent>>,
     detects_drift: bool,
+    is_degraded: Arc<AtomicBool>,
 ) {
+    let recovers_until = is_degraded.load(Ordering::Relaxed).then(|| Instant::now() + RECOVERY);
     let components: Vec<Component<'_>> = components.iter().map(|it| (it.path.as_str(), &it.prepared)).collect();
     let judge = Judge { env: &env, components: &components, detects_drift };
     let (specs, mut selections) = Box::pin(judge.select(objects)).await;
@@ -117,11 +145,17 @@ async fn run(
         match (judge.summary(&selections), &told) {
             (None, _) => {}
             (Some(health), Some((last, _))) if health == **last => {}
+            (Some(health), _)
+                if health.status == "Degraded" && recovers_until.is_some_and(|it| Instant::now() < it) =>
+            {
+                tell_at = recovers_until
+            }
             // Each report is a write of the status, and the messages of a rollout change with every Pod.
             (Some(health), Some((last, at))) if health.status == last.status && at.elapsed() < HEALTH_INTERVAL => {
                 tell_at = Some(*at + HEALTH_INTERVAL);
             }
             (Some(health), _) => {
+                is_degraded.store(health.status == "Degraded", Ordering::Relaxed);
                 let (health, _) = told.insert((Arc::new(health), Instant::now()));
                 let _ = env.events.send(Event::Health(Arc::clone(health))).await;
             }

@@ -5,54 +5,62 @@
 //! Any validation error means that nothing is applied. A run that fails applies only what it had marked
 //! `on_failure`, and that passes the same checks.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, HookWriter};
+use barbless_domain::action::ActionProgress;
 use barbless_domain::approval::PendingDecision;
-use barbless_domain::attachment::hidden;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
-use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
-use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult, PartialResult};
+use barbless_domain::limits::SETTLING;
+use barbless_domain::operation::{AfterFailure, Operation, OperationResult, PartialResult};
 use barbless_domain::reason::Code;
+use barbless_domain::run::facts::RunTask;
 use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
 use barbless_domain::values::Computed;
+use barbless_domain::values::derived::Derived;
 use barbless_domain::values::unfinished::UnfinishedRun;
-use futures::future::BoxFuture;
 use serde_json::json;
 use tokio::time::Instant;
 
 use self::data_loss::OperationRules;
+use self::derived::RunValues;
+use self::execution::{Interruption, OperationExecutor, Results, Until, carry_out};
 use self::external::Granted;
+use self::placeholders::check_placeholders;
+use self::run_inputs::RunInputs;
 use super::bindings::Bindings;
 use super::environment::stop::Stop;
 use super::environment::{Environment, denied, into_failure, locked};
 use super::gate::{Gate, permissions, policy};
 use super::package::jq::JqPatches;
-use super::package::values::{check_values, commit_values, note_run, sees_secrets, visible_to};
+use super::package::values::{check_values, commit_values, note_run, visible_to};
 use super::package::{LinkedComponent, LoadedPackage, Packages, provisional, unrecorded};
 use crate::progress::Notice;
+use crate::reconciler::package::subcharts;
 use crate::redaction::hook_values::{ProvisionalRun, mentioned};
 use crate::redaction::secrets::Secrets;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use crate::run_store::{Circumstances, Inputs, shown};
 
+mod actions;
 pub(crate) mod after_render;
 pub(crate) mod data_loss;
 pub(crate) mod denial;
+mod derived;
+mod execution;
 pub(crate) mod external;
 mod facts;
 mod foreground;
 mod generated;
 mod interrupted;
+pub(crate) mod placeholders;
 pub(crate) mod preview;
-#[cfg(test)]
-mod tests;
+mod run_inputs;
 
 /// Objects that are remembered as written by lifecycle hooks.
 const WRITTEN_OBJECTS_MAX: usize = 10_000;
@@ -89,16 +97,33 @@ pub(crate) enum ValueStorage {
     StoredRun,
 }
 
+/// What a run is checked against, and what is stored of it.
+pub(crate) struct RunOptions {
+    pub(crate) rules: OperationRules,
+    pub(crate) storage: ValueStorage,
+    pub(crate) task: Option<RunTask>,
+}
+
+/// A run whose hook has returned.
+struct ReturnedRun<'a> {
+    hook: &'a str,
+    outcome: &'a RunOutcome,
+    /// Set if it can derive values.
+    derived: Option<&'a Derived>,
+    /// The ID of its request, if that is stored.
+    action: Option<&'a str>,
+}
+
 /// Runs a hook and carries out what it asked for.
 pub(crate) async fn run(
     runner: &HookRunner,
     hook: &str,
     trigger: Trigger,
     attempt: u32,
-    rules: &OperationRules,
-    storage: ValueStorage,
+    options: RunOptions,
     stop: &Stop,
 ) -> Result<Answer, Failure> {
+    let RunOptions { ref rules, storage, task } = options;
     let (runner, package) = runner.of_hook(hook)?;
     let (runner, component) = (&runner, package.component(hook)?);
     let mut finished_values = false;
@@ -108,13 +133,24 @@ pub(crate) async fn run(
             Err(refusal) => return refusal.into_answer(&runner.env.instance.redactor.secrets()),
         }
     }
-    let (input, outline) = input(runner, &package, hook, trigger, attempt);
+    let action = match &trigger {
+        Trigger::Action(call) => unrecorded::actions::progress(&runner.packages, &call.id).map(|_| call.id.clone()),
+        _ => None,
+    };
+    if let Some(id) = &action
+        && !Box::pin(actions::needs_run(runner, &package, hook, id)).await?
+    {
+        return Ok(Answer::HookRan { values_changed: finished_values });
+    }
+    let values = RunValues::new(runner, &package, hook, &trigger).await?;
+    let (input, outline) = input_with(runner, &package, hook, (trigger, attempt), values.documents());
     let kept = (&*package, &**component);
     let input = Arc::new(input);
     let begun = Instant::now();
     let responder = Granted::new(&runner.env, &package);
+    let inputs = RunInputs::new(&runner.packages, &package, task, &responder);
     let (outcome, exchanges) = tokio::select! {
-        ran = component.prepared.run_with(&input, &responder) => ran,
+        ran = component.prepared.run_with(&input, &inputs) => ran,
         // The store goes with the future; nothing of the run is kept but that it was.
         () = stop.token.cancelled() => {
             let wall_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
@@ -125,10 +161,21 @@ pub(crate) async fn run(
             return Ok(Answer::Cancelled);
         }
     };
+    let reads = exchanges.iter().filter(|it| it.request.reads_cluster()).count();
+    locked(&runner.env.meter).of_hook(hook).reads += reads as u64;
     // From here on the run is finished rather than stopped: operations are never left half-way by a newer wish.
-    let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &outcome)).await;
-    let effective = adjusted.as_ref().unwrap_or(&outcome);
-    let (results, verdict) = settle(runner, &package, hook, effective, rules, storage, stop).await;
+    let mut checked = Cow::Borrowed(&outcome);
+    let derived = Box::pin(values.finish(&input, &exchanges, &mut checked)).await;
+    let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &checked)).await;
+    let effective = adjusted.as_ref().unwrap_or(&checked);
+    let (results, verdict) = match derived {
+        Ok(derived) => {
+            let returned =
+                ReturnedRun { hook, outcome: effective, derived: derived.as_ref(), action: action.as_deref() };
+            settle(runner, &package, returned, rules, storage, stop).await
+        }
+        Err(failure) => (skipped(&outcome.operations), Err(Refusal::Output(failure))),
+    };
     if verdict.is_ok() {
         note_run(&runner.packages, &input, effective);
     }
@@ -151,12 +198,17 @@ pub(crate) async fn run(
         Err(Refusal::Stopped(what)) => RunEnd::Unsettled { what: what.clone() },
         _ => outcome.end.clone(),
     };
+    let is_waiting = end.is_not_yet();
     let record = record(runner, kept, (&input, exchanges), outline, end, outcome, results);
     let secrets = shown::secrets_of(&record, false);
     runner.env.notice(Notice::Ran(record));
     match verdict {
         Ok(values_changed) => Ok(Answer::HookRan { values_changed: values_changed || finished_values }),
-        Err(refusal) => refusal.into_answer(&secrets),
+        Err(refusal) => refusal.into_answer(&secrets).inspect_err(|failure| {
+            if let Some(id) = action.filter(|_| !is_waiting) {
+                unrecorded::actions::set_progress(&runner.packages, &id, ActionProgress::Failed(failure.clone()));
+            }
+        }),
     }
 }
 
@@ -188,7 +240,7 @@ fn input_with(
     {
         snapshots.extend(facts::of_stage(runner, package, stage, host, &computed));
     }
-    let computed = visible_to(&runner.packages, package, computed);
+    let computed = visible_to(&runner.packages, package, subcharts::with_defaults(&runner.packages, computed));
     let mut seed = [0u8; 32];
     // The system's generator has no failure that a program could do anything about; a seed of zeros would be worse
     // than a panic, which ends this run only.
@@ -293,14 +345,15 @@ impl Refusal {
     }
 }
 
-type Results = Vec<(Operation, OperationResult)>;
+fn skipped(operations: &[Operation]) -> Results {
+    operations.iter().map(|operation| (operation.clone(), OperationResult::Skipped)).collect()
+}
 
 /// Validates and carries out; the results of all operations, and whether values changed.
 async fn settle(
     runner: &HookRunner,
     package: &LoadedPackage,
-    hook: &str,
-    outcome: &RunOutcome,
+    ReturnedRun { hook, outcome, derived, action }: ReturnedRun<'_>,
     rules: &OperationRules,
     storage: ValueStorage,
     stop: &Stop,
@@ -309,9 +362,7 @@ async fn settle(
     // The operations of a hook that waits have to succeed like any others.
     let (failed, not_yet) = if outcome.end.is_not_yet() { (None, failed) } else { (failed, None) };
     let wanted: Vec<Operation> = operations.into_iter().cloned().collect();
-    let skipped = |operations: &[Operation]| -> Results {
-        operations.iter().map(|operation| (operation.clone(), OperationResult::Skipped)).collect()
-    };
+
     if let Err(failure) = check_placeholders(&runner.env, package, hook, outcome) {
         return (skipped(&wanted), Err(failed.map_or(Refusal::Denied(failure), Refusal::Run)));
     }
@@ -367,7 +418,8 @@ async fn settle(
         }
     };
     let mut changes_values = false;
-    let _one_at_a_time = if !values.is_empty() {
+    let ends_action = action.is_some() && outcome.end.is_ok();
+    let _one_at_a_time = if !values.is_empty() || ends_action || derived.is_some() {
         // Others hold it for as long as their own operations take, which is bounded.
         let held = tokio::select! {
             held = runner.packages.committing.lock() => held,
@@ -377,7 +429,7 @@ async fn settle(
                 return (results, Err(refusal));
             }
         };
-        match check_values(&runner.packages, hook, values) {
+        match check_values(&runner.packages, hook, values, derived) {
             Ok(differs) => changes_values = differs,
             Err(failure) => return (skipped(&wanted), Err(Refusal::Output(failure))),
         }
@@ -385,25 +437,41 @@ async fn settle(
     } else {
         None
     };
-    let is_stored_ahead = storage == ValueStorage::Secret && changes_values && !checked.is_empty();
+    let is_stored_ahead = storage == ValueStorage::Secret && (ends_action || (changes_values && !checked.is_empty()));
+    let set_progress = |progress| {
+        if let Some(id) = action {
+            unrecorded::actions::set_progress(&runner.packages, id, progress);
+        }
+    };
+    // The message is not redacted yet, so the caller stores the whole failure.
+    let abandon = || {
+        set_progress(ActionProgress::Failed(Code::HookOperationRefused.failure(format!("hook '{hook}' has failed"))))
+    };
+    if not_yet.is_some() {
+        set_progress(ActionProgress::Waiting);
+    }
     if is_stored_ahead {
         let run = UnfinishedRun {
             hook: hook.to_owned(),
             input_digest: interrupted::input_digest(runner, package, hook),
             operations: checked.clone(),
             values: values.to_vec(),
+            derived: derived.cloned(),
+            action: action.map(str::to_owned),
         };
         unrecorded::begin_run(&runner.packages, run);
+        set_progress(ActionProgress::Finishing);
     }
     // Also without values of its own: the operations may copy those of another hook.
     if storage != ValueStorage::Memory && !checked.is_empty() {
         let stored = tokio::select! {
             biased;
-            stored = Box::pin(unrecorded::save_before_operations(&runner.packages, hook)) => stored.map_err(Refusal::Operation),
+            stored = Box::pin(unrecorded::require_saved(&runner.packages, hook)) => stored.map_err(Refusal::Operation),
             why = until.reached() => Err(Refusal::unsettled(hook, &why, &skipped(&wanted))),
         };
         if let Err(refusal) = stored {
             if is_stored_ahead {
+                abandon();
                 unrecorded::end_run(&runner.packages, hook);
             }
             return (skipped(&wanted), Err(failed.map_or(refusal, Refusal::Run)));
@@ -432,37 +500,30 @@ async fn settle(
         }
         _ => None,
     });
+    // A run without operations was not stored ahead, but it can still be undone.
+    let earlier = (storage == ValueStorage::Secret && changes_values && !is_stored_ahead)
+        .then(|| unrecorded::checkpoint(&runner.packages));
     let verdict = match failed.map(Refusal::Run).or(refused).or(not_yet.map(Refusal::Run)) {
         Some(refusal) => Err(refusal),
-        None => commit_values(&runner.packages, hook, values).map_err(Refusal::Output),
+        None => commit_values(&runner.packages, hook, values, derived).map_err(Refusal::Output),
     };
     // In this order, no write of the Secret lacks both the run and its values.
     if storage != ValueStorage::Memory && matches!(verdict, Ok(true)) {
         unrecorded::note_changed(&runner.packages);
     }
+    if let Some(earlier) = earlier
+        && let Err(failure) = Box::pin(unrecorded::require_saved(&runner.packages, hook)).await
+    {
+        earlier.restore(&runner.packages);
+        return (results, Err(Refusal::Operation(failure)));
+    }
     if is_stored_ahead {
+        if verdict.is_err() {
+            abandon();
+        }
         unrecorded::end_run(&runner.packages, hook);
     }
     (results, verdict)
-}
-
-/// Fails if an attachment passes on what it was given in place of a secret. That would become the password.
-fn check_placeholders(
-    env: &Environment,
-    package: &LoadedPackage,
-    hook: &str,
-    outcome: &RunOutcome,
-) -> Result<(), Failure> {
-    if sees_secrets(env, package, None) {
-        return Ok(());
-    }
-    let RunEffects { operations, values, .. } = outcome.effects(hook);
-    let value = values.iter().find(|it| it.value.as_ref().is_some_and(hidden::has_placeholder));
-    let operation = || operations.iter().find(|it| hidden::has_placeholder(&json!(it.action)));
-    match value.map(|it| format!("the value {}", it.pointer)).or_else(|| Some(operation()?.target.to_string())) {
-        Some(place) => Err(hidden::misuse(&format!("hook '{hook}': {place}"))),
-        None => Ok(()),
-    }
 }
 
 /// Asks the grant, and puts the namespace of the application where the guest left it out.
@@ -487,114 +548,6 @@ pub(crate) async fn check(
         Scope::Namespaced => operation.clone().in_namespace(env.id.namespace()),
         Scope::Cluster => operation.clone(),
     })
-}
-
-/// Why the settling of a run ends before it is done.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Interruption {
-    /// Its time is up.
-    Late,
-    /// The application is removed or suspended.
-    Stopped(&'static str),
-}
-
-/// How long settling may go on.
-struct Until<'a> {
-    deadline: Instant,
-    stop: &'a Stop,
-}
-
-impl<'a> Until<'a> {
-    fn from_now(stop: &'a Stop) -> Self {
-        Self { deadline: Instant::now() + SETTLING, stop }
-    }
-
-    /// Waits for the end.
-    async fn reached(&self) -> Interruption {
-        tokio::select! {
-            biased;
-            () = self.stop.operations.cancelled() => Interruption::Stopped(self.stop.operations_why()),
-            () = tokio::time::sleep_until(self.deadline) => Interruption::Late,
-        }
-    }
-
-    /// Whether it is there already.
-    fn is_reached(&self) -> Option<Interruption> {
-        if self.stop.operations.is_cancelled() {
-            return Some(Interruption::Stopped(self.stop.operations_why()));
-        }
-        (Instant::now() >= self.deadline).then_some(Interruption::Late)
-    }
-}
-
-/// Carries out one operation.
-trait Perform: Sync {
-    fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult>;
-}
-
-/// Applies the operations of an application to its cluster.
-struct OperationExecutor<'a> {
-    writer: HookWriter,
-    admitted: AdmittedOperations,
-    jq: JqPatches<'a>,
-    /// Set if foreground deletions are waited for.
-    waits_on: Option<&'a Cluster>,
-}
-
-impl Perform for OperationExecutor<'_> {
-    fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
-        Box::pin(async move {
-            let result = self.writer.apply(operation, &self.jq, &self.admitted).await;
-            if let (Some(cluster), OperationResult::Done) = (self.waits_on, &result) {
-                foreground::wait_until_gone(cluster, operation).await;
-            }
-            result
-        })
-    }
-}
-
-/// Carries operations out in order, until it has to end. The one that is under way then has a moment to end,
-/// so that what became of it is known. Gives the results of all, and why it ended if something is left undone by that.
-async fn carry_out(
-    operations: Vec<Operation>,
-    after_failure: impl Fn() -> AfterFailure,
-    until: &Until<'_>,
-    executor: &impl Perform,
-) -> (Results, Option<Interruption>) {
-    let mut results = Vec::with_capacity(operations.len());
-    let mut interruption = None;
-    // Read from the manifest only once something has failed.
-    let mut policy: Option<AfterFailure> = None;
-    for operation in operations {
-        let failed = policy.is_some_and(|it| it.skips(&results, &operation));
-        if !failed && interruption.is_none() {
-            interruption = until.is_reached();
-        }
-        if failed || interruption.is_some() {
-            results.push((operation, OperationResult::Skipped));
-            continue;
-        }
-        let result = {
-            let mut work = executor.perform(&operation);
-            tokio::select! {
-                biased;
-                result = &mut work => result,
-                why = until.reached() => match tokio::time::timeout(SETTLING_GRACE, &mut work).await {
-                    Ok(result) => result,
-                    Err(_elapsed) => {
-                        interruption = Some(why);
-                        let message = "the API server did not respond before the deadline".to_owned();
-                        OperationResult::Failed { reason: OUTCOME_UNKNOWN.to_owned(), message }
-                    }
-                },
-            }
-        };
-        if matches!(result, OperationResult::Failed { .. }) {
-            policy.get_or_insert_with(&after_failure);
-        }
-        results.push((operation, result));
-    }
-    (results, interruption)
 }
 
 /// Keeps the record of a run, and what a replay of it needs.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use barbless_domain::application::Intent;
+use barbless_domain::application::status::Publication;
 use barbless_domain::attachment::Resolved;
 use barbless_domain::declaration::Hook;
 use barbless_domain::event::Failure;
@@ -13,7 +14,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
-use barbless_domain::release::adoption::without_helm_values;
+use barbless_domain::release::adoption::{inherited_values, value_pointers, without_helm_values};
 use barbless_domain::release::object_names::ObjectNames;
 use barbless_domain::release::transition::Transition;
 use barbless_domain::release::{Plan, ReleaseIdentity};
@@ -40,6 +41,7 @@ pub(crate) mod renamed;
 pub(crate) mod requirements;
 pub(crate) mod settings;
 pub(crate) mod settings_bindings;
+pub(crate) mod subcharts;
 pub(crate) mod transition;
 pub(crate) mod unrecorded;
 pub(crate) mod values;
@@ -171,12 +173,13 @@ impl PackageData {
         intent: &Intent,
         effective: &Value,
         identity: Option<&ReleaseIdentity>,
-    ) -> Arc<Value> {
-        Arc::new(without_helm_values(
-            effective,
-            intent.input.settings(),
-            identity.map_or(&self.helm_values, |it| &it.helm_values),
-        ))
+    ) -> Publication {
+        let adopted = identity.map_or(&self.helm_values, |it| &it.helm_values);
+        Publication {
+            settings: Arc::new(without_helm_values(effective, intent.input.settings(), adopted)),
+            inherited_values: value_pointers(&inherited_values(adopted, intent.input.settings())),
+            ..Publication::default()
+        }
     }
 
     /// The values, unless they are made of defaults in place of settings that are not valid.
@@ -208,6 +211,8 @@ pub(crate) struct LoadedPackage {
     pub(crate) deployed_settings: Option<Value>,
     /// How its release reads the names in the operations of hooks.
     pub(crate) object_names: ObjectNames,
+    /// See [`subcharts`].
+    pub(crate) subchart_defaults: Option<Arc<Value>>,
     /// What is attached to it.
     pub(crate) attachments: Arc<Attachments>,
     /// Set if it is the package of an attachment itself.

@@ -8,6 +8,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
+use barbless_domain::release::password_sources::same_object;
 use barbless_domain::release::rename::Obstacle;
 use barbless_domain::release::{ReleaseStatus, adoption};
 use barbless_domain::request::TAKE_OVER;
@@ -205,5 +206,16 @@ pub(crate) async fn save_for_resume(
     let release = SuspendedRelease::of(history).filter(|_| !history.iter().any(Record::is_forged));
     let Some(mut release) = release else { return Ok(false) };
     release.hook_values = hook_values.unwrap_or(release.hook_values);
+    // The volumes may never have seen the passwords of a failed reinstallation.
+    if history.iter().all(|it| it.status != ReleaseStatus::Deployed)
+        && let Some(earlier) = env.cluster.suspended_release(&env.id).await.map_err(cluster_failure)?
+        && !earlier.is_forged
+        && earlier.version.is_some()
+    {
+        let known = Vec::from_iter(&earlier.manifests);
+        release.manifests.retain(|it| same_object(&known, it).is_none());
+        release.manifests.extend(earlier.manifests);
+        release.version = earlier.version;
+    }
     env.cluster.save_release_state(&env.id, &release).await.map_err(cluster_failure)
 }

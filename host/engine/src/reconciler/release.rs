@@ -9,7 +9,6 @@ use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::Event;
 use barbless_domain::queue::Time;
 use barbless_domain::release::{InventoryItem, Plan};
-use serde_json::Value;
 
 use self::planning::Planned;
 use super::environment::{Environment, locked};
@@ -86,8 +85,9 @@ impl Release {
     }
 
     /// Tells the loop what the status shows of a plan whose objects are in the cluster.
-    async fn publish(&self, plan: &Plan, settings: Arc<Value>, outputs: BTreeMap<String, String>) {
-        let publication = Publication { settings, endpoints: endpoints(plan.objects().map(|it| &it.object)), outputs };
+    async fn publish(&self, plan: &Plan, settings: Publication, outputs: BTreeMap<String, String>) {
+        let publication =
+            Publication { endpoints: endpoints(plan.objects().map(|it| &it.object)), outputs, ..settings };
         // A dry run has no inbox.
         let _ = self.env.events.send(Event::Published(Box::new(publication))).await;
     }

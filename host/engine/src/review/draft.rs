@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use barbless_domain::approval::PendingDeletion;
 use barbless_domain::grant::Permission;
+use barbless_domain::install::approvals::ApprovalNeeds;
 use barbless_domain::release::scope::with_changes;
 use barbless_domain::release::scope::{GuardedWrite, PlanScope};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -22,6 +23,9 @@ pub struct DraftRequest {
     pub annotations: Map<String, Value>,
     /// The spec that its PackageRepository would get. Absent if that stays as it is.
     pub repository_spec: Option<Value>,
+    /// The ConfigMaps and Secrets of `settingsFrom` and `scriptFrom` that would be written with it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<Value>,
     /// The operator refuses to plan a package whose files have another digest.
     pub package_digest: Option<String>,
     /// Whether the permissions and attachments count as approved. Ignored unless the caller may create approvals.
@@ -58,6 +62,9 @@ pub struct DraftPlan {
     pub permissions: Vec<Permission>,
     /// What an approval of its attachments has to list.
     pub attachments: Vec<String>,
+    /// Which of them need an approval. Operators of 0.1.3 and earlier do not say.
+    #[serde(default)]
+    pub approval_needs: Option<ApprovalNeeds>,
     /// The loss of data that has to be confirmed.
     pub data_loss: Option<PendingDeletion>,
     /// A change of each key of the release's existing Secrets. It is not sent.

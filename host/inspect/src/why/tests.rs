@@ -63,7 +63,7 @@ fn a_container_that_never_ran_has_no_log_and_a_finished_job_no_fault() {
 fn each_obstacle_has_its_next_command() {
     for (reason, message, command) in [
         ("RequirementsUnmet", "needs postgres", "barbless debug scheduler shop/web"),
-        ("SettingsInvalid", "replicas", "kubectl edit applications.deckhouse.io web -n shop"),
+        ("SettingsInvalid", "replicas", "kubectl edit bapp web -n shop"),
         ("ManifestsApplyFailed", "refused", "barbless render shop/web"),
         ("HookFailed", "hook 'a': a message names no hook", "barbless debug queue dump shop/web"),
         (NOT_SYNCHRONISED, "", "barbless debug snapshots shop/web"),

@@ -4,6 +4,7 @@
 use std::fmt;
 
 use barbless_cluster::ApplicationSpec;
+use barbless_cluster::FINALIZER;
 use barbless_domain::admission::Review;
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
@@ -50,7 +51,15 @@ pub(super) struct Metadata {
     pub(super) namespace: String,
     pub(super) name: String,
     deletion_timestamp: Option<String>,
+    #[serde(deserialize_with = "own_finalizer")]
+    finalizers: Vec<String>,
     annotations: Option<Annotations>,
+}
+
+/// The list is not built, because a caller chooses its length.
+fn own_finalizer<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    let all = Raw::deserialize(deserializer)?;
+    Ok(Vec::from_iter(text(&all).contains(&format!("\"{FINALIZER}\"")).then(|| FINALIZER.to_owned())))
 }
 
 /// Those that [`Review`] reads.

@@ -150,6 +150,7 @@ pub(super) async fn supervise(shared: &Arc<Shared>, assignment: &Arc<Assignment>
                     absent_modules: absent_modules.subscribe(),
                     starting: starting.clone(),
                     stop: stop.clone(),
+                    revocation: Default::default(),
                 };
                 supervisors.spawn(attend((namespace.clone(), name.clone()), supervisor));
             }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_cluster::{Error, SeenApplication};
+use barbless_cluster::{Cluster, Error, SeenApplication};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::configuration::Trust;
 use barbless_domain::depends_on::DependencyStatus;
@@ -18,6 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::applications::Assignment;
+use super::revocation::Revocation;
 use super::start_queue::StartQueue;
 use super::updates::Updater;
 use crate::fleet::{ObservedApplication, trust};
@@ -40,22 +41,27 @@ pub(super) struct Supervisor {
     pub(super) absent_modules: watch::Receiver<AbsentModules>,
     pub(super) starting: StartQueue,
     pub(super) stop: CancellationToken,
+    pub(super) revocation: Revocation,
 }
 
 impl Supervisor {
     /// Does what the last sighting calls for; returns when there is something else to do.
     pub(super) async fn attend(&mut self) {
         let stop = self.stop.clone();
+        let had_finalizer = matches!(&*self.sightings.borrow(), ObservedApplication::Valid(it) if it.has_finalizer());
         let Some(Some((seen, turn))) = stop.run_until_cancelled(Box::pin(self.admit())).await else { return };
+        self.revocation.follow(&seen);
         let trust = trust(&self.shared.fleet.configuration().borrow(), &seen);
         let spec = &seen.application.spec;
         let bundles = self.shared.catalogue.bundles(spec.package_repository_name.as_deref(), &spec.package_name);
         let services = self.assignment.services.of(seen.id.namespace(), &trust, self.platform.clone());
         let (id, handle) =
             (seen.id.clone(), self.start(Arc::clone(&services), &seen, trust.clone(), Arc::clone(&bundles), turn));
-        let updater = Updater::new(Arc::clone(&self.shared), services, handle.clone(), &seen);
+        let mut updater = Updater::new(Arc::clone(&self.shared), Arc::clone(&services), handle.clone(), &seen);
         self.shared.fleet.set_handle(&id, Some(handle.clone()));
-        stop.run_until_cancelled(Box::pin(self.inform(&handle, seen, updater, &trust, &*bundles))).await;
+        stop.run_until_cancelled(Box::pin(updater.resume(&seen, had_finalizer))).await;
+        stop.run_until_cancelled(Box::pin(self.inform(&handle, seen, updater, &trust, &*bundles, &services.cluster)))
+            .await;
         if stop.is_cancelled() {
             handle.drain();
         } else {
@@ -155,7 +161,8 @@ impl Supervisor {
         bundles: Arc<dyn Bundles>,
         turn: Turn,
     ) -> Handle {
-        let instance = launch(&self.shared, seen, trust, bundles, self.absent_modules.clone());
+        let instance = launch(&self.shared, seen, trust, bundles, self.absent_modules.clone())
+            .with_pruned_approvals(self.revocation.pruned.subscribe());
         let handle = reconciler::start(services, instance);
         let starting = handle.clone();
         tokio::spawn(async move {
@@ -173,6 +180,30 @@ impl Supervisor {
         handle
     }
 
+    /// False if it has to be tried again.
+    async fn check_revocation(
+        &mut self,
+        cluster: &Cluster,
+        handle: &Handle,
+        seen: &SeenApplication,
+        trust: &Trust,
+    ) -> bool {
+        if !uses_approvals(trust) {
+            return true;
+        }
+        if seen.is_deleting() {
+            let _ = tokio::time::timeout(PAUSE, self.shared.approvals.subscribe().wait_for(Option::is_some)).await;
+        }
+        let Some(own) = super::approvals::of_application(&self.shared.approvals.borrow(), seen) else { return true };
+        match Box::pin(self.revocation.check(cluster, seen, trust, own)).await {
+            Ok(true) => handle.send(Event::CatalogueChanged).await,
+            Ok(false) => {}
+            // The loop reads the same records, and reports the error.
+            Err(error) => return error.code() == Some(403),
+        }
+        true
+    }
+
     /// Tells the loop what happens, for as long as it is the right loop.
     async fn inform(
         &mut self,
@@ -181,6 +212,7 @@ impl Supervisor {
         mut updater: Updater,
         trusted: &Trust,
         bundles: &dyn Bundles,
+        cluster: &Cluster,
     ) {
         let (mut configuration, mut catalogue) = (self.shared.fleet.configuration(), self.shared.catalogue.changes());
         let (mut approvals, mut own_approvals) = (self.shared.approvals.subscribe(), None);
@@ -189,7 +221,7 @@ impl Supervisor {
         let pause = |paused: &mut watch::Receiver<_>| Event::Paused(*paused.borrow_and_update() == Some(true));
         handle.send(pause(&mut paused)).await;
         let mut observer = SpecObserver::new(handle.clone());
-        Box::pin(updater.resume(&known)).await;
+
         let mut told = updater.input(&known);
         let shared = Arc::clone(&self.shared);
         let mut dependency_changes = shared.fleet.dependency_changes.subscribe();
@@ -199,6 +231,7 @@ impl Supervisor {
         if told.requests.command.is_some() && told.observed.recorded.generation == 0 && uses_approvals(trusted) {
             Box::pin(super::approvals::catch_up(&shared, &known)).await;
         }
+        let mut is_checked = self.check_revocation(cluster, handle, &known, trusted).await;
         observer.observe(&known, told.clone()).await;
         let assignment = Arc::clone(&self.assignment);
         let id = known.id.clone();
@@ -209,6 +242,7 @@ impl Supervisor {
             tokio::select! {
                 Ok(()) = self.sightings.changed() => {}
                 Ok(()) = configuration.changed() => continue,
+                () = tokio::time::sleep(PAUSE), if !is_checked => {}
                 () = &mut recovery, if told.requests.command.as_ref().is_some_and(|it| it.on_failure.is_some()) => {}
                 () = observer.changed() => {
                     observer.set_dependencies(dependencies(&known));
@@ -233,7 +267,11 @@ impl Supervisor {
                 Ok(()) = approvals.changed(), if uses_approvals(trusted) => {
                     let own = super::approvals::of_application(&approvals.borrow_and_update(), &known);
                     if own != std::mem::replace(&mut own_approvals, own.clone()) {
-                        if handle.is_approval_revoked() {
+                        if !known.is_deleting() && handle.is_approval_revoked() {
+                            return;
+                        }
+                        is_checked = self.check_revocation(cluster, handle, &known, trusted).await;
+                        if self.revocation.pruned.borrow().is_empty() && handle.is_approval_revoked() {
                             return;
                         }
                         handle.send(Event::CatalogueChanged).await;
@@ -282,6 +320,7 @@ impl Supervisor {
                 self.assignment.services.cluster.remember_application(&seen);
             }
             known = Arc::unwrap_or_clone(seen);
+            is_checked = self.check_revocation(cluster, handle, &known, trusted).await;
             let input = updater.input(&known);
             if input.requests.command != told.requests.command && uses_approvals(trusted) {
                 Box::pin(super::approvals::catch_up(&shared, &known)).await;

@@ -83,6 +83,12 @@ impl Updater {
         if self.state.is_none() && spec.update.is_none() && spec.auto_rollback.is_none() && stored.is_none() {
             return;
         }
+        self.track(seen);
+    }
+
+    fn track(&mut self, seen: &SeenApplication) {
+        let spec = &seen.application.spec;
+        let stored = seen.application.status.as_ref().and_then(|it| it.update.as_deref());
         let parsed = UpdateSpec::from(spec);
         let state = self.state.get_or_insert_with(|| {
             Box::new(State {
@@ -101,9 +107,15 @@ impl Updater {
     }
 
     /// An Application that was restored without its status must not downgrade its release. Waits until that can be read.
-    pub(super) async fn resume(&mut self, seen: &SeenApplication) {
+    /// `had_finalizer` tells it from a new one.
+    pub(super) async fn resume(&mut self, seen: &SeenApplication, had_finalizer: bool) {
         let is_new = seen.recorded().version.is_none() && !seen.is_deleting();
-        let Some(state) = self.state.as_mut().filter(|it| is_new && it.spec.has_policy()) else { return };
+        if is_new && had_finalizer {
+            self.track(seen);
+        }
+        let Some(state) = self.state.as_mut().filter(|it| is_new && (had_finalizer || it.spec.has_policy())) else {
+            return;
+        };
         let cluster = self.services.cluster.with_application_uid(&seen.uid);
         loop {
             let resumed = async {
@@ -114,7 +126,13 @@ impl Updater {
                     // A deleted Application may have left a PVC with the data of a later version.
                     None => cluster.suspended_release(&seen.id).await?.and_then(|it| it.version),
                 };
-                let status = state.status.clone().resumed(&state.spec, &version.unwrap_or_default());
+                let version = version.unwrap_or_default();
+                let mut status = state.status.clone().resumed(&state.spec, &version);
+                if let Some(replaced) =
+                    deployed.filter(|_| had_finalizer).and_then(|it| it.identity()?.replaced_version)
+                {
+                    status = status.restored(&state.spec, &version, &replaced);
+                }
                 if status != state.status {
                     cluster.write_update_status(&seen.id, &status).await?;
                 }

@@ -36,7 +36,7 @@ pub(super) async fn answer(
     drop(review);
     ownership::check_scope(&api.shared, &Scope::One(id.clone()), None)?;
     let _permit = match request {
-        ActionRequest::Start { .. } => None,
+        ActionRequest::Start { .. } | ActionRequest::Cancel { .. } => None,
         ActionRequest::Plan(_) => Some(api.plans.acquire().await),
         ActionRequest::List | ActionRequest::Prepare(_) => Some(api.answers.acquire().await),
     };
@@ -78,10 +78,13 @@ async fn authorize(shared: &Shared, user: &User, id: &ApplicationId, request: &A
             input.action.clone()
         }
         // The permission may have been revoked since the request was prepared.
-        ActionRequest::Start { id } => match app.as_ref().and_then(|it| it.unstarted_action(id)) {
-            Some(action) => action,
-            None => return Ok(()),
-        },
+        ActionRequest::Start { id } => {
+            match app.as_ref().and_then(|it| it.unstarted_action(id).and(it.action_name(id))) {
+                Some(action) => action,
+                None => return Ok(()),
+            }
+        }
+        ActionRequest::Cancel { id } => app.as_ref().and_then(|it| it.action_name(id)).unwrap_or_default(),
     };
     let found = app.as_ref().and_then(|it| action::find(&it.loaded()?.hooks, &action).ok());
     let one = format!("actions/{}", found.map_or(action, |it| it.name));

@@ -142,7 +142,8 @@ fn draft<'a>(
     let absent_modules = watch::channel(shared.fleet.absent_modules_for(id)).1;
     OperatorDraft {
         services: Arc::new(services),
-        instance: instance::launch(shared, application, trust, bundles, absent_modules),
+        instance: instance::launch(shared, application, trust, bundles, absent_modules)
+            .with_draft_sources(request.sources.clone()),
         application,
         input: input(application, live),
         request,
@@ -152,6 +153,7 @@ fn draft<'a>(
 /// The input of the draft, with the version that an update or an automatic rollback has selected.
 fn input(draft: &SeenApplication, live: Option<&SeenApplication>) -> ApplicationInput {
     let mut input = draft.input();
+    input.observed.tracking_label = live.and_then(|it| it.input().observed.tracking_label);
     let stored = live.and_then(|it| it.application.status.as_ref()?.update.as_deref());
     if let Some(status) = stored.and_then(|it| UpdateStatus::deserialize(it).ok()) {
         status.select(&UpdateSpec::from(&draft.application.spec), &mut input);

@@ -16,8 +16,7 @@ impl wit::Host for State {
     async fn read(&mut self) -> Result<std::result::Result<Vec<String>, String>> {
         Ok(match self.request(Request::Crds).await? {
             Response::Objects(objects) => Ok(objects.iter().map(Value::to_string).collect()),
-            Response::Denied(why) | Response::Failed(why) => Err(why),
-            _ => Err("the response does not belong to the request".to_owned()),
+            other => Err(crate::external::refusal(other)),
         })
     }
 }

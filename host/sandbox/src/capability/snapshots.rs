@@ -24,6 +24,7 @@ pub(super) const CAPABILITY: Capability = Capability {
     link: |linker| {
         super::release::link(linker)?;
         super::crds::link(linker)?;
+        super::task::link(linker)?;
         super::link(linker, "snapshots", snapshots::add_to_linker_instance::<State, HasSelf<State>>)
     },
     record: |_, _| {},

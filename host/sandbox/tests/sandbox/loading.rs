@@ -221,9 +221,9 @@ fn every_interface_of_the_contract_has_a_policy() {
             functions += interface.functions.len();
             let policy = match name.as_str() {
                 // Stored grants do not name these.
-                "release" | "crds" => Some(Interface::Snapshots),
+                "release" | "crds" | "task" => Some(Interface::Snapshots),
                 "event-loop" => Some(Interface::Http),
-                "outputs" => Some(Interface::Values),
+                "outputs" | "base-values" => Some(Interface::Values),
                 other => Interface::parse(other),
             };
             assert!(policy.is_some(), "interface '{name}' has no entry in domain::grant::Interface");

@@ -4,6 +4,7 @@
 //! that the API server has in the operator's namespace.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, StatusCode, header};
@@ -229,7 +230,15 @@ async fn dial(session: &Session, lease: &str) -> Result<Box<dyn Stream>, Report>
     let port = leader.annotations.get(PORT_ANNOTATION).and_then(|port| port.parse().ok());
     let port = port.ok_or_else(|| no_operator(namespace, "the leader has no HTTPS server"))?;
     let response = session.cluster.upgrade_to_pod((namespace, &leader.identity, port), TUNNEL_PATH, TUNNEL_PROTOCOL);
-    let response = response.await.map_err(refusal)?;
+    // A firewall drops the packets, so the API server would wait for longer than the command.
+    let limit = Some(session.args.request_timeout / 2).filter(|it| !it.is_zero()).unwrap_or(Duration::MAX);
+    let response = tokio::time::timeout(limit, response).await.map_err(|_| {
+        let message = format!("the API server has not reached port {port} within {limit:?}; a firewall may block it");
+        Report::new(Code::TimedOut.as_str(), message)
+            .at(format!("Pod {namespace}/{}", leader.identity))
+            .hint(OTHER_WAYS)
+    })?;
+    let response = response.map_err(refusal)?;
     let status = response.status();
     if status == StatusCode::SWITCHING_PROTOCOLS {
         return Ok(Box::new(TokioIo::new(hyper::upgrade::on(response).await.map_err(|error| unreachable(&error))?)));

@@ -213,9 +213,15 @@ pub(super) fn status(it: &Status, style: Style) -> String {
         conditions.map(|it| cells![it.kind, it.status, it.reason, it.message, age(&it.last_transition_time)]);
     let runs =
         it.recent_runs.iter().flatten().map(|it| cells![it.id, it.hook, it.binding, it.result, age(&it.start_time)]);
+    let actions = it
+        .actions
+        .iter()
+        .flatten()
+        .map(|it| cells![it.id, it.name, it.user, it.phase, it.message, age(&it.start_time)]);
     sections([
         facts.filter(|(_, value)| !value.is_empty()).map(|(name, value)| format!("{name:<14}{value}\n")).collect(),
         table(["CONDITION", "STATUS", "REASON", "MESSAGE", "AGE"], 1, conditions, style),
+        table(["REQUEST", "ACTION", "USER", "PHASE", "MESSAGE", "AGE"], 0, actions, style),
         table(["RUN", "HOOK", "TRIGGER", "RESULT", "AGE"], 0, runs, style),
     ])
 }

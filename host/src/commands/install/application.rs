@@ -10,7 +10,7 @@ use barbless_domain::install::application_name;
 use barbless_domain::install::rollback_status::reports_rollback;
 use barbless_domain::reason::Code;
 use barbless_domain::request::{
-    COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_TO, TAKE_OVER, UPGRADE,
+    COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_CLEARED, ROLLBACK_TO, TAKE_OVER, UPGRADE,
 };
 use barbless_engine::format::list;
 use barbless_engine::report::{Exit, Report};
@@ -67,6 +67,7 @@ impl Draft {
                 all_annotations.remove(CONFIRMED_PLAN);
                 all_annotations.remove(UPGRADE);
                 all_annotations.remove(COMMAND);
+                all_annotations.remove(ROLLBACK_CLEARED);
                 if status_of(live).change.is_some() {
                     // The request of this command replaces it.
                     all_annotations.remove(ROLLBACK_TO);

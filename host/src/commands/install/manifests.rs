@@ -1,11 +1,15 @@
 //! `install -o yaml`: the objects for the operator, to keep in Git.
 
 use barbless_cluster::Cluster;
+use barbless_domain::gitops::{GitOwner, SUBSTITUTE, TRACKING_ID};
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::install::approvals::{ApprovalAction, of_attachments};
+use barbless_domain::install::label_tracking::check_label_tracking;
+use barbless_domain::reason::Code;
 use barbless_domain::request::AWAIT_PACKAGE;
 use barbless_engine::reconciler::{Grants, Purpose};
 use barbless_engine::report::{Exit, Report};
+use barbless_engine::review::{Change, Review};
 use serde_json::{Value, json};
 
 use super::application::Draft;
@@ -38,13 +42,21 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     let repository = Box::pin(Repository::for_git(session.as_ref(), request, &release)).await?;
     let mut draft = Draft::new(request, &release, Reconciler::Operator)?;
     repository.name_in(&mut draft);
-    if repository.object().is_some() {
-        draft.object["metadata"]["annotations"][AWAIT_PACKAGE] = "true".into();
-    }
+    annotate_for_git(&mut draft);
     let preview = match &session {
         Some(session) => Box::pin(operator::preview(session, request, &draft)).await?,
         None => Box::pin(preview_offline(request, &draft)).await?,
     };
+    if let Some(session) = &session {
+        Box::pin(preview.adopted.move_into(&mut draft, session, request, &preview.secrets)).await?;
+        let is_in_git = release.application.as_ref().is_some_and(|it| GitOwner::of(&it["metadata"]).is_some());
+        if !is_in_git
+            && let Err(risk) =
+                check_label_tracking(&args.name, &Box::pin(live_objects(session, &preview.review)).await?)
+        {
+            output::tell(&format!("warning: {}; {}", risk.message, risk.hint.unwrap_or_default()));
+        }
+    }
     let (application, package) = (&release.id, &request.manifest.name);
     let approval =
         ApprovalRequest { application, repository: &repository.name, package, permissions: &preview.permissions };
@@ -63,13 +75,13 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     let own_namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
     let objects = [
         args.create_namespace.then_some(own_namespace),
-        repository.object(),
+        repository.manifest(),
         Some(barbless_cluster::approval_object(&approval)),
         attachments.as_ref().map(barbless_cluster::attachment_approval_object),
         Some(draft.object),
     ];
     let objects: Vec<Value> = objects.into_iter().flatten().collect();
-    if let Some(note) = repository.left_to_do(request) {
+    if let Some(note) = repository.left_to_do() {
         output::tell(&note);
     }
     output::tell("nothing is installed; apply these objects, or commit them to Git");
@@ -78,6 +90,33 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
         Manifests::Yaml => objects.iter().map(output::yaml).collect::<Result<Vec<_>, _>>()?.join("---\n"),
     })?;
     Ok(Exit::Ok)
+}
+
+/// The objects of a plan that exist and may be read, without those of Helm hooks.
+pub(in crate::commands) async fn live_objects(session: &Session, plan: &Review) -> Result<Vec<Value>, Report> {
+    let mut objects = Vec::new();
+    for part in plan.document.objects.iter().filter(|it| !matches!(it.change, Change::Create) && it.events.is_empty()) {
+        match ask_if_allowed(session, session.cluster.get(&part.target)).await {
+            Err(report) if report.code == Code::KindNotServed => {}
+            live => objects.extend(live?.flatten()),
+        }
+    }
+    Ok(objects)
+}
+
+fn annotate_for_git(draft: &mut Draft) {
+    draft.annotate(AWAIT_PACKAGE, "true".to_owned());
+    if let Some(annotations) = draft.object["metadata"]["annotations"].as_object_mut() {
+        annotations.remove(TRACKING_ID);
+    }
+    if draft.object["spec"]["hooks"].to_string().contains('$') {
+        draft.annotate(SUBSTITUTE, "disabled".to_owned());
+        if draft.object["spec"]["settings"].to_string().contains("${") {
+            output::tell(
+                "warning: Flux substitutes no variable in an Application with this script; move such settings to settingsFrom",
+            );
+        }
+    }
 }
 
 pub(super) async fn preview_offline(request: &Request<'_>, draft: &Draft) -> Result<Preview, Report> {

@@ -1,6 +1,7 @@
 //! Writes the objects from which the operator installs a release.
 
 use barbless_domain::application::RollbackOnFailure;
+use barbless_domain::install::ApplicationWrite;
 use barbless_domain::install::answer::status_of;
 use barbless_domain::install::recovery::Recovery;
 use barbless_domain::reason::Code;
@@ -142,6 +143,7 @@ impl<'a> Backend for OperatorApply<'a> {
             "for the operator",
             repository.describe(request).into_iter().chain(approvals.describe()).chain([application]).chain(unknown),
         )?;
+        terminal::section("WARNING", release.git_warning(ApplicationWrite::Upgrade))?;
         let recovery = Box::pin(recovery::announce(session, request, release, preview.as_ref())).await?;
         let on_failure = match recovery {
             Some(_) => Box::pin(recovery::for_operator(session, request, release)).await?,

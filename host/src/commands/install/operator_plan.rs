@@ -34,6 +34,16 @@ impl PlanQuery<'_> {
     pub(super) async fn send(&self) -> OperatorPlan {
         match Box::pin(self.response()).await {
             Ok(DraftResponse::Planned(plan)) => OperatorPlan::Made(Ok(Box::new(self.annotated(Preview::from(*plan))))),
+            // The operator gets the new login after the confirmation.
+            Ok(DraftResponse::Failed(problem))
+                if self.repository.is_some_and(Repository::stores_login)
+                    && matches!(
+                        Code::parse(&problem.reason),
+                        Some(Code::RegistryUnauthorized | Code::BadCredentials)
+                    ) =>
+            {
+                OperatorPlan::Unavailable(preview::report_of(&problem))
+            }
             Ok(DraftResponse::Failed(problem)) => OperatorPlan::Made(Err(preview::report_of(&problem))),
             Err(report) => OperatorPlan::Unavailable(report),
         }
@@ -50,6 +60,7 @@ impl PlanQuery<'_> {
             annotations: draft.object["metadata"]["annotations"].as_object().cloned().unwrap_or_default(),
             repository_spec: repository.map(Repository::draft_spec).transpose()?.flatten().cloned(),
             package_digest: repository.is_none().then(|| request.package_digest.clone()),
+            sources: Vec::new(),
             assume_approval: true,
             // Nobody is asked in `plan`.
             warn_of_data_loss: request.purpose == RequestPurpose::Plan,
@@ -82,7 +93,7 @@ impl PlanQuery<'_> {
 }
 
 /// Warns that the plan is made locally, and returns what that plan has to say about it.
-pub(super) fn fall_back(why: Report) -> PlanSource {
+pub(in crate::commands) fn fall_back(why: Report) -> PlanSource {
     let place = why.place.map(|it| format!("{it}: ")).unwrap_or_default();
     let message = format!("{place}{}", why.message);
     let help = why.hint.map(|it| format!("\n  help: {it}")).unwrap_or_default();

@@ -1,5 +1,6 @@
 //! `barbless plan` for an application in a cluster: the dry run of `upgrade --install`, with all of its problems shown.
 
+use barbless_domain::install::ApplicationWrite;
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
@@ -50,6 +51,7 @@ pub(in crate::commands) async fn review(
     let Target { session, release, reconciler, mut draft } = Box::pin(Target::resolve(&request, check)).await?;
     let mut preview = Box::pin(predict(plan, &session, &request, &release, reconciler, &mut draft)).await?;
     note_repetition(&mut preview.review.document, &release, reconciler);
+    preview.review.document.notes.extend(release.git_warning(ApplicationWrite::Upgrade));
     if let Some(path) = plan.out.as_deref().filter(|_| preview.review.document.problems.is_empty()) {
         plan_file::write(path, &release, &preview)?;
         if preview.scope.inputs.secrets.is_none() {
@@ -140,7 +142,10 @@ async fn local(
     reconciler: Reconciler,
 ) -> Result<Preview, Report> {
     let mut setup = Box::pin(Setup::of(session, request, draft, reconciler)).await?;
-    if plan.grants.is_some() {
+    if plan.grants.is_some() && matches!(reconciler, Reconciler::ThisProcess) {
+        setup.grants = super::standalone::grants(plan.grants.as_deref(), None)?;
+        setup.purpose = super::preview::purpose(&setup.grants);
+    } else if plan.grants.is_some() {
         setup.grants = local_package::grants(plan.grants.as_deref())?;
         setup.purpose = None;
     }

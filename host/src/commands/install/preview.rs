@@ -23,6 +23,7 @@ use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::{DraftPlan, PlanSource, ProblemPart, Review};
 use tokio::sync::watch;
 
+use super::adopted::AdoptedValues;
 use super::application::Draft;
 use super::release::{self, Reconciler};
 use super::{Request, ask, standalone, terminal};
@@ -48,6 +49,8 @@ pub(super) struct Preview {
     pub(super) data_loss: Option<PendingDeletion>,
     /// What a local render has shown to be secret.
     pub(super) secrets: Arc<Secrets>,
+    /// Only a local dry run has them.
+    pub(super) adopted: AdoptedValues,
 }
 
 impl From<DraftPlan> for Preview {
@@ -63,6 +66,7 @@ impl From<DraftPlan> for Preview {
             attachments,
             data_loss,
             secrets: Arc::default(),
+            adopted: AdoptedValues::default(),
         }
     }
 }
@@ -116,14 +120,17 @@ impl Setup {
                     namespace_uid,
                 }
             }
-            Reconciler::ThisProcess => Self {
-                grants: standalone::grants(args.grants.as_deref(), args.pod_security)?,
-                purpose: args.grants.is_none().then_some(Purpose::Preview),
-                platform: standalone::platform(session).await?,
-                reconciler,
-                cluster: terminal::cluster_name(session, "without an operator"),
-                namespace_uid,
-            },
+            Reconciler::ThisProcess => {
+                let grants = standalone::grants(args.grants.as_deref(), args.pod_security)?;
+                Self {
+                    purpose: purpose(&grants),
+                    grants,
+                    platform: standalone::platform(session).await?,
+                    reconciler,
+                    cluster: terminal::cluster_name(session, "without an operator"),
+                    namespace_uid,
+                }
+            }
         })
     }
 }
@@ -176,6 +183,7 @@ pub(super) async fn predict(
         plan.scope.inputs.skip_helm_hooks();
     }
     Ok(Preview {
+        adopted: AdoptedValues::of(&prediction),
         manifest_digest: prediction.run.planned.map(|it| it.plan.digest.clone()),
         hooks: prediction.run.hooks,
         secrets: prediction.secrets,
@@ -209,7 +217,12 @@ pub(super) fn check(mut preview: Preview) -> Result<Preview, Report> {
     }
 }
 
-pub(super) fn report_of(problem: &ProblemPart) -> Report {
+pub(in crate::commands) fn report_of(problem: &ProblemPart) -> Report {
     let exit = if problem.denied { Exit::Denied } else { Exit::Failed };
     Report { hint: problem.hint.clone(), ..Report::new(&problem.reason, &problem.message).exit(exit) }
+}
+
+/// A plan finds the permissions that the confirmation grants, unless a file has fixed them.
+pub(super) fn purpose(grants: &Grants) -> Option<Purpose> {
+    matches!(grants, Grants::Configured(trust) if trust.needs_approval()).then_some(Purpose::Preview)
 }

@@ -10,6 +10,7 @@ use barbless_domain::install::recovery::{
 };
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
+use barbless_domain::release::data_loss::may_own_claims;
 use barbless_domain::request::{FORCE_CONFLICTS, RESET_VALUES, UPGRADE};
 use barbless_engine::format::text_of;
 use barbless_engine::report::{Exit, Report};
@@ -64,10 +65,13 @@ async fn earlier_objects(
     release: &Release,
     preview: Option<&Preview>,
 ) -> Result<BTreeSet<ObjectRef>, Report> {
-    let claims = ask(session, session.cluster.claims_in(release.id.namespace())).await?.unwrap_or_default();
+    let claims = ask(session, session.cluster.claims_in(release.id.namespace())).await?;
     let objects = preview.iter().flat_map(|it| &it.review.document.objects);
-    let imported = objects.filter(|it| it.change != Change::Create && it.events.is_empty()).map(|it| it.target.clone());
-    Ok(claims.iter().filter_map(|it| ObjectRef::of(it).ok()).chain(imported).collect())
+    let may_take_unknown_claims = |it: &ObjectRef| claims.is_none() && may_own_claims(&it.gvk);
+    let imported = objects
+        .filter(|it| (it.change != Change::Create && it.events.is_empty()) || may_take_unknown_claims(&it.target))
+        .map(|it| it.target.clone());
+    Ok(claims.iter().flatten().filter_map(|it| ObjectRef::of(it).ok()).chain(imported).collect())
 }
 
 /// What lets the operator undo the upgrade without the command. Fails if the user cannot find the revision to go back to.

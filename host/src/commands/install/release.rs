@@ -4,6 +4,7 @@ use std::fmt;
 
 use barbless_cluster::{Record, crd};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::install::{ApplicationWrite, git_warning};
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::ReleaseOwner;
 use barbless_domain::release::{ReleaseStatus, helm_marks};
@@ -120,6 +121,11 @@ impl Release {
             Some(report) => Err(report.clone().hint("the release has no Application, and its records are Secrets")),
             None => Ok(()),
         }
+    }
+
+    /// See [`git_warning`].
+    pub(super) fn git_warning(&self, write: ApplicationWrite) -> Option<String> {
+        git_warning(&self.application.as_ref()?["metadata"], write)
     }
 
     pub(super) fn exists(&self) -> bool {

@@ -5,17 +5,20 @@ use std::time::Duration;
 
 use barbless_cluster::crd;
 use barbless_domain::catalogue::usage::Kind;
-use barbless_domain::catalogue::{LOCAL, METADATA_LOADED, SCAN_ANNOTATION, VersionId};
+use barbless_domain::catalogue::{LOCAL, METADATA_LOADED, ON_DEMAND_ANNOTATION, SCAN_ANNOTATION, VersionId};
 use barbless_domain::install::{
     RepositoryChoice, check_pin, choose_repository, is_same_source, offering, other_manager, repository_name,
+    with_later_versions,
 };
 use barbless_domain::reason::Code;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::Report;
+use futures::future::OptionFuture;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::application::Draft;
+use super::login::Login;
 use super::release::Release;
 use super::wait::POLL;
 use super::{Request, ask, ask_if_allowed};
@@ -31,8 +34,8 @@ const SCAN: Duration = Duration::from_secs(120);
 pub(super) struct Repository {
     pub(super) name: String,
     change: Change,
-    /// The login that a new repository refers to.
-    login: Option<(String, String)>,
+    /// The login to store for it.
+    login: Option<Login>,
 }
 
 enum Change {
@@ -61,12 +64,16 @@ fn origin<'a>(request: &'a Request<'_>) -> Result<&'a Origin, Report> {
     })
 }
 
+fn is_on_demand(repository: &Value) -> bool {
+    repository["metadata"]["annotations"][ON_DEMAND_ANNOTATION] == "true"
+}
+
 impl Repository {
     fn existing(name: &str) -> Self {
         Self { name: name.to_owned(), change: Change::None, login: None }
     }
 
-    /// Without a look at the cluster. Only a login from the flags is stored: one from a file may be personal.
+    /// Without a look at the cluster.
     fn new(request: &Request<'_>, release: &Release) -> Result<Self, Report> {
         if let Some(name) = &request.args.repository {
             return Ok(Self::existing(name));
@@ -83,7 +90,7 @@ impl Repository {
         if credentials.is_some() {
             spec["registry"]["secretRef"] = json!({"name": name});
         }
-        Ok(Self { name, change: Change::Create { spec }, login: credentials.clone() })
+        Ok(Self { login: Login::given(request, &name), name, change: Change::Create { spec } })
     }
 
     /// Prefers a repository of the cluster. That of an existing Application cannot be replaced.
@@ -112,23 +119,30 @@ impl Repository {
             None => match choose_repository(&all, wanted, &name)? {
                 Some(RepositoryChoice::Shared(live)) => live,
                 Some(RepositoryChoice::Own(spec)) => {
+                    let login = Box::pin(Login::renewal(session, request, &spec, &name)).await?;
                     let change = match all.iter().find(|it| it["metadata"]["name"] == name) {
                         Some(live) => Change::Extend { live: live.clone(), spec },
                         None => Change::Create { spec },
                     };
-                    return Ok(Self { name, change, login: None });
+                    return Ok(Self { name, change, login });
                 }
                 None => return Self::new(request, release),
             },
         };
         let mut found = Self::existing(text_of(&live["metadata"]["name"]));
+        found.login = Box::pin(Login::renewal(session, request, &live["spec"], &name)).await?;
         let (spec, version) = (offering(&live["spec"], wanted)?, found.version(request)?);
         let published = ask_if_allowed(session, session.cluster.package_version(&version)).await?;
         if let Some(Some(published)) = &published {
             check_pin(published, digest)?;
         }
-        if spec != live["spec"] || published == Some(None) {
-            found.change = Change::Extend { live: live.clone(), spec };
+        if spec != live["spec"] || (published == Some(None) && !is_on_demand(live)) {
+            // A list has no field managers.
+            let whole =
+                ask_if_allowed(session, session.cluster.catalogue_object(Kind::Repository, &found.name)).await?;
+            let mut live = live.clone();
+            live["metadata"]["managedFields"] = whole.flatten().unwrap_or_default()["metadata"]["managedFields"].take();
+            found.change = Change::Extend { live, spec };
         }
         Ok(found)
     }
@@ -139,8 +153,7 @@ impl Repository {
         request: &Request<'_>,
         release: &Release,
     ) -> Result<Self, Report> {
-        let Some(session) = session else { return Self::new(request, release) };
-        if release.application.is_some() {
+        if let Some(session) = session.filter(|_| release.application.is_some()) {
             let found = Box::pin(Self::find(session, request, release)).await?;
             let own =
                 request.chart.origin.as_ref().map(|it| repository_name(&release.id, &it.package_name, &it.repository));
@@ -152,12 +165,14 @@ impl Repository {
         if let Change::Create { spec } = &mut own.change
             && !spec["charts"].is_null()
         {
-            let live = match ask(session, session.cluster.catalogue_object(Kind::Repository, &own.name)).await {
+            let live = session.map(|it| ask(it, it.cluster.catalogue_object(Kind::Repository, &own.name)));
+            let live = match OptionFuture::from(live).await.unwrap_or(Ok(None)) {
                 Err(report) if report.code == Code::KindNotServed || report.code == Code::Forbidden => None,
                 live => live?,
             };
-            if let Some(live) = live {
-                spec["charts"] = offering(&live["spec"], spec)?["charts"].clone();
+            match live {
+                Some(live) => spec["charts"] = offering(&live["spec"], spec)?["charts"].clone(),
+                None => *spec = with_later_versions(spec.take()),
             }
         }
         Ok(own)
@@ -174,12 +189,19 @@ impl Repository {
         Some(json!({"apiVersion": gvk.api_version(), "kind": gvk.kind, "metadata": {"name": self.name}, "spec": spec}))
     }
 
+    /// The same for Git.
+    pub(super) fn manifest(&self) -> Option<Value> {
+        let mut object = self.object()?;
+        object["metadata"]["annotations"][ON_DEMAND_ANNOTATION] = "true".into();
+        Some(object)
+    }
+
     /// The spec that [`Self::write`] would give it, if that is a new one.
     ///
     /// # Errors
     /// If it needs a login, which reaches the operator only after the confirmation.
     pub(super) fn draft_spec(&self) -> Result<Option<&Value>, Report> {
-        if self.login.is_some() {
+        if self.stores_login() && matches!(self.change, Change::Create { .. }) {
             let message = "the operator gets the login for this repository only after the confirmation";
             return Err(Report::new(Code::RegistryUnauthorized.as_str(), message));
         }
@@ -190,6 +212,10 @@ impl Repository {
         })
     }
 
+    pub(super) fn stores_login(&self) -> bool {
+        self.login.is_some()
+    }
+
     /// Makes the draft refer to it.
     pub(super) fn name_in(&self, draft: &mut Draft) {
         if self.name != LOCAL {
@@ -198,24 +224,25 @@ impl Repository {
     }
 
     /// What [`Self::object`] does not cover. Neither a login nor an existing repository, which may hold one, is printed.
-    pub(super) fn left_to_do(&self, request: &Request<'_>) -> Option<String> {
-        let (name, namespace) = (&self.name, &request.args.connection.operator_namespace);
+    pub(super) fn left_to_do(&self) -> Option<String> {
+        let name = &self.name;
         match &self.change {
             Change::Extend { live, spec } if live["spec"] != *spec => {
                 Some(format!("also set spec.charts of PackageRepository {name} to {}", spec["charts"]))
             }
-            _ if self.login.is_some() => {
-                Some(format!("also create Secret {namespace}/{name} with the keys username and password"))
+            _ => {
+                self.login.as_ref().map(|it| format!("also create {} with the keys username and password", it.place()))
             }
-            _ => None,
         }
     }
 
     /// Its writes, one line each.
     pub(super) fn describe(&self, request: &Request<'_>) -> Vec<String> {
-        let (name, namespace) = (&self.name, &request.args.connection.operator_namespace);
-        let login =
-            self.login.iter().map(|(user, _)| format!("store the login of {user} in Secret {namespace}/{name}"));
+        let name = &self.name;
+        let login = request.args.source.username.iter().map(|user| match &self.login {
+            Some(login) => format!("store the login of {user} in {}", login.place()),
+            None => format!("keep the login of PackageRepository {name}; --username is for this command's download"),
+        });
         let change = match &self.change {
             Change::None => None,
             Change::Create { spec } => {
@@ -234,26 +261,19 @@ impl Repository {
     /// Writes it, and waits until the catalog has the version: the webhook refuses an Application before that.
     pub(super) async fn write(&self, session: &Session, request: &Request<'_>) -> Result<(), Report> {
         let cluster = &session.cluster;
+        if let Some(login) = &self.login {
+            login.store(session).await?;
+        }
         let written = match (&self.change, self.object()) {
             (Change::Extend { live, spec }, _) => {
                 let scan = BTreeMap::from([(SCAN_ANNOTATION.to_owned(), jiff::Timestamp::now().to_string())]);
                 ask(session, cluster.replace_spec(live, spec, &scan)).await?
             }
-            (_, Some(object)) => {
-                if let Some((username, password)) = &self.login {
-                    let secret = json!({
-                        "apiVersion": "v1", "kind": "Secret", "metadata": {"name": self.name},
-                        "stringData": {"username": username, "password": password},
-                    });
-                    let namespace = &request.args.connection.operator_namespace;
-                    ask(session, cluster.apply_object(MANAGER, namespace, &secret)).await?;
-                }
-                ask(session, cluster.create_for_user(&object)).await?
-            }
+            (_, Some(object)) => ask(session, cluster.create_for_user(&object)).await?,
             _ => return Ok(()),
         };
         let (version, deadline) = (self.version(request)?, Instant::now() + SCAN.min(request.timeout()));
-        while Instant::now() < deadline {
+        while Instant::now() < deadline && !is_on_demand(&written) {
             let live = ask(session, cluster.catalogue_object(Kind::Repository, &self.name)).await?.unwrap_or_default();
             let Some(published) = ask_if_allowed(session, cluster.package_version(&version)).await? else { break };
             let published = published.unwrap_or_default();

@@ -39,6 +39,12 @@ pub(crate) async fn command(args: &RunAction) -> Result<Exit, Report> {
         return Err(Report::new(Code::BadArguments.as_str(), "only applications have actions"));
     };
     match Box::pin(session.release(&scope)).await {
+        Ok(Release::Standalone(_)) if args.cancel.is_some() => {
+            return Err(Report::new(
+                Code::NeedsOperator.as_str(),
+                "without an operator, an action ends with its command",
+            ));
+        }
         Ok(Release::Standalone(_)) => return Box::pin(local::command(&session, args, id, input)).await,
         // The permission for an action is enough to run it.
         Err(report) if report.exit != Exit::Denied => return Err(report),
@@ -49,6 +55,9 @@ pub(crate) async fn command(args: &RunAction) -> Result<Exit, Report> {
             .hint("omit --package"));
     }
     let endpoint = async |request: ActionRequest| Box::pin(session.action(id, &request)).await;
+    if let Some(id) = &args.cancel {
+        return cancel(args, id, &endpoint).await;
+    }
     match input {
         None => list(args, &endpoint).await?,
         Some(input) if args.dry_run => {
@@ -96,6 +105,18 @@ async fn list(args: &RunAction, endpoint: &impl Endpoint) -> Result<(), Report> 
     output::document(args.output, &document, || printable(&text, true).to_string())
 }
 
+async fn cancel(args: &RunAction, id: &str, endpoint: &impl Endpoint) -> Result<Exit, Report> {
+    let status: ActionStatus = documents::parse(&endpoint(ActionRequest::Cancel { id: id.to_owned() }).await?)?;
+    if status.reason != Code::HookCancelled {
+        let result = if status.phase == ActionPhase::Succeeded { "succeeded" } else { "failed" };
+        return Err(Report::new(Code::ActionUnavailable.as_str(), format!("request {id} has already {result}")));
+    }
+    output::document(args.output, &status, || {
+        format!("request {id} is cancelled; what it has created, such as a Job, stays\n")
+    })?;
+    Ok(Exit::Ok)
+}
+
 /// Prints a plan, and fails if it has a problem.
 fn show_plan(args: &RunAction, review: &Review) -> Result<(), Report> {
     if args.dry_run || args.output == Output::Table {
@@ -117,7 +138,8 @@ async fn run(args: &RunAction, input: ActionInput, endpoint: &impl Endpoint) -> 
         let hint = match args.package {
             Some(_) => "it has been stopped; what it has applied stays",
             None => {
-                "the operator continues it, and `barbless runs` shows the result; running the command again is a new request"
+                "the operator continues it, and `barbless status` shows the result; --cancel ID ends it, and running the command \
+                 again is a new request"
             }
         };
         Report::new(code.as_str(), format!("request {id} has not ended")).hint(hint)

@@ -45,7 +45,13 @@ pub(super) fn grants(file: Option<&Path>, level: Option<PodSecurityLevel>) -> Re
         Some(PodSecurityLevel::Restricted) => PodSecurity::Restricted,
         Some(PodSecurityLevel::Baseline) | None => PodSecurity::Baseline,
     };
-    if file.is_some() { local_package::grants(file) } else { Ok(Grants::Configured(Trust::as_confirmed(level))) }
+    if file.is_none() {
+        return Ok(Grants::Configured(Trust::as_confirmed(level)));
+    }
+    Ok(match local_package::grants(file)? {
+        Grants::Configured(trust) => Grants::Configured(trust.with_confirmation()),
+        other => other,
+    })
 }
 
 /// There are no modules without an operator.
@@ -151,8 +157,15 @@ impl Backend for LocalApply<'_> {
         let base = preview.scope.base.as_ref().map_or(0, |it| it.number);
         let instance = Instance::launch(role, release.id.clone(), bundles, grants.clone()).within(preview.scope);
         let input = draft.seen()?.input();
-        let applied =
-            reconcile(session, instance, draft.object, input, request.timeout(), Arc::clone(&preview.secrets));
+        let applied = reconcile(
+            session,
+            instance,
+            draft.object,
+            input,
+            request.timeout(),
+            Arc::clone(&preview.secrets),
+            &preview.review.document.notes,
+        );
         if let Err(failure) = Box::pin(applied).await {
             return Err(Box::pin(recovery::in_this_process(session, request, release, recovery, base, failure)).await);
         }
@@ -170,6 +183,7 @@ pub(super) async fn reconcile(
     input: ApplicationInput,
     timeout: Duration,
     known: Arc<Secrets>,
+    shown_notes: &[String],
 ) -> Result<(), Report> {
     let (id, cluster) = (instance.id.clone(), session.cluster.with_local_application(&parse(&application)?));
     let (_platform, facts) = watch::channel(platform(session).await?.platform);
@@ -188,6 +202,7 @@ pub(super) async fn reconcile(
             notice = notices.recv() => match notice {
                 // The failure that counts is reported at the end.
                 Ok((_, Notice::Failed { .. })) | Err(_) => {}
+                Ok((_, Notice::Progress { text })) if shown_notes.contains(&known.mask_text(&text)) => {}
                 Ok((_, notice)) => ui.notice(&notice),
             },
             app = &mut ended => {

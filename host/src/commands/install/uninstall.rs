@@ -7,6 +7,7 @@ use std::sync::Arc;
 use barbless_cluster::{Record, crd};
 use barbless_domain::application::CommandRequest;
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::install::ApplicationWrite;
 use barbless_domain::install::recovery::check_uninstall;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::{self, GuardedWrite, PlanScope};
@@ -149,6 +150,7 @@ impl Backend for OperatorUninstall<'_> {
         writes.extend(annotations.keys().map(|key| format!("annotate {name} with {key}")));
         writes.push(format!("delete {name}"));
         terminal::section("for the operator", writes)?;
+        terminal::section("WARNING", release.git_warning(ApplicationWrite::Delete))?;
         terminal::section("Applications that depend on it", dependents(session, release).await)?;
         if !args.dry_run {
             operator::require_running(session, release).await?;
@@ -289,7 +291,7 @@ impl Backend for StandaloneUninstall<'_> {
         let application = installed::application(release);
         let input = local.input(args, release)?;
         let instance = local.instance(&session.cluster, release).within(plan.scope);
-        let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default());
+        let removal = standalone::reconcile(session, instance, application, input, args.timeout, Arc::default(), &[]);
         Box::pin(removal).await.map_err(|report| match local.runs_hooks && report.code != Code::Interrupted {
             true => {
                 let known = report.hint.as_ref().map(|it| format!("{it}\n")).unwrap_or_default();

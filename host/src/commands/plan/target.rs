@@ -14,7 +14,7 @@ use crate::local_cluster;
 const DATA_FILE: &str = "devcluster.redb";
 
 /// Where the plan is made.
-pub(super) enum PlanTarget {
+pub(in crate::commands) enum PlanTarget {
     /// The cluster that every other command would use.
     Cluster(Box<Connection>),
     /// A copy of the development cluster in this folder.
@@ -34,7 +34,7 @@ pub(super) struct TargetCluster {
 }
 
 impl PlanTarget {
-    pub(super) fn of(args: &Plan) -> Result<Self, Report> {
+    pub(in crate::commands) fn of(args: &Plan) -> Result<Self, Report> {
         if let Some(dir) = &args.data_dir {
             return Ok(Self::Kept(dir.clone()));
         }

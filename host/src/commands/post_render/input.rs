@@ -3,6 +3,7 @@
 
 use std::io::{IsTerminal as _, Read as _};
 
+use barbless_domain::attachment::internal_annotations::InternalAnnotations;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
 use barbless_engine::report::{Exit, Report};
@@ -16,6 +17,8 @@ pub(super) struct Input {
     /// The source of each is the position of its document.
     pub(super) objects: Vec<Rendered>,
     documents: Vec<Manifest>,
+    /// By the same position.
+    annotations: Vec<InternalAnnotations>,
 }
 
 fn invalid(why: impl Into<String>) -> Report {
@@ -39,19 +42,25 @@ impl Input {
         if let Some(document) = documents.iter().find(|it| it.kind().is_empty()) {
             return Err(invalid(format!("line {}: the document has no kind", document.line)));
         }
-        let objects = match resource_list(&documents).map(|it| &it["items"]) {
+        let mut objects: Vec<Value> = match resource_list(&documents).map(|it| &it["items"]) {
             Some(Value::Array(items)) => items.clone(),
             Some(Value::Null) => Vec::new(),
             Some(_) => return Err(invalid("`items` of the ResourceList is not a list")),
             None => documents.iter().map(|it| it.object.clone()).collect(),
         };
+        let annotations = objects.iter_mut().map(InternalAnnotations::take).collect();
         let objects =
             objects.into_iter().enumerate().map(|(index, object)| Rendered { object, source: index.to_string() });
-        Ok(Self { objects: objects.collect(), documents })
+        Ok(Self { objects: objects.collect(), documents, annotations })
     }
 
     /// The output in the format of the input. An object keeps the comments before it, such as Helm's `# Source`.
-    pub(super) fn with_objects(&self, objects: Vec<Rendered>) -> Result<String, Report> {
+    pub(super) fn with_objects(&self, mut objects: Vec<Rendered>) -> Result<String, Report> {
+        for Rendered { object, source } in &mut objects {
+            if let Some(annotations) = source.parse().ok().and_then(|index: usize| self.annotations.get(index)) {
+                annotations.restore(object);
+            }
+        }
         let write =
             |object: &Value| stream::write(object).map_err(|error| Report::new(error.code(), error.message.clone()));
         if let Some(list) = resource_list(&self.documents) {

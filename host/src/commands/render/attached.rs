@@ -3,13 +3,16 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, harmless};
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
+use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::Folder;
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::{Grants, Instance, RenderRole, Role, Services, dry_run};
 use barbless_engine::report::Report;
 use barbless_engine::setup;
+use barbless_sandbox::Sandbox;
 use tokio::sync::watch;
 
 use super::Request;
@@ -30,7 +33,10 @@ pub(super) async fn render(args: &Render, request: Request) -> Result<String, Re
     let devcluster = local_cluster::start(None, false).await?;
     let rendered = Box::pin(objects(args, request, local_cluster::client_of(&devcluster))).await;
     devcluster.stop().await;
-    let [objects, definitions] = rendered?;
+    rendered
+}
+
+fn stream(args: &Render, [objects, definitions]: [Vec<Rendered>; 2]) -> Result<String, Report> {
     let is_shown = |it: &Rendered| match it.object["metadata"]["annotations"]["helm.sh/hook"].as_str() {
         Some(events) => {
             !(args.no_hooks || (args.skip_tests && events.split(',').any(|it| it.trim().starts_with("test"))))
@@ -41,22 +47,35 @@ pub(super) async fn render(args: &Render, request: Request) -> Result<String, Re
     all.map(|it| Ok(format!("---\n# Source: {}\n{}", it.source, output::yaml(&it.object)?))).collect()
 }
 
-async fn objects(args: &Render, request: Request, client: kube::Client) -> Result<[Vec<Rendered>; 2], Report> {
+async fn objects(args: &Render, request: Request, client: kube::Client) -> Result<String, Report> {
     let Request { id, input, release, platform, .. } = request;
     Cluster::new(client.clone()).ensure_namespace(&release.namespace).await?;
     let cluster = Cluster::new(harmless(client)).without_application();
     let role = Role::Render(RenderRole { release, repositories: args.attachments.repositories(&cluster) });
     let instance = Instance::launch(role, id, Arc::new(Folder::new(&args.package)), Grants::AsAsked);
+    Box::pin(with_hooks(args, cluster, setup::sandbox(setup::default_cache())?, instance, input, platform)).await
+}
+
+/// The objects of a dry run with [`Role::Render`], as a YAML stream.
+pub(in crate::commands) async fn with_hooks(
+    args: &Render,
+    cluster: Cluster,
+    sandbox: Sandbox,
+    instance: Instance,
+    input: ApplicationInput,
+    platform: Platform,
+) -> Result<String, Report> {
     let redactor = Arc::clone(&instance.redactor);
     let (_platform, facts) = watch::channel(platform);
-    let services = Services::temporary(cluster, setup::sandbox(setup::default_cache())?, "render", facts);
+    let services = Services::temporary(cluster, sandbox, "render", facts);
     let mut notices = services.notices.subscribe();
     let run = Box::pin(dry_run(services, instance, input)).await;
     let waiting = run.waiting().map(|text| Notice::Progress { text: format!("warning: {text}") });
     hook_output::tell(&run.runs, hook_output::received(&mut notices).chain(waiting), &redactor);
-    run.planned.and_then(|it| it.rendered).ok_or_else(|| {
+    let rendered = run.planned.and_then(|it| it.rendered).ok_or_else(|| {
         let mut failure = run.failure.unwrap_or_else(|| Code::InternalError.failure("nothing was rendered"));
         redactor.redact_failure(&mut failure);
         Report::from(failure)
-    })
+    })?;
+    stream(args, rendered)
 }

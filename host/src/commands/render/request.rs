@@ -137,6 +137,26 @@ impl Request {
     }
 }
 
+/// The first revision of an Application of `--manifests`.
+pub(in crate::commands) fn release_of_manifest(
+    args: &Render,
+    namespace: &str,
+    name: String,
+) -> Result<OfflineRelease, Report> {
+    let helm = template::Capabilities::default();
+    Ok(OfflineRelease {
+        seed: seed(namespace, &name),
+        name,
+        namespace: namespace.to_owned(),
+        revision: 1,
+        is_install: true,
+        kube_version: args.kube_version.clone().unwrap_or(helm.kube_version),
+        api_versions: helm.api_versions.into_iter().chain(args.api_versions.iter().cloned()).collect(),
+        now: clock()?,
+        is_seed_secret: false,
+    })
+}
+
 /// The identity of a chart's release, and its name. Helm does not check the namespace, so it stays out of the identity if it
 /// is no valid one.
 fn chart_identity(args: &Render, namespace: &str) -> Result<(ApplicationId, String), Report> {

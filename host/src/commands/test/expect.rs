@@ -3,6 +3,7 @@
 //! One rule for all documents: what is written must be there, and what is not written is not looked at. Lists must have
 //! the same length; `null` says that a field is absent.
 
+use barbless_domain::run::ValuesChange;
 use barbless_engine::difference::{self, Budget, Difference};
 use serde_json::{Map, Value, json};
 
@@ -199,7 +200,24 @@ pub(super) fn updated(expect: &Expect, written: bool, actual: &Actual) -> Value 
         None if !written && !actual.metrics.is_empty() => put("metrics", json!(actual.metrics)),
         None => None,
     };
+    separate_outputs(&mut document);
     Value::Object(document)
+}
+
+/// Moves the outputs from `values` to a key of their own.
+fn separate_outputs(expectation: &mut Map<String, Value>) {
+    let Some(Value::Object(values)) = expectation.get_mut("values") else { return };
+    let mut outputs = Map::new();
+    values.retain(|key, value| match ValuesChange::output_name(&format!("/{key}")) {
+        Some(name) => {
+            outputs.insert(name.to_owned(), value.take());
+            false
+        }
+        None => true,
+    });
+    if !outputs.is_empty() {
+        expectation.insert("outputs".to_owned(), outputs.into());
+    }
 }
 
 /// A part of a message that still fits stays as it is.

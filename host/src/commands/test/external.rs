@@ -2,6 +2,8 @@
 
 use barbless_cluster::Cluster;
 use barbless_domain::external::{Collection, Kind, Request, Response};
+use barbless_domain::run::RunInput;
+use barbless_domain::run::facts::RunTask;
 use barbless_engine::reconciler::read_cluster;
 use barbless_sandbox::{PendingResponse, Recorded, Responder};
 use serde_json::Value;
@@ -13,6 +15,9 @@ pub(super) struct CaseResponder<'a> {
     /// Of the application, and of the objects that name none.
     namespace: &'a str,
     http: Recorded,
+    task: Option<RunTask>,
+    base_values: &'a Value,
+    base: &'a Value,
     /// Knows the built-in kinds and the package's CRDs.
     discovery: &'a Cluster,
 }
@@ -22,8 +27,17 @@ fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
 }
 
 impl<'a> CaseResponder<'a> {
-    pub(super) fn new(case: &'a Case, namespace: &'a str, discovery: &'a Cluster) -> Self {
-        Self { objects: &case.cluster, namespace, http: case.http.clone().into(), discovery }
+    pub(super) fn new(case: &'a Case, input: &'a RunInput, base: &'a Value, discovery: &'a Cluster) -> Self {
+        let task = RunTask::of(&input.trigger, &case.task.0, case.task.1).filter(|_| !input.instance.is_module);
+        Self {
+            objects: &case.cluster,
+            namespace: &input.instance.namespace,
+            http: case.http.clone().into(),
+            task,
+            base_values: &case.base_values,
+            base,
+            discovery,
+        }
     }
 
     fn members(&self, Collection { api_version, kind, namespace }: &Collection) -> Vec<Value> {
@@ -41,7 +55,13 @@ impl<'a> CaseResponder<'a> {
 
     async fn answer(&self, request: &Request) -> Response {
         match request {
-            Request::Http(_) | Request::Duration(..) | Request::Crds => self.http.respond(request).await,
+            Request::Http(_) | Request::Duration(..) | Request::Crds | Request::Job(_) => {
+                self.http.respond(request).await
+            }
+            Request::Task => Response::Task(self.task.clone()),
+            Request::BaseValue(pointer) => {
+                Response::Values(Vec::from_iter(self.base_values.get(pointer).or(self.base.pointer(pointer)).cloned()))
+            }
             Request::Get(collection, name) => Response::Objects(
                 self.members(collection).into_iter().filter(|it| text(it, "/metadata/name") == name).collect(),
             ),

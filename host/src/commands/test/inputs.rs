@@ -91,7 +91,7 @@ pub(super) async fn prepare(
         attempt: case.attempt,
         dry_run: false,
         instance: trial.instance(),
-        values: Arc::clone(&computed.values),
+        values: trial.with_subcharts(computed.clone()),
         settings: of_extension.unwrap_or_else(|| Arc::clone(&computed.settings)),
         snapshots,
         now_unix_ms: case.now_unix_ms,

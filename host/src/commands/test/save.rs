@@ -3,9 +3,11 @@
 use std::path::Path;
 
 use barbless_domain::external::{Exchange, HttpResponse, Request, Response};
+use barbless_domain::hook::RENDERED_SNAPSHOT;
 use barbless_domain::hook::{Change, Trigger};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::package::document::{Document, segments};
+use barbless_domain::run::facts;
 use barbless_domain::run::{RunInput, RunOutcome, RunRecord, SnapshotItem, SnapshotState, ValuesChange};
 use barbless_domain::values;
 use barbless_engine::format::moment;
@@ -66,9 +68,34 @@ fn case_of(name: &str, input: &RunInput, exchanges: &[Exchange], outcome: &RunOu
     put("application", json!({"namespace": input.instance.namespace, "name": input.instance.name}));
     put("settings", (*input.settings).clone());
     put("values", (*input.values).clone());
-    if !input.snapshots.is_empty() {
-        let snapshots = input.snapshots.iter().map(|(binding, state)| (binding.clone(), snapshot_of(state)));
-        put("snapshots", Value::Object(snapshots.collect()));
+    let mut snapshots = Map::new();
+    for (binding, state) in &input.snapshots {
+        match (facts::name_of(binding), state) {
+            (Some(key), SnapshotState::Ready(fact)) => {
+                let mut items = fact.items.iter().map(|it| it.projection.clone());
+                put(key, if binding == RENDERED_SNAPSHOT { items.collect() } else { items.next().unwrap_or_default() });
+            }
+            _ => {
+                snapshots.insert(binding.clone(), snapshot_of(state));
+            }
+        }
+    }
+    let mut base_values = Map::new();
+    for Exchange { request, response } in exchanges {
+        match (request, response) {
+            (_, Response::Task(Some(task))) => {
+                put("task", json!({"id": task.id, "startTime": moment(task.start_unix_ms)}))
+            }
+            (Request::BaseValue(pointer), Response::Values(found)) => {
+                base_values.extend(found.first().map(|it| (pointer.clone(), it.clone())))
+            }
+            _ => {}
+        }
+    }
+    for (key, members) in [("snapshots", snapshots), ("baseValues", base_values)] {
+        if !members.is_empty() {
+            put(key, Value::Object(members));
+        }
     }
     let mut seen = std::collections::BTreeSet::new();
     let reads = exchanges.iter().filter(|it| it.request != Request::Crds);

@@ -56,6 +56,14 @@ impl Field {
         self.object.kind == "Secret" && self.data_key().is_some()
     }
 
+    /// The key of a Secret, or the name of a container's variable.
+    pub(super) fn password_name(&self) -> Option<&str> {
+        if self.is_secret() {
+            return self.data_key();
+        }
+        Some(self.path.strip_suffix("]/value")?.rsplit_once("/env[")?.1)
+    }
+
     /// Whether it is an annotation of a Pod template, also in a custom resource.
     pub(super) fn is_pod_annotation(&self) -> bool {
         const PARENTS: [&str; 4] = [

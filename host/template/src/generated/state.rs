@@ -29,12 +29,14 @@ pub struct GeneratedValues {
     pub(super) replacements: Vec<Replacement>,
 }
 
-/// Internal. A generated string in a key of a Secret. It has no `Debug`, because it is secret.
+/// Internal. A generated string in a key of a Secret or a variable of a container. It has no `Debug`, because it is secret.
 #[doc(hidden)]
 pub struct Password<'a> {
-    /// The name of the Secret.
-    pub secret: &'a str,
-    /// The key.
+    /// The kind of the object.
+    pub kind: &'a str,
+    /// The name of the object.
+    pub object: &'a str,
+    /// The key, or the name of the variable.
     pub key: &'a str,
     /// Whether the earlier values did not have it for this key.
     pub is_new: bool,
@@ -135,20 +137,22 @@ impl GeneratedValues {
         fields.filter_map(Field::secret_key).map(|(secret, key)| format!("{secret}/{key}")).collect()
     }
 
-    /// Internal. The random strings that are in Secrets. `earlier` are the values of the deployed revision.
+    /// Internal. The random strings in Secrets and variables. `earlier` are the values of the deployed revision.
     #[doc(hidden)]
     pub fn passwords<'a>(&'a self, earlier: &Self) -> Vec<Password<'a>> {
         let is_password =
             |it: &&Entry| !it.dormant && (it.function.starts_with("rand") || it.function.starts_with("uuid"));
         let mut passwords = Vec::new();
-        for entry in self.entries.iter().filter(is_password) {
+        for entry in self.entries.iter().filter(is_password).filter(|it| !is_trigger(it)) {
             let Output::Text(text) = &entry.value else { continue };
-            for landing in entry.landings().iter().filter(|it| it.field.is_secret()) {
+            for landing in entry.landings() {
+                let Some(key) = landing.field.password_name() else { continue };
                 let had_it =
                     |it: &Entry| it.value == entry.value && it.field_names().any(|field| *field == landing.field);
                 passwords.push(Password {
-                    secret: &landing.field.object.name,
-                    key: landing.field.data_key().unwrap_or_default(),
+                    kind: &landing.field.object.kind,
+                    object: &landing.field.object.name,
+                    key,
                     label: &landing.label,
                     text: landing.verbatim.then_some(text),
                     is_new: !earlier.entries.iter().any(had_it),

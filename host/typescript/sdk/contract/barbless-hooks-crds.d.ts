@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/crds@0.2.0 **/
+/** @module Interface barbless:hooks/crds@0.2.1 **/
 /**
  * The objects (JSON text), in an `after-render` run. The operations of that run can edit and drop them.
  *

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/log@0.2.0 **/
+/** @module Interface barbless:hooks/log@0.2.1 **/
 /**
  * Writes a line with fields.
  */

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/metrics@0.2.0 **/
+/** @module Interface barbless:hooks/metrics@0.2.1 **/
 /**
  * Adds to a counter; a negative or non-finite value aborts the run.
  */

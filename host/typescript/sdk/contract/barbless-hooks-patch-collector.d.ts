@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/patch-collector@0.2.0 **/
+/** @module Interface barbless:hooks/patch-collector@0.2.1 **/
 /**
  * The subresource that an operation targets.
  * # Variants

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/random@0.2.0 **/
+/** @module Interface barbless:hooks/random@0.2.1 **/
 /**
  * The next 64 bits.
  */

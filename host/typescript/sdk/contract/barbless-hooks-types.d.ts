@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/types@0.2.0 **/
+/** @module Interface barbless:hooks/types@0.2.1 **/
 /**
  * Why a hook failed. Shown to users verbatim.
  */

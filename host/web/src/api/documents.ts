@@ -372,6 +372,17 @@ export interface Queue {
   tasks: Task[];
 }
 
+/** A request for an action that is under way, or has ended recently. */
+export interface RecentAction {
+  id: string;
+  message: string;
+  name: string;
+  phase: string;
+  reason: string;
+  startTime: string;
+  user: string;
+}
+
 /** One run of a hook. */
 export interface RecentRun {
   /** The binding that triggered the run. */
@@ -634,6 +645,7 @@ export interface SnapshotSummary {
 
 /** One Application or Module. It has no settings: only the operator knows which of them are secret. */
 export interface Status {
+  actions?: RecentAction[];
   blockedBy: BlockedBy | null;
   conditions: Condition[] | null;
   created: string;

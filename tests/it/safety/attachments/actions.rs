@@ -58,6 +58,6 @@ async fn a_repeated_request_runs_once_even_after_a_restart() {
     while send(&operator, &start).await.unwrap()["phase"] == "Running" {}
     assert_eq!(send(&operator, &start).await.unwrap()["phase"], "Succeeded");
     let operator = restart(&cli.env, operator).await;
-    assert_eq!(send(&operator, &start).await.unwrap_err().reason, "ActionOutcomeUnknown");
+    assert_eq!(send(&operator, &start).await.unwrap()["phase"], "Succeeded");
     assert_eq!(marks(&cli.env).await, ["once 2"]);
 }

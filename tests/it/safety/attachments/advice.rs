@@ -13,7 +13,7 @@ async fn follow(cli: &TestCli, cause: &str, correction: Value) -> Vec<String> {
             let (code, shown) = cli.run(&(words[1..].join(" ") + consent)).await;
             assert_eq!(code, 0, "{command}: {shown}");
         } else {
-            assert!(command.starts_with("kubectl edit applications.deckhouse.io web "), "{command}");
+            assert!(command.starts_with("kubectl edit bapp web "), "{command}");
             cli.env.change("web", correction.clone()).await;
         }
         followed.push(words[..2].join(" "));

@@ -59,9 +59,9 @@ async fn without_an_operator(attach: &str) {
     run(&env, &format!("install web {PACKAGE} {attach} --no-operator --yes"), 0).await;
     let upgrade = format!("upgrade web {PACKAGE} --no-operator --yes");
     let plan = run(&env, &format!("plan {PACKAGE} --name web {attach} --no-operator --set text=new"), 3).await;
-    assert!(plan.contains("web-before-2") && plan.contains("web-failure-2"), "{plan}");
+    assert!(plan.contains("web-before-plan") && plan.contains("web-failure-2"), "{plan}");
     run(&env, &format!("{upgrade} --set text=new"), 0).await;
-    assert_eq!((succeeded_jobs(&env, "before-2").await, reported_reason(&env).await), (1, None));
+    assert_eq!((succeeded_jobs(&env, "before-").await, reported_reason(&env).await), (1, None));
 
     assert!(run(&env, "run web backup", 2).await.contains("--package"));
     run(&env, &format!("run web backup --param label=audit --package {PACKAGE} --yes --data-dir runs"), 0).await;
@@ -99,7 +99,7 @@ async fn each_run_replays(cli: &TestCli) {
     assert_eq!(succeeded_jobs(env, "manual").await, 1);
     env.change("web", json!({"settings": {"text": "fail", "schedule": null}})).await;
     eventually("the report", async || reported_reason(env).await.ok_or_else(String::new)).await;
-    assert_eq!(succeeded_jobs(env, "before-2").await, 1);
+    assert_eq!(succeeded_jobs(env, "before-").await, 1);
     let runs = cli.json("runs web", &["onFailure"]).await;
     operator.stop().await;
 
@@ -126,4 +126,10 @@ async fn the_runs_of_the_script_replay() {
     publish(&cli.env, false);
     add_script(&cli.env);
     each_run_replays(&cli).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_host_passes_the_cases_of_the_native_scenario() {
+    let env = OperatorEnv::new().await;
+    assert!(run(&env, &format!("test {}", root().join("tests/sdk-parity").display()), 0).await.contains("11 passed"));
 }

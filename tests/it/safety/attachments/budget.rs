@@ -54,3 +54,21 @@ async fn empty_log_lines_count() {
     let body = r#"hook("busy", { schedule: [{ crontab: "* * * * * *" }] }, () => { for (let n = 0; n < 500; n++) console.log(""); });"#;
     exceeds("logSizePerMinute", json!("1Ki"), body).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bytes_reads_and_cpu_time_count() {
+    for (limit, rate, work) in [
+        ("writeSizePerMinute", json!("1Ki"), r#"mark(ctx, "x".repeat(5000))"#),
+        ("readsPerMinute", json!(1), r#"for (const name of "abc") get({ apiVersion: "v1", kind: "ConfigMap", name })"#),
+        ("cpuTimePerMinute", json!("100ms"), "for (let n = 0; n < 3e6; n++);"),
+    ] {
+        let body = format!(
+            r#"import {{ get }} from "barbless/cluster";
+            hook("busy", {{ schedule: [{{ crontab: "* * * * * *" }}] }}, (ctx) => {{ {work} }});
+            hook("gate", {{ beforeHelm: 1 }}, () => {{}});"#
+        );
+        let (cli, _operator) = exceeds(limit, rate, &body).await;
+        cli.env.change("web", json!({"settings": {"text": "changed"}})).await;
+        cli.env.shows("web", "word", json!("changed")).await;
+    }
+}

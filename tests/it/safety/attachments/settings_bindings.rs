@@ -32,6 +32,8 @@ async fn new_settings_replace_the_bindings_unless_those_are_refused() {
     let operator = env.operator(&[]).await;
     create(&env, json!({"hooks": marking(HOOK), "settings": watching("ConfigMap", "first")["settings"]})).await;
     wait_for_mark(&env, "of first").await;
+    // The next settings make no revision.
+    env.ready("web").await;
     env.change("web", watching("ConfigMap", "second")).await;
     wait_for_mark(&env, "of second").await;
     put("first", "no longer watched").await;

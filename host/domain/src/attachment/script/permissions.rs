@@ -1,7 +1,10 @@
 //! Reads and extends the call `requestPermissions([...])` of a script. It starts a line, and its argument is a literal.
 
+use serde::Deserialize;
+use serde_json::Value;
 use serde_json::json;
 
+use crate::external::http::HostPattern;
 use crate::failure::Failure;
 use crate::grant::Permission;
 use crate::reason::Code;
@@ -32,11 +35,28 @@ fn is_imported(script: &str) -> bool {
     })
 }
 
+/// An item of the call that is about HTTP.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct HostRequest {
+    http_hosts: Vec<HostPattern>,
+}
+
+/// The HTTP hosts that a script requests. [`read`] reports an invalid call.
+#[must_use]
+pub fn http_hosts(script: &str) -> Vec<HostPattern> {
+    parse("", script).map(|(_, hosts)| hosts).unwrap_or_default()
+}
+
 /// The permissions that a script requests.
 ///
 /// # Errors
 /// `BadAttachment`, with the line of the call.
 pub fn read(file: &str, script: &str) -> Result<Vec<Permission>, Failure> {
+    Ok(parse(file, script)?.0)
+}
+
+fn parse(file: &str, script: &str) -> Result<(Vec<Permission>, Vec<HostPattern>), Failure> {
     let invalid = |position: usize, why: &str| {
         let line = script[..position].lines().count();
         Code::BadAttachment.failure(format!("{file}:{line}: requestPermissions: {why}")).hint(
@@ -44,14 +64,17 @@ pub fn read(file: &str, script: &str) -> Result<Vec<Permission>, Failure> {
         )
     };
     let mut calls = arguments(script);
-    let Some(start) = calls.next() else { return Ok(Vec::new()) };
+    let Some(start) = calls.next() else { return Ok(Default::default()) };
     if let Some(second) = calls.next() {
         return Err(invalid(second, "a script can have only one call"));
     }
-    let list = to_json(&script[start..]).and_then(|it| serde_json::from_str(&it).ok());
+    let list = to_json(&script[start..]).and_then(|it| serde_json::from_str::<Vec<Value>>(&it).ok());
     let list =
         list.ok_or_else(|| invalid(start, "the argument must be a literal list, without variables or expressions"))?;
-    serde_json::from_value(list).map_err(|error| invalid(start, &error.to_string()))
+    let (hosts, others): (Vec<_>, Vec<_>) = list.into_iter().partition(|it| it.get("httpHosts").is_some());
+    let hosts = Vec::<HostRequest>::deserialize(Value::from(hosts)).map_err(|it| invalid(start, &it.to_string()))?;
+    let permissions = serde_json::from_value(others.into()).map_err(|it| invalid(start, &it.to_string()))?;
+    Ok((permissions, hosts.into_iter().flat_map(|it| it.http_hosts).collect()))
 }
 
 /// Translates a JavaScript literal that is followed by `)`.

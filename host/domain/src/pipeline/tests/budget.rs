@@ -51,7 +51,7 @@ fn two_hooks_that_trigger_each_other_are_slowed_and_named() {
         sent += 1;
     }
     assert_eq!(count(&world, "event"), sent, "no run is dropped");
-    assert!((1790..=1805).contains(&sent), "the refill of ten minutes and a full bucket: {sent}");
+    assert!((7190..=7205).contains(&sent), "the refill of ten minutes and a full bucket: {sent}");
     assert_eq!(
         throttled(&world),
         Some("hooks 'ping', 'pong' exceeded limits.runsPerMinute, so runs are delayed and merged")
@@ -89,7 +89,7 @@ fn values_that_always_change_are_merged_and_the_last_ones_arrive() {
 fn a_debt_of_operations_delays_the_next_run_and_merges_its_events() {
     let mut world = watchers();
     let begun = world.now;
-    world.send(Event::Spent([("ping".into(), HookUsage { operations: 9000, floods_log: false })].into()));
+    world.send(Event::Spent([("ping".into(), HookUsage { operations: 9000, ..HookUsage::default() })].into()));
     for name in ["a", "b", "c"] {
         world.send(changed("pong", name));
     }

@@ -186,3 +186,36 @@ fn a_new_process_does_a_rollback_first() {
     assert!(!log.contains(&"Apply".to_owned()), "it holds: {log:?}");
     assert_eq!(world.status.as_ref().unwrap().current_version.as_deref(), Some("0.9.0"));
 }
+
+#[test]
+fn a_request_that_is_repeated_before_its_removal_was_seen_is_a_new_one() {
+    use crate::application::ApplicationInput;
+    use crate::request::{ROLLBACK_CLEARED, ROLLBACK_TO};
+
+    for is_replaced_by_edit in [false, true] {
+        let mut world = installed();
+        let mut input = ApplicationInput::of_version("1.0.0", json!({}));
+        input.requests.rollback_to = Some(1);
+        world.send(Event::Input(input.clone().into()));
+        if is_replaced_by_edit {
+            input.spec.settings = Some(json!({"a": 1}));
+            input.observed.generation += 1;
+            world.send(Event::Input(input.clone().into()));
+        }
+        world.settle();
+        world.take_log();
+
+        let intent = world.app.intent();
+        let mut live = std::collections::BTreeMap::from([(ROLLBACK_TO.to_owned(), "1".to_owned())]);
+        assert_eq!(intent.rollback_removal(&live, 1).unwrap()[ROLLBACK_CLEARED], intent.change);
+        live.insert(ROLLBACK_CLEARED.to_owned(), intent.change.clone());
+        assert_eq!(intent.rollback_removal(&live, 1), None);
+
+        input.requests.rollback_cleared = Some(intent.change);
+        for _ in 0..2 {
+            world.send(Event::Input(input.clone().into()));
+            world.settle();
+        }
+        assert_eq!(world.take_log().iter().filter(|it| *it == "Rollback").count(), 1);
+    }
+}

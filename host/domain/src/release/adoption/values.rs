@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 
 use crate::json::merge;
 use crate::package::Package;
+use crate::package::document::join;
 
 /// The package and the settings from which the values of an adopted release are computed.
 ///
@@ -98,4 +99,38 @@ pub fn without_helm_values(effective: &Value, given: &Value, stored: &Map<String
         Some((key.clone(), value))
     });
     shown.collect()
+}
+
+/// Internal. The stored values that the settings do not override.
+#[doc(hidden)]
+#[must_use]
+pub fn inherited_values(stored: &Map<String, Value>, given: &Value) -> Map<String, Value> {
+    let inherited = stored.iter().filter_map(|(key, value)| match (value, given.get(key)) {
+        (_, None) => Some((key.clone(), value.clone())),
+        (Value::Object(inner), Some(given @ Value::Object(_))) => {
+            let rest = inherited_values(inner, given);
+            (!rest.is_empty()).then(|| (key.clone(), rest.into()))
+        }
+        (_, Some(_)) => None,
+    });
+    inherited.collect()
+}
+
+/// Internal. JSON pointers that cover these values. If there are too many, the deepest maps are named as wholes.
+#[doc(hidden)]
+#[must_use]
+pub fn value_pointers(values: &Map<String, Value>) -> Vec<String> {
+    const POINTERS_MAX: usize = 500;
+    let mut named = Vec::from_iter(values.iter().map(|(key, value)| (join("", key), value)));
+    loop {
+        let deeper = named.iter().flat_map(|(pointer, value)| match value.as_object().filter(|it| !it.is_empty()) {
+            Some(inner) => inner.iter().map(|(key, value)| (join(pointer, key), value)).collect(),
+            None => vec![(pointer.clone(), *value)],
+        });
+        let deeper = Vec::from_iter(deeper);
+        if deeper == named || deeper.len() > POINTERS_MAX {
+            return named.into_iter().map(|(pointer, _)| pointer).collect();
+        }
+        named = deeper;
+    }
 }

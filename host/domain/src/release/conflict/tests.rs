@@ -125,3 +125,14 @@ fn authors_may_leave_fields_and_autoscalers_have_their_replicas() {
         ]
     );
 }
+
+#[test]
+fn a_scaled_object_of_keda_yields_the_replicas_of_its_target() {
+    for (reference, scaled) in
+        [(json!({"name": "web"}), "Deployment/web"), (json!({"kind": "StatefulSet", "name": "db"}), "StatefulSet/db")]
+    {
+        let object = json!({"apiVersion": "keda.sh/v1alpha1", "kind": "ScaledObject", "metadata": {"name": "s"}, "spec": {"scaleTargetRef": reference}});
+        let scaler = ReleaseObject { target: ObjectRef::of(&object).unwrap(), object, source: String::new() };
+        assert_eq!(own_rules(&[scaler]), [rule(scaled, ".spec.replicas", Settlement::Yield)]);
+    }
+}

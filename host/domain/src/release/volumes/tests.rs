@@ -74,3 +74,18 @@ fn a_request_that_cannot_be_followed_is_an_error() {
     shared["metadata"]["annotations"]["werf.io/ownership"] = "anyone".into();
     assert_eq!(why(&shared), "it cannot be combined with werf.io/ownership: anyone");
 }
+
+#[test]
+fn a_replacement_loses_what_others_have_added_to_the_pods_except_a_restart() {
+    let entry =
+        |manager: &str, template: Value| json!({"manager": manager, "fieldsV1": {"f:spec": {"f:template": template}}});
+    let entries = [
+        entry("barbless", json!({"f:spec": {}})),
+        entry("Reloader", json!({"f:spec": {"f:containers": {}}})),
+        entry(
+            "kubectl-rollout",
+            json!({"f:metadata": {"f:annotations": {".": {}, "f:kubectl.kubernetes.io/restartedAt": {}}}}),
+        ),
+    ];
+    assert_eq!(other_template_managers(&json!({"metadata": {"managedFields": entries}}), &["barbless"]), ["Reloader"]);
+}

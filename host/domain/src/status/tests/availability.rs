@@ -90,3 +90,13 @@ fn other_kinds_may_be_progressing_for_any_time() {
         assert_eq!(scene.app.rollout(), Rollout::Installed);
     }
 }
+
+#[test]
+fn the_health_of_an_earlier_revision_is_neither_success_nor_failure() {
+    for earlier in ["Healthy", "Degraded"] {
+        let scene = Scene::ready().then(health(earlier, "")).then(Event::HealthOutdated);
+        assert_eq!(scene.app.status().activity, Activity::Reconciling("Reconciling".into()));
+        assert_eq!(scene.app.rollout(), Rollout::Unassessed);
+        assert_eq!(scene.then(health("Healthy", "")).app.status().activity, Activity::Current);
+    }
+}

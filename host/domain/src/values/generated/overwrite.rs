@@ -13,7 +13,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use super::search::{PART_BYTES_MIN, leaves};
+use super::search::{self, PART_BYTES_MIN, leaves};
 use super::unused::covers;
 use crate::attachment;
 use crate::operation::Action;
@@ -100,6 +100,16 @@ impl Values {
                 !attachment::is_required(author) && !self.patches.provenance.attachments.contains_key(author)
             }
             (heir, author) => heir == author,
+        }
+    }
+
+    /// Internal. Notes as rotations the overwrites that a run has copied from these objects or projections. A rollback does not
+    /// change their source.
+    #[doc(hidden)]
+    pub fn note_copies<'a>(&mut self, overwrites: &[Overwrite], sources: impl Iterator<Item = &'a Value>) {
+        let texts = BTreeSet::from_iter(sources.flat_map(search::texts));
+        for copy in overwrites.iter().filter(|it| it.new.as_str().is_some_and(|new| texts.contains(new))) {
+            self.patches.provenance.generated.entry(copy.pointer.clone()).or_default().is_rotated = true;
         }
     }
 

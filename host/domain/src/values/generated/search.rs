@@ -22,7 +22,7 @@ const TEXTS_MAX: usize = 1_000;
 pub type SecretKey = (String, String);
 
 /// The strings and numbers in a value, by their JSON pointers below `pointer`.
-pub(super) fn leaves<'a>(pointer: &str, value: &'a Value, found: &mut Vec<(String, &'a Value)>) {
+pub(in crate::values) fn leaves<'a>(pointer: &str, value: &'a Value, found: &mut Vec<(String, &'a Value)>) {
     match value {
         Value::Object(members) => members.iter().for_each(|(key, it)| leaves(&join(pointer, key), it, found)),
         Value::Array(items) => {
@@ -34,7 +34,7 @@ pub(super) fn leaves<'a>(pointer: &str, value: &'a Value, found: &mut Vec<(Strin
 }
 
 /// The texts by which a value is recognized. A hook may have encoded it for `data` itself.
-fn texts(value: &Value) -> Vec<String> {
+pub(super) fn texts(value: &Value) -> Vec<String> {
     let mut found = Vec::new();
     leaves("", value, &mut found);
     let mut texts = Vec::new();

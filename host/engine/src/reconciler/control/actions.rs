@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use barbless_cluster::EventType;
 use barbless_domain::action::{self, Action, ActionState};
+use barbless_domain::action::{ActionProgress, StoredAction, outcome_unknown};
 use barbless_domain::application::ApplicationInput;
-use barbless_domain::budget::Resource;
 use barbless_domain::event::{Event, Failure};
 use barbless_domain::hook::Trigger;
 use barbless_domain::pipeline::App;
@@ -14,38 +14,37 @@ use barbless_domain::release::scope::ReleaseOwner;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::Parts;
 use super::dry_run::DryRunLoop;
 use super::handle::Handle;
 use super::prediction::action::{predict, prepared};
 use crate::documents::{ActionInfo, ActionParameter, ActionPhase, ActionRequest, ActionStatus, List};
 use crate::format::{list, text_of};
 use crate::reconciler::environment::Environment;
+use crate::reconciler::package::unrecorded;
 use crate::run_store::shown;
 
 /// How long a start waits for news before it responds.
 const POLL: Duration = Duration::from_secs(2);
 
-fn unknown(id: &str) -> Failure {
-    Code::ActionOutcomeUnknown
-        .failure(format!("request {id} is not known any more; it may have run, and is not repeated"))
-        .hint("check `barbless runs` and the cluster before you run the action again")
+/// A client asks again after it.
+fn not_running() -> Failure {
+    Code::ActionUnavailable.failure("the application is not running")
 }
 
 impl Handle {
     /// Internal. The redacted response to a request of this user.
     #[doc(hidden)]
     pub async fn serve_action(&self, user: &str, request: &ActionRequest) -> Result<Value, Failure> {
-        let parts = self.parts.upgrade().ok_or_else(|| match request {
-            ActionRequest::Start { id } => unknown(id),
-            _ => Code::ActionUnavailable.failure("the application is not running"),
-        })?;
-        Box::pin(self.respond(&parts.env, user, request)).await.map_err(|mut failure| {
+        let parts = self.parts.upgrade().ok_or_else(not_running)?;
+        Box::pin(self.respond(&parts, user, request)).await.map_err(|mut failure| {
             parts.env.instance.redactor.redact_failure(&mut failure);
             failure
         })
     }
 
-    async fn respond(&self, env: &Environment, user: &str, request: &ActionRequest) -> Result<Value, Failure> {
+    async fn respond(&self, parts: &Parts, user: &str, request: &ActionRequest) -> Result<Value, Failure> {
+        let env = &parts.env;
         let app = self.state();
         Ok(match request {
             ActionRequest::List => {
@@ -68,22 +67,58 @@ impl Handle {
                 self.wait_for(|app| app.action(&id).is_some()).await;
                 json!(ActionStatus { id, user: user.to_owned(), ..ActionStatus::default() })
             }
-            ActionRequest::Start { id } => json!(self.start_action(env, &app, user, id).await?),
+            ActionRequest::Start { id } => json!(self.start_action(parts, &app, user, id).await?),
+            ActionRequest::Cancel { id } => json!(self.cancel_action(parts, &app, user, id).await?),
         })
+    }
+
+    /// Responds when the result is stored, so that no other process continues the request.
+    async fn cancel_action(&self, parts: &Parts, app: &App, user: &str, id: &str) -> Result<ActionStatus, Failure> {
+        if !app.are_actions_resumed() {
+            return Err(not_running());
+        }
+        let (call, _) = app.action(id).filter(|(_, state)| **state != ActionState::Prepared).ok_or_else(|| {
+            Code::NoSuchAction.failure(format!("there is no request {id}")).hint("`barbless status` lists the requests")
+        })?;
+        self.send(Event::ActionCancelled { id: id.to_owned(), user: user.to_owned() }).await;
+        let has_ended = |app: &App| app.action(id).is_none_or(|(_, it)| matches!(it, ActionState::Ended(_)));
+        let app = self.wait_for(has_ended).await.ok_or_else(not_running)?;
+        let (_, state) = app.action(id).ok_or_else(|| outcome_unknown(id))?;
+        if let ActionState::Ended(Err(failure)) = state {
+            unrecorded::actions::set_progress(&parts.packages, id, ActionProgress::Failed(failure.clone()));
+            Box::pin(unrecorded::require_saved(&parts.packages, &call.name)).await?;
+        }
+        Ok(ActionStatus { output: Vec::new(), ..status(&parts.env, &call.user, id, state.clone()) })
     }
 
     async fn start_action(
         &self,
-        env: &Environment,
+        Parts { env, packages, .. }: &Parts,
         before: &App,
         user: &str,
         id: &str,
     ) -> Result<ActionStatus, Failure> {
-        let (call, known) = before.action(id).filter(|(call, _)| call.user == user).ok_or_else(|| unknown(id))?;
-        if *known == ActionState::Prepared {
+        if !before.are_actions_resumed() {
+            return Err(not_running());
+        }
+        let (call, known) =
+            before.action(id).filter(|(call, _)| call.user == user).ok_or_else(|| outcome_unknown(id))?;
+        if let Some(hook) = before.unstarted_action(id) {
             let message = format!("{user} has requested the action '{}' ({id})", call.name);
             tracing::info!(application = %env.id, user, "{message}");
             if let Some(uid) = &env.instance.uid {
+                let stored = StoredAction {
+                    application_uid: uid.clone(),
+                    hook: hook.to_owned(),
+                    call: call.clone(),
+                    start: env.instance.now(),
+                    progress: ActionProgress::Queued,
+                };
+                unrecorded::actions::add(packages, stored);
+                if let Err(failure) = Box::pin(unrecorded::require_saved(packages, hook)).await {
+                    unrecorded::actions::remove(packages, id);
+                    return Err(failure);
+                }
                 let reason = Code::ActionStarted.as_str();
                 Box::pin(env.cluster.event(&env.id, uid, EventType::Normal, reason, &message, Timestamp::now())).await;
             }
@@ -97,10 +132,10 @@ impl Handle {
             })
         };
         let app = tokio::time::timeout(POLL, self.wait_for(has_news)).await.unwrap_or_else(|_| Some(self.state()));
-        let (_, state) = app.as_ref().and_then(|it| it.action(id)).ok_or_else(|| unknown(id))?;
+        let (_, state) = app.as_ref().ok_or_else(not_running)?.action(id).ok_or_else(|| outcome_unknown(id))?;
         let mut status = status(env, user, id, state.clone());
         let mut exceeded = app.iter().flat_map(|it| it.exceeded_budget());
-        let delay = exceeded.find(|(resource, _)| matches!(resource, Resource::Runs | Resource::Operations));
+        let delay = exceeded.find(|(resource, _)| resource.delays_runs());
         if let (ActionState::Running, Some((resource, hook))) = (state, delay) {
             status.message = format!("runs are delayed, because hook '{hook}' has exceeded {}", resource.limit());
         }

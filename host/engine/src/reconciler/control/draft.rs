@@ -12,6 +12,7 @@ use barbless_domain::external::http::requested_hosts;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::grant::difference::describe;
+use barbless_domain::install::approvals::ApprovalNeeds;
 use barbless_domain::package::{Manifest, PackageSource};
 use barbless_domain::reason::{Code, ExitClass};
 use barbless_domain::release::digest;
@@ -73,6 +74,7 @@ impl DraftSubject<'_> {
             failure: run.failure.as_ref().map(|it| it.reason.clone()),
             permissions: self.permissions,
             attachments,
+            approval_needs: None,
             data_loss: run.pending_deletion.clone(),
             possible_secret_changes: prediction.possible_secret_changes.clone(),
         }
@@ -146,6 +148,13 @@ impl OperatorDraft<'_> {
         };
         let mut plan = subject.plan(&prediction);
         plan.review.source = Some(PlanSource::Operator);
+        let Instance { id, grants, bundles, .. } = &self.instance;
+        plan.approval_needs = Some(ApprovalNeeds {
+            permissions: matches!(grants, Grants::Configured(trust) if trust.needs_approval()),
+            attachments: grants.attachments().check(id, &prediction.run.attachments, bundles.verification().is_some())
+                == Ok(true),
+            takes_widest: source.is_bare_chart(),
+        });
         Ok(DraftResponse::Planned(Box::new(plan)))
     }
 

@@ -121,7 +121,9 @@ pub(super) struct DryRunLoop {
 }
 
 impl DryRunLoop {
-    pub(super) fn new(services: Arc<Services>, instance: Instance, input: ApplicationInput, goal: Goal) -> Self {
+    pub(super) fn new(services: Arc<Services>, instance: Instance, mut input: ApplicationInput, goal: Goal) -> Self {
+        // Time stands still, and nothing else arrives.
+        input.observed.is_applied_with_others = false;
         let instance = instance.for_release(input.release().name.as_deref());
         let (_, state) = State::new(instance.initial_state());
         // The scheduler would enable a module.

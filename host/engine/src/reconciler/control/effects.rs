@@ -65,14 +65,15 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             configure_accepted(packages, intent)
                 .map_ok_or_else(Answer::Failed, |()| settings_bindings::answer(packages)),
         ),
-        Effect::StartBindings { .. } => Box::pin(bindings::start(bindings, token)),
+        Effect::StartBindings { .. } => Box::pin(bindings::start(bindings, &intent.schedules, token)),
         Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),
         Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
             let rules = hooks::data_loss::OperationRules::new(env, intent, &hook, &trigger);
             let storage = if deletes || intent.is_uninstalling() { ValueStorage::Memory } else { ValueStorage::Secret };
+            let options = hooks::RunOptions { rules, storage, task: intent.task.clone() };
             let answer =
-                hooks::run(runner, &hook, trigger, attempt, &rules, storage, stop).await.unwrap_or_else(Answer::Failed);
+                hooks::run(runner, &hook, trigger, attempt, options, stop).await.unwrap_or_else(Answer::Failed);
             if storage == ValueStorage::Secret && !matches!(answer, Answer::Cancelled) {
                 Box::pin(unrecorded::save(packages)).await;
             }
@@ -114,7 +115,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             )
         }
         Effect::ClearApproval { id, .. } => Box::pin(async move {
-            clear_approval(env, &id).await;
+            clear_approval(env, intent, &id).await;
             Answer::ApprovalCleared
         }),
         Effect::PinRollback { .. } => Box::pin(rollback::pin_rollback(env).unwrap_or_else(Answer::Failed)),

@@ -96,6 +96,7 @@ impl Handle {
 /// Starts the loop of an application.
 #[must_use]
 pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
+    Arc::make_mut(&mut services).cluster = services.cluster.with_own_warnings();
     // The loop of a module outlives its Module object, which is recreated if somebody deletes it.
     if let Some(uid) = instance.uid.as_deref().filter(|_| !instance.id.is_module()) {
         Arc::make_mut(&mut services).cluster = services.cluster.with_application_uid(uid);

@@ -25,9 +25,11 @@ use crate::progress::Notice;
 use crate::reconciler::environment::clock::{LoopClock, elapsed_ms};
 use crate::reconciler::environment::locked;
 use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::gate::approvals;
 use crate::reconciler::health;
 use crate::reconciler::package::Packages;
 use crate::reconciler::package::requirements::check_requirements;
+use crate::reconciler::package::unrecorded;
 use crate::state::{Changes, State};
 
 pub(super) struct LivePerformer {
@@ -122,7 +124,8 @@ impl LivePerformer {
                         format!("delete hooks do not run and orphan resources stay: {}: {}", why.reason, why.message);
                     self.warn(Code::DeleteHooksNotRun.failure(message));
                 }
-                let (parts, intent, busy) = (Arc::clone(&self.parts), state.read(App::intent), Arc::clone(&self.busy));
+                let (parts, intent, busy) =
+                    (Arc::clone(&self.parts), state.read(|app| app.intent_for(&effect)), Arc::clone(&self.busy));
                 let (stop, span) = (Stop::default(), self.spans.of(&effect));
                 self.flying.insert(ticket, stop.clone());
                 let work = async move {
@@ -221,14 +224,29 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
     let begun = Instant::now();
     let (acting, wanted) = (Arc::clone(&parts), intent.clone());
     let work = async move {
-        let answer = act(Arc::clone(&acting), wanted.clone(), effect, stop).await;
-        if is_gated { derived_request::complete(&acting, &wanted, answer).await } else { answer }
+        if !is_gated {
+            return act(acting, wanted, effect, stop).await;
+        }
+        loop {
+            let approved = approvals::of_application(&acting.env, &wanted);
+            let answer = act(Arc::clone(&acting), wanted.clone(), effect.clone(), stop.clone()).await;
+            let answer = derived_request::complete(&acting, &wanted, answer).await;
+            // What was denied may have been approved during the step.
+            if answer.failure().is_none()
+                || approvals::of_application(&acting.env, &wanted).iter().all(|it| approved.contains(it))
+            {
+                return answer;
+            }
+        }
     };
     let work = tokio::spawn(work.in_current_span());
     let answer = work.await.unwrap_or_else(|error| {
         tracing::error!(application = %parts.env.id, %error, "an effect panicked: this is a bug in Barbless");
         Answer::Failed(Code::InternalError.failure(format!("{what}: the host failed ({error})")))
     });
+    for warning in parts.env.cluster.take_warnings() {
+        Box::pin(parts.env.warn_user(Code::ApiWarning.failure(warning))).await;
+    }
     if shown {
         let (mut text, failed) = match (&answer, answer.failure()) {
             (_, Some(it)) => (format!("[{}] {}", it.reason, it.message), true),
@@ -258,7 +276,10 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
     if describes_package {
         let _ = parts.env.events.send(Event::PackageConditions(package_conditions(&parts))).await;
     }
-    if prepares && answer.failure().is_some() {
+    if matches!(answer, Answer::Loaded(_)) {
+        let _ = parts.env.events.send(Event::ActionsFound(unrecorded::actions::all(&parts.packages))).await;
+    }
+    if prepares && answer.failure().is_some() && !intent.is_uninstalling() {
         token.run_until_cancelled(Box::pin(health::watch_deployed(&parts.health, &intent))).await;
     }
     // Taken before the answer: after it, other bindings may have taken the place of these.

@@ -8,6 +8,7 @@ use barbless_domain::application::ApplicationInput;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
+use barbless_domain::release::forecast::surviving_account;
 use barbless_domain::release::rejection;
 use barbless_domain::release::scope::ObjectChanges;
 use barbless_domain::release::scope::{GuardedWrite, InputDigests, live_secret_changes, possible_secret_changes};
@@ -146,7 +147,12 @@ impl Prediction {
             let why = format!("hook '{}' may still replace it", waiting.hook);
             foreseen.iter_mut().for_each(|it| rejection::postpone(it, &why));
         }
-        let notes = Vec::from_iter(subject.notes.iter().cloned().chain(run.waiting()));
+        let mut notes = Vec::from_iter(subject.notes.iter().cloned().chain(run.waiting()));
+        notes.extend(cluster.take_warnings().iter().map(|it| format!("warning: {it}")));
+        for rendered in run.planned.iter().flat_map(|it| &it.plan.objects) {
+            let own = foreseen.iter().find(|it| it.target == rendered.target);
+            notes.extend(own.and_then(|it| surviving_account(&rendered.object, it)));
+        }
         let writer = Writer::new(subject.show_secrets, &run, &foreseen, &redactor.secrets());
         let secrets = Arc::clone(&writer.secrets);
         let inputs = writer.input_digests(&run, &subject.integer_settings);
@@ -160,11 +166,11 @@ impl Prediction {
         }
         let mut review = Review::new(document, &writes);
         review.bookkeeping = bookkeeping(&run, &foreseen);
-        for (secret, keys) in run.planned.iter().filter(|_| run.applies).flat_map(|it| &it.replaced_passwords) {
+        for (object, keys) in run.planned.iter().filter(|_| run.applies).flat_map(|it| &it.replaced_passwords) {
             let describe = |key| {
                 format!(
-                    "Secret/{}: {key} gets a generated value, and PVCs may need the old one; to keep it, pass it in the values",
-                    secret.name
+                    "{}/{}: {key} gets a generated value, and PVCs may need the old one; to keep it, pass it in the values",
+                    object.gvk.kind, object.name
                 )
             };
             review.deleted_data.extend(keys.iter().map(describe));

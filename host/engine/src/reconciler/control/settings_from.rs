@@ -6,7 +6,7 @@ use std::time::Duration;
 use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::approval::DELETION_CHECK_FAILED;
-use barbless_domain::attachment::AttachmentSpec;
+use barbless_domain::attachment::{AttachmentSpec, InlineHook};
 use barbless_domain::depends_on::DependencyStatus;
 use barbless_domain::event::{Event, Failure, RefusedRequest};
 use barbless_domain::reason::Code;
@@ -53,7 +53,7 @@ async fn resolve_with_uids(
         let key = (&source.kind, &source.name);
         let object = match objects.remove(&key) {
             Some(object) => object,
-            None => read(cluster, source, instance.id.namespace()).await?,
+            None => read(cluster, instance, source).await?,
         };
         objects.insert(key, object.clone());
         pairs.push((source, object));
@@ -64,10 +64,11 @@ async fn resolve_with_uids(
     Ok((merged.settings, objects.values().flatten().map(|it| it["metadata"]["uid"].to_string()).collect()))
 }
 
-async fn read(cluster: &Cluster, source: &SettingsSource, namespace: &str) -> Result<Option<Value>, Failure> {
+async fn read(cluster: &Cluster, instance: &Instance, source: &SettingsSource) -> Result<Option<Value>, Failure> {
     let transient =
         |why: &str| Failure { retry_after_ms: Some(RETRY.as_secs() * 1000), ..source.failure(UNREADABLE, why) };
-    let answer = tokio::time::timeout(READ_TIMEOUT, cluster.get(&source.object(namespace))).await;
+    let answer =
+        tokio::time::timeout(READ_TIMEOUT, instance.source(cluster, &source.object(instance.id.namespace()))).await;
     answer.map_err(|_| transient("the API server did not respond"))?.map_err(|error| match error.code() {
         Some(403) => source.failure(UNREADABLE, &error.chain()).hint("allow that user to get, list and watch it"),
         _ => transient(&error.chain()),
@@ -78,10 +79,13 @@ async fn read(cluster: &Cluster, source: &SettingsSource, namespace: &str) -> Re
 async fn scripts_digest(env: &Environment, attachments: &AttachmentSpec) -> Option<String> {
     let mut scripts = Vec::new();
     for source in attachments.script_sources() {
-        match tokio::time::timeout(READ_TIMEOUT, read_script(&env.cluster, env.id.namespace(), &source)).await.ok()? {
-            Err(failure) if failure.retry_after_ms.is_some() => return None,
-            script => scripts.push(Value::from(script.ok())),
+        let mut hook = InlineHook::default();
+        let read = tokio::time::timeout(READ_TIMEOUT, read_script(env, &source, &mut hook)).await.ok()?;
+        if read.is_err_and(|it| it.retry_after_ms.is_some()) {
+            return None;
         }
+        scripts.push(Value::from(hook.script));
+        scripts.extend(hook.imports.into_values().map(Value::from));
     }
     Some(if scripts.is_empty() { String::new() } else { digest(&scripts.into()) })
 }

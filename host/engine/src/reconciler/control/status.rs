@@ -14,7 +14,9 @@ use jiff::Timestamp;
 use tokio::sync::watch;
 
 use super::Parts;
+use super::action_results;
 use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::package::unrecorded;
 use crate::state::State;
 
 /// First and longest pause after a status could not be written.
@@ -37,11 +39,14 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
             let Some(status) = newest(&mut statuses, last).await else { break };
             // A step that was written down is never taken back by an older status.
             let step = parts.deletion_step.lock().await;
+            let stored = unrecorded::actions::all(&parts.packages);
+            let ended = state.read(|app| action_results::ended(stored, app));
             let shown = whole_status(&parts, &state, &status, *step);
             match Box::pin(parts.env.cluster.write_status(&parts.env.id, shown, Timestamp::now())).await {
                 Ok(_) => {
                     drop(step);
                     Box::pin(announce(&parts.env, &status, &mut announced)).await;
+                    Box::pin(action_results::report(&parts, ended)).await;
                     pause = PAUSE.0;
                     let interval = TRACKING_INTERVAL.max(parts.env.cluster.batching_delay());
                     written = Some((status, tokio::time::Instant::now() + interval));

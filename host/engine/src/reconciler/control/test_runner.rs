@@ -8,6 +8,7 @@ use std::sync::Arc;
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::attachment::hidden::has_placeholder;
 use barbless_domain::event::Failure;
+use barbless_domain::external::Request;
 use barbless_domain::grant::Scope;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, RENDERED_SNAPSHOT, Stage, Trigger};
 use barbless_domain::identity::Gvk;
@@ -19,8 +20,8 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
 use barbless_domain::run::{self, RunInput, RunOutcome, Snapshot, SnapshotState, ValuesChange};
 use barbless_domain::snapshot::Projected;
-use barbless_domain::values::{Patches, Values, effective_settings};
-use barbless_sandbox::{Recorded, Responder};
+use barbless_domain::values::{Computed, Patches, Values, derived, effective_settings};
+use barbless_sandbox::{PendingResponse, Recorded, Responder};
 use serde_json::Value;
 
 use super::Parts;
@@ -31,8 +32,9 @@ use crate::reconciler::environment::services::Services;
 use crate::reconciler::gate::permissions;
 use crate::reconciler::hooks::after_render::{self, CrdsOnly, Editable, View};
 use crate::reconciler::hooks::external::Granted;
+use crate::reconciler::hooks::placeholders::check_independence;
 use crate::reconciler::package::values::with_global;
-use crate::reconciler::package::{LoadedPackage, settings_bindings};
+use crate::reconciler::package::{LoadedPackage, settings_bindings, subcharts};
 use crate::reconciler::templates::read_crds;
 use crate::reconciler::{bindings, hooks};
 use crate::report;
@@ -123,6 +125,13 @@ impl HookTestRunner {
             .map(|values| with_global(&self.parts.env, values))
     }
 
+    /// Internal. The values with the defaults of subcharts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_subcharts(&self, documents: Computed) -> Arc<Value> {
+        subcharts::with_defaults(&self.parts.packages, documents).values
+    }
+
     /// Runs a hook, and judges what it gives back.
     ///
     /// # Errors
@@ -153,12 +162,14 @@ impl HookTestRunner {
             let given =
                 rendered.items.iter().map(|it| Rendered { object: it.projection.clone(), source: String::new() });
             let objects = Editable::new(crds, given.collect());
-            let (outcome, _) = component.prepared.run_with(input, &CrdsOnly(objects.crds())).await;
+            let responder = AfterRenderCase { crds: CrdsOnly(objects.crds()), case: responder };
+            let (outcome, exchanges) = component.prepared.run_with(input, &responder).await;
+            let misuse = Box::pin(check_independence(env, package, input, &exchanges, &outcome)).await.err();
             let operations = if outcome.end.is_ok() { outcome.operations.clone() } else { Vec::new() };
             let mut results = operations.iter().map(|it| (it.clone(), OperationResult::Skipped)).collect();
             let edits =
                 Box::pin(after_render::edit(&self.parts.runner, package, hook, &outcome, view, &objects, &mut results));
-            let refused = edits.await.err().map(Failure::from);
+            let refused = misuse.or(edits.await.err().map(Failure::from));
             return Ok(HookTestResult { outcome, operations, refused, values: Arc::clone(&values.computed().values) });
         }
         let responder = Granted { test_case: Some(responder), ..Granted::new(env, package) };
@@ -181,7 +192,9 @@ impl HookTestRunner {
         }
         let mut after = Arc::clone(&values.computed().values);
         if effects.failure.is_none() && refused.is_none() {
-            match self.after(values, hook, effects.values) {
+            let absolute =
+                self.package.subchart_defaults.as_ref().and_then(|_| derived::absolute(&input.values, effects.values));
+            match self.after(values, hook, absolute.as_deref().unwrap_or(effects.values)) {
                 Ok(changed) => after = changed,
                 Err(failure) => refused = Some(failure),
             }
@@ -205,6 +218,25 @@ impl HookTestRunner {
         }
         permissions::check_operation(env, &package.grant, operation, Scope::Namespaced)?;
         Ok(operation.clone().in_namespace(env.id.namespace()))
+    }
+}
+
+/// Passes on to the case only what a real run could ask for.
+struct AfterRenderCase<'a> {
+    crds: CrdsOnly<'a>,
+    case: &'a dyn Responder,
+}
+
+impl Responder for AfterRenderCase<'_> {
+    fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
+        match request {
+            Request::BaseValue(_) | Request::Task => self.case.respond(request),
+            _ => self.crds.respond(request),
+        }
+    }
+
+    fn missing_grant(&self, request: &Request) -> Option<String> {
+        self.crds.missing_grant(request)
     }
 }
 

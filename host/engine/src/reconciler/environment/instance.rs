@@ -3,17 +3,19 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use barbless_cluster::Cluster;
 use barbless_domain::attachment::Resolved;
 use barbless_domain::attachment::grant::AttachmentGrant;
 use barbless_domain::attachment::policy::AttachmentPolicy;
 use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::effect::Signal;
 use barbless_domain::event::Failure;
+use barbless_domain::external::http::HostPattern;
 use barbless_domain::external::http::{HttpGrant, HttpTransport, MissingGrant};
 use barbless_domain::grant::approval::{Approval, ApprovalRequest};
 use barbless_domain::grant::policy::Policy;
 use barbless_domain::grant::{Grant, Interface, Permission};
-use barbless_domain::identity::ApplicationId;
+use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::package::Package;
 use barbless_domain::pipeline::Intervals;
@@ -23,6 +25,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::scope::PlanScope;
 use barbless_domain::requirement::AbsentModules;
 use barbless_domain::run;
+use serde_json::Value;
 use tokio::sync::watch;
 
 use super::auto_grant::AutoGrant;
@@ -114,6 +117,10 @@ pub struct Instance {
     pub approval: DeletionApproval,
     /// Set if its grant has `asApproved` or allows attachments. Without it, such an application never loads.
     pub approval_source: Option<ApprovalSource>,
+    /// The approvals that were deleted together with the Application. Its deletion still has them.
+    pub(crate) pruned_approvals: Option<watch::Receiver<Vec<Approval>>>,
+    /// ConfigMaps and Secrets of `settingsFrom` and `scriptFrom` that a dry run reads in place of the cluster's.
+    pub(super) draft_sources: Vec<Value>,
     /// Set by local commands that grant whatever else the package needs.
     pub auto_grant: Option<AutoGrant>,
     /// Whether the credentials are the operator's, and not a user's. Missing RBAC permissions have another remedy then.
@@ -178,6 +185,8 @@ impl Instance {
             runner: Runner::User,
             approval: DeletionApproval::default(),
             approval_source: None,
+            pruned_approvals: None,
+            draft_sources: Vec::new(),
             auto_grant: None,
             #[allow(deprecated, reason = "released programs set it")]
             is_operator: false,
@@ -195,6 +204,18 @@ impl Instance {
         }
     }
 
+    /// Reads a source of settings or scripts.
+    pub(crate) async fn source(
+        &self,
+        cluster: &Cluster,
+        target: &ObjectRef,
+    ) -> Result<Option<Value>, barbless_cluster::Error> {
+        match self.draft_sources.iter().find(|it| ObjectRef::of(it).is_ok_and(|it| it == *target)) {
+            Some(draft) => Ok(Some(draft.clone())),
+            None => cluster.get(target).await,
+        }
+    }
+
     /// The HTTP destinations. What a package requests is never enough: it could send a cluster's Secrets to its author.
     pub(crate) fn http(&self) -> (HttpGrant, HttpTransport) {
         self.explicit_trust().map(|it| (it.http().clone(), it.http_transport().clone())).unwrap_or_default()
@@ -202,6 +223,12 @@ impl Instance {
 
     pub(crate) fn attachment_grant(&self, attachment: &Resolved) -> AttachmentGrant {
         self.explicit_trust().map(|it| it.attachments().grant_of(attachment)).unwrap_or_default()
+    }
+
+    /// The hosts that an attachment requests, if a person reviews them before its first real run.
+    pub(crate) fn reviewed_hosts(&self, attachment: &Resolved) -> Vec<HostPattern> {
+        let is_signed = self.bundles.verification().is_some();
+        if self.grants.attachments().is_reviewed(is_signed) { attachment.http_hosts() } else { Vec::new() }
     }
 
     /// The grant that somebody has written down.

@@ -9,6 +9,7 @@ use barbless_domain::attachment::script::UnknownInput;
 use barbless_domain::configuration::{Configuration, Trust};
 use barbless_domain::effect::Signal;
 use barbless_domain::grant::Grant;
+use barbless_domain::grant::approval::Approval;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::pipeline::{App, Intervals};
@@ -218,6 +219,20 @@ impl Instance {
         Self { confirmed: Some(Arc::new(confirmed)), ..self }
     }
 
+    /// Internal. For the operator, which finds out which approvals were deleted together with the Application.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_pruned_approvals(self, approvals: watch::Receiver<Vec<Approval>>) -> Self {
+        Self { pruned_approvals: Some(approvals), ..self }
+    }
+
+    /// Internal. For the dry run of an Application whose sources are not written yet either.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_draft_sources(self, draft_sources: Vec<serde_json::Value>) -> Self {
+        Self { draft_sources, ..self }
+    }
+
     /// With the release that a spec names. An invalid name is left for the render to report.
     pub(crate) fn for_release(self, name: Option<&str>) -> Self {
         match self.id.with_release(name) {
@@ -276,6 +291,7 @@ impl Instance {
             attachment_limits: self.attachment_limits.clone(),
             in_operator_namespace: self.in_operator_namespace,
             absent_modules: self.absent_modules.clone(),
+            draft_sources: self.draft_sources.clone(),
             auto_grant: purpose.map(AutoGrant::new),
             ..self.sibling(grants)
         }

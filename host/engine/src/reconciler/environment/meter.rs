@@ -24,12 +24,20 @@ impl UsageMeter {
         Self { clock: LoopClock::start(), log_bytes: Bucket::new(Resource::LogBytes, limits), usage: BTreeMap::new() }
     }
 
+    pub(crate) fn of_hook(&mut self, hook: &str) -> &mut HookUsage {
+        self.usage.entry(hook.to_owned()).or_default()
+    }
+
     /// Charges a run, and returns how many of these lines may be logged.
     pub(super) fn charge(&mut self, record: &RunRecord, lines: &[&LogLine]) -> usize {
-        let sent = record.operations.iter().filter(|(_, result)| *result != OperationResult::Skipped).count();
-        // The operations of an `afterRender` run reach no API server.
-        if sent > 0 && record.trigger != Trigger::Lifecycle(Stage::AfterRender) {
-            self.usage.entry(record.hook.clone()).or_default().operations += sent as u64;
+        // The operations of an `afterRender` run reach no API server, and a webhook runs for the requests of others.
+        if !matches!(record.trigger, Trigger::Lifecycle(Stage::AfterRender) | Trigger::Review(_)) {
+            let usage = self.of_hook(&record.hook);
+            usage.cpu_us += record.usage.cpu_us;
+            for (operation, _) in record.operations.iter().filter(|(_, result)| *result != OperationResult::Skipped) {
+                usage.operations += 1;
+                usage.written_bytes += serde_json::to_vec(&operation.action).map_or(0, |it| it.len() as u64);
+            }
         }
         for (admitted, line) in lines.iter().enumerate() {
             let now = self.clock.now();

@@ -52,7 +52,16 @@ pub(super) async fn all(instance: &Instance) -> Result<(&str, Arc<[Approval]>), 
     let source = instance.approval_source.as_ref().ok_or_else(|| unknown("only the operator reads them"))?;
     let known = source.approvals.clone().wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
     let approvals = known.ok_or_else(|| unknown("the operator is stopping"))?.map_err(|why| unknown(&why))?;
+    let pruned = instance.pruned_approvals.as_ref().map(|it| it.borrow().clone()).unwrap_or_default();
+    let approvals = if pruned.is_empty() { approvals } else { approvals.iter().cloned().chain(pruned).collect() };
     Ok((&source.repository, approvals))
+}
+
+/// The approvals that concern the application, as far as they are known.
+pub(crate) fn of_application(env: &Environment, intent: &Intent) -> Vec<Approval> {
+    let Some(source) = &env.instance.approval_source else { return Vec::new() };
+    let is_own = |it: &&Approval| it.is_about(&source.repository, &intent.input.spec.package_name, env.id.namespace());
+    source.known().unwrap_or_default().iter().filter(is_own).cloned().collect()
 }
 
 /// Fails unless the package's request is approved or needs no approval.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use barbless_cluster::Jq as _;
 use barbless_domain::attachment::draft::{Draft, Edits, drop_unchanged};
 use barbless_domain::attachment::hidden::HiddenValues;
+use barbless_domain::attachment::hidden::reveal_names;
 use barbless_domain::event::Failure;
 use barbless_domain::external::{Request, Response};
 use barbless_domain::grant::Scope;
@@ -21,6 +22,8 @@ use barbless_sandbox::{PendingResponse, Responder};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
+use super::placeholders::check_independence;
+use super::run_inputs::RunInputs;
 use super::{HookRunner, Results, input_with, record};
 use crate::progress::Notice;
 use crate::reconciler::environment::{Environment, cluster_failure};
@@ -117,14 +120,19 @@ pub(crate) async fn run(
     input.snapshots.insert(RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::clone(&view.snapshot)));
     (input.now_unix_ms, input.seed) = (render.now_unix_ms, Sha256::digest(format!("{} {hook}", render.seed)).into());
     let (outline, input) = (InputOutline::of(&input, outline.values, outline.settings), Arc::new(input));
-    let (outcome, exchanges) = component.prepared.run_with(&input, &CrdsOnly(objects.crds())).await;
+    let crds = CrdsOnly(objects.crds());
+    let (outcome, exchanges) =
+        component.prepared.run_with(&input, &RunInputs::new(&runner.packages, package, None, &crds)).await;
     let mut results = Results::from_iter(outcome.operations.iter().map(|it| (it.clone(), OperationResult::Skipped)));
     let edits = match outcome.effects(hook).failure {
         Some(failure) if is_synchronised && matches!(outcome.end, RunEnd::HookError(_) | RunEnd::Trap { .. }) => {
             Err(EditError::Rejected(failure))
         }
         Some(failure) => Err(EditError::Unavailable(failure)),
-        None => Box::pin(edit(runner, package, hook, &outcome, &view, objects, &mut results)).await,
+        None => match Box::pin(check_independence(&runner.env, package, &input, &exchanges, &outcome)).await {
+            Ok(()) => Box::pin(edit(runner, package, hook, &outcome, &view, objects, &mut results)).await,
+            Err(failure) => Err(EditError::Rejected(failure)),
+        },
     };
     let end = match &edits {
         Err(EditError::Rejected(failure) | EditError::Unavailable(failure)) if outcome.end.is_ok() => {
@@ -174,6 +182,7 @@ pub(crate) fn view<'a>(
                         .into_iter()
                         .for_each(|(it, own)| it.clone_from(own));
                 }
+                reveal_names(object, &mut shown);
                 hidden.insert(index, HiddenValues::hide(object, &mut shown));
                 shown
             },

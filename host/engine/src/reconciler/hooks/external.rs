@@ -95,7 +95,7 @@ impl<'a> Granted<'a> {
         let url = http::parse(http)?;
         if let Some(attached) = &self.package.attached {
             // A test case sends nothing, so it needs a grant only if the user has given one.
-            let granted = attachment::http_grant(attached, http::destination(&url)?);
+            let granted = attachment::http_grant(attached, http::destination(&url)?, !self.dry_run);
             return match (self.test_case, granted) {
                 (Some(_), Err(why)) if matches!(self.env.instance.grants, Grants::Configured(_)) => Err(why),
                 (Some(responder), _) => Ok(responder.respond(request).await),
@@ -140,7 +140,19 @@ impl Responder for Granted<'_> {
                 Request::Get(collection, _) | Request::List(collection, _) => {
                     self.objects(collection, request).await.unwrap_or_else(|error| error)
                 }
-                Request::ApiVersions | Request::Kinds(_) | Request::Duration(..) => self.ask(request).await,
+                Request::ApiVersions
+                | Request::Kinds(_)
+                | Request::Duration(..)
+                | Request::Task
+                | Request::BaseValue(_) => self.ask(request).await,
+                Request::Job(name) => {
+                    let jobs = Collection {
+                        api_version: "batch/v1".to_owned(),
+                        kind: "Job".to_owned(),
+                        namespace: String::new(),
+                    };
+                    self.respond(&Request::Get(jobs, name.clone())).await
+                }
                 Request::Crds => Response::Denied("only an afterRender run reads crds/".to_owned()),
                 Request::Http(http) => self.http(request, http).await.unwrap_or_else(Response::Denied),
             }
@@ -196,9 +208,12 @@ pub async fn read_cluster(cluster: &Cluster, request: &Request) -> Response {
                     namespaced: it.scope == Scope::Namespaced,
                 })))
             }
-            Request::Http(_) | Request::Duration(..) | Request::Crds => {
-                Response::Failed("this is not a request to the cluster".to_owned())
-            }
+            Request::Http(_)
+            | Request::Duration(..)
+            | Request::Crds
+            | Request::Task
+            | Request::Job(_)
+            | Request::BaseValue(_) => Response::Failed("this is not a request to the cluster".to_owned()),
         })
     };
     response.await.unwrap_or_else(|error| error)

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use barbless_domain::external::Exchange;
-use barbless_domain::run::{RunInput, RunOutcome};
+use barbless_domain::external::{Exchange, Response};
+use barbless_domain::run::{RunInput, RunOutcome, SnapshotState};
 use barbless_domain::values::generated::{accept_deliberate, keep_previous, with_replacements};
 use barbless_sandbox::Recorded;
+use serde_json::Value;
 
 use super::HookRunner;
-use crate::reconciler::package::LinkedComponent;
+use crate::reconciler::package::{LinkedComponent, LoadedPackage};
 
 /// The clock of the second run is ahead by this, so that a value from the time counts as random too.
 const CLOCK_OFFSET_MS: u64 = 1_001;
@@ -27,6 +28,13 @@ pub(super) async fn with_kept_values(
     if overwrites.is_empty() {
         return None;
     }
+    let package = runner.packages.current().ok()?.owner_of(hook);
+    runner
+        .packages
+        .data()
+        .values
+        .as_mut()?
+        .note_copies(&overwrites, secrets_read(&package, input, exchanges).into_iter());
     let second_input = Arc::new(RunInput {
         seed: input.seed.map(|byte| !byte),
         now_unix_ms: input.now_unix_ms.saturating_add(CLOCK_OFFSET_MS),
@@ -45,4 +53,21 @@ pub(super) async fn with_kept_values(
     let pointers = Vec::from_iter(undone.iter().map(|it| it.pointer.as_str())).join(", ");
     runner.env.progress(format!("hook '{hook}' generated {pointers} again; the release keeps the existing value"));
     Some(keep_previous(outcome, &undone, &runner.packages.documents().values))
+}
+
+/// The Secrets that a run could read, or their projections.
+fn secrets_read<'a>(package: &LoadedPackage, input: &'a RunInput, exchanges: &'a [Exchange]) -> Vec<&'a Value> {
+    let mut secrets = Vec::new();
+    let bindings = package.declaration(&input.hook).into_iter().flat_map(|it| it.kubernetes());
+    for binding in bindings.filter(|it| it.kind == "Secret") {
+        if let Some(SnapshotState::Ready(snapshot)) = input.snapshots.get(&binding.name) {
+            secrets.extend(snapshot.items.iter().map(|it| &it.projection));
+        }
+    }
+    for exchange in exchanges {
+        if let Response::Objects(objects) = &exchange.response {
+            secrets.extend(objects.iter().filter(|it| it["kind"] == "Secret"));
+        }
+    }
+    secrets
 }

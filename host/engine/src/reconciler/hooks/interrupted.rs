@@ -1,10 +1,12 @@
 //! Finishes a run that was interrupted between its first operation and the storing of its values, before its hook runs again.
 //! It passes the same checks as a new run.
 
+use barbless_domain::action::{ActionProgress, outcome_unknown};
 use barbless_domain::values::digest;
 use barbless_domain::values::unfinished::UnfinishedRun;
 use serde_json::json;
 
+use super::ReturnedRun;
 use super::data_loss::OperationRules;
 use super::{HookRunner, Refusal, ValueStorage, settle};
 use crate::reconciler::environment::stop::Stop;
@@ -38,7 +40,8 @@ pub(super) async fn finish(
     let hook = run.hook.as_str();
     env.instance.redactor.add_found(&shown::secrets(false, &run.operations, &run.values, &[]));
     tracing::info!(application = %env.id, hook, operations = run.operations.len(), "finishing an interrupted run");
-    let (results, verdict) = settle(runner, package, hook, &run.outcome(), rules, ValueStorage::StoredRun, stop).await;
+    let returned = ReturnedRun { hook, outcome: &run.outcome(), derived: run.derived.as_ref(), action: None };
+    let (results, verdict) = settle(runner, package, returned, rules, ValueStorage::StoredRun, stop).await;
     for (operation, result) in &results {
         env.progress(format!("interrupted run of hook '{hook}': {operation}: {result}"));
     }
@@ -51,6 +54,9 @@ pub(super) async fn finish(
         Err(Refusal::Output(mut failure) | Refusal::Denied(mut failure) | Refusal::Operation(mut failure))
             if is_outdated(runner, package, run) =>
         {
+            if let Some(id) = &run.action {
+                unrecorded::actions::set_progress(packages, id, ActionProgress::Failed(outcome_unknown(id)));
+            }
             unrecorded::end_run(packages, hook);
             failure.message = format!("an interrupted run is discarded with its values: {}", failure.message);
             env.warn(failure).await;

@@ -1,5 +1,6 @@
 //! Runs a hook for a dry run: its values are kept, and its operations are checked and tried, but not applied.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use barbless_cluster::ForeseenOperation;
@@ -7,13 +8,15 @@ use barbless_domain::event::Failure;
 use barbless_domain::external::{Request, Response};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::run::facts::RunTask;
 use barbless_domain::run::{LogLine, RunEnd, RunInput};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use super::data_loss::PreviewCheck;
 use super::external::Granted;
-use super::{HookRunner, check, check_placeholders, generated, input, interrupted};
+use super::{HookRunner, check, check_placeholders, generated, interrupted};
+use super::{RunInputs, RunValues, input_with};
 use crate::reconciler::bindings::listing;
 use crate::reconciler::gate::policy;
 use crate::reconciler::package::jq::JqPatches;
@@ -21,6 +24,9 @@ use crate::reconciler::package::values::{commit_values, note_run, note_written};
 use crate::reconciler::package::{LoadedPackage, Packages, provisional, unrecorded};
 use crate::redaction::hook_values::mentioned;
 use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
+
+/// The ID of the change or request in a dry run.
+pub(crate) const PLAN_ID: &str = "plan";
 
 /// One run of a hook.
 #[derive(Debug)]
@@ -83,32 +89,45 @@ pub(crate) async fn run(
     Box::pin(listing::follow_predicted_writes(&runner.bindings, &package, hook)).await?;
     // Not the seed of the run that follows, but the same in each plan: a plan that is made twice is the same twice.
     let seed = Sha256::digest(format!("plan of {}, hook {hook}, {}", runner.env.id, trigger.as_str())).into();
-    let input = RunInput { dry_run: true, seed, ..input(runner, &package, hook, trigger.clone(), attempt).0 };
+    let values = RunValues::new(runner, &package, hook, &trigger).await?;
+    let input = RunInput {
+        dry_run: true,
+        seed,
+        ..input_with(runner, &package, hook, (trigger.clone(), attempt), values.documents()).0
+    };
     let input = Arc::new(input);
     let responder = Granted { dry_run: true, ..Granted::new(&runner.env, &package) };
-    let (outcome, exchanges) = component.prepared.run_with(&input, &responder).await;
+    let task = RunTask::of(&trigger, PLAN_ID, runner.env.instance.now()).filter(|_| !runner.env.id.is_module());
+    let inputs = RunInputs::new(&runner.packages, &package, task, &responder);
+    let (outcome, exchanges) = component.prepared.run_with(&input, &inputs).await;
+    let mut outcome = Cow::Owned(outcome);
+    let derived = Box::pin(values.finish(&input, &exchanges, &mut outcome)).await;
     let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &outcome)).await;
-    let outcome = adjusted.unwrap_or(outcome);
+    let outcome = adjusted.unwrap_or_else(|| outcome.into_owned());
     let mut said = RunOutput::of(&outcome);
     let effects = outcome.effects(hook);
     Box::pin(data_check.examine(runner, &package, hook, &effects.operations)).await;
     for operation in effects.operations {
         operations.push(fate(runner, &package, operation).await);
     }
-    let mut failure = effects.failure.or_else(|| {
+    let is_refused = derived.is_err();
+    let mut failure = derived.clone().err().or(effects.failure).or_else(|| {
         let checked = check_placeholders(&runner.env, &package, hook, &outcome);
-        checked.and_then(|()| commit_values(&runner.packages, hook, effects.values).map(drop)).err()
+        checked.and_then(|()| commit_values(&runner.packages, hook, effects.values, derived?.as_ref()).map(drop)).err()
     });
     if failure.is_none() {
         note_run(&runner.packages, &input, &outcome);
     }
-    // These hooks set nothing that the plan depends on, so a request that only a real run sends does not end it.
-    let lacks_request = matches!(trigger, Trigger::Lifecycle(Stage::BeforeApply) | Trigger::Action(_))
+    // A request that only a real run sends does not end the plan, if the plan does not depend on it or has to be confirmed first.
+    let awaits_review = package.attached.as_ref().is_some_and(|it| !it.reviewed_hosts.is_empty());
+    let is_late = matches!(trigger, Trigger::Lifecycle(Stage::BeforeApply) | Trigger::Action(_));
+    let lacks_request = (is_late || awaits_review)
         && exchanges.iter().any(|it| matches!((&it.request, &it.response), (Request::Http(_), Response::Denied(_))));
-    let waiting = failure.take_if(|_| outcome.end.is_not_yet() || lacks_request).map(|it| match lacks_request {
-        true => format!("hook '{hook}' needs the response to an HTTP request that this plan does not send"),
-        false => it.message,
-    });
+    let waiting =
+        failure.take_if(|_| !is_refused && (outcome.end.is_not_yet() || lacks_request)).map(|it| match lacks_request {
+            true => format!("hook '{hook}' needs the response to an HTTP request that this plan does not send"),
+            false => it.message,
+        });
     for (_, fate) in &operations {
         match fate {
             PredictedResult::Denied(failure) => said.add(&failure.message),
@@ -156,7 +175,9 @@ async fn finish_interrupted(
         PredictedResult::Foreseen(it) => !matches!(it.result, OperationResult::Failed { .. }),
         PredictedResult::Denied(_) => false,
     };
-    if operations.iter().all(|(_, it)| succeeds(it)) && commit_values(&runner.packages, hook, &run.values).is_ok() {
+    if operations.iter().all(|(_, it)| succeeds(it))
+        && commit_values(&runner.packages, hook, &run.values, run.derived.as_ref()).is_ok()
+    {
         note_written(&runner.packages, &run.operations);
     } else if interrupted::is_outdated(runner, package, &run) {
         runner.env.progress(format!(

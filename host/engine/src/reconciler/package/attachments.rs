@@ -1,14 +1,15 @@
 //! Loads the attachments of an application. An inline hook becomes a package, and is loaded like an extension.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Record};
+use barbless_cluster::Record;
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::attachment::grant::AttachmentGrant;
-use barbless_domain::attachment::script::{ScriptOptions, subchart_keys};
-use barbless_domain::attachment::{self, Attachment, AttachmentSpec, Content, Resolved, ScriptSource};
+use barbless_domain::attachment::script::ScriptOptions;
+use barbless_domain::attachment::{self, Attachment, AttachmentSpec, Content, InlineHook, Resolved, ScriptSource};
 use barbless_domain::event::{Answer, Failure};
+use barbless_domain::external::http::HostPattern;
+use barbless_domain::grant::ineffective;
 use barbless_domain::grant::{Grant, Interface};
 use barbless_domain::hook::Stage;
 use barbless_domain::identity::{Gvk, ObjectRef};
@@ -58,6 +59,8 @@ pub(crate) struct AttachedAs {
     pub(crate) gate: Arc<Gate>,
     /// What it may reach outside its namespace.
     pub(crate) grant: AttachmentGrant,
+    /// Further hosts for its real runs. A plan comes before their review, and sends nothing to them.
+    pub(crate) reviewed_hosts: Vec<HostPattern>,
     /// The effective settings of an extension. An inline hook sees those of the application.
     pub(crate) settings: Option<Arc<Value>>,
 }
@@ -153,7 +156,7 @@ async fn load_all(
     let options = ScriptOptions {
         allows_no_match: intent.input.is_version_rolled_back(),
         unknown_inputs: env.instance.unknown_inputs(),
-        subcharts: if all.is_empty() { BTreeSet::new() } else { subchart_keys(&package.source) },
+
         requests_permissions: false,
     };
     let mut fetched = Vec::new();
@@ -166,6 +169,11 @@ async fn load_all(
         gate::attachments::check(env, &package.manifest.name, &package.manifest.version.to_string(), &resolved).await;
     packages.data().unapproved = matches!(checked, Err(Answer::NeedsApproval(_))).then(|| Arc::clone(&resolved));
     checked?;
+    for it in resolved.iter() {
+        for warning in ineffective::warnings(&env.id, &it.attachment.name, &it.permissions) {
+            Box::pin(env.warn_user(warning)).await;
+        }
+    }
     let mut loaded = Attachments { resolved, ..Attachments::default() };
     for Fetched { resolved, source, bundles } in fetched {
         loaded.bundles.extend(bundles);
@@ -185,8 +193,8 @@ async fn fetch(env: &Environment, mut attachment: Attachment, options: &ScriptOp
     let (source, bundles, permissions, digest) = match &mut attachment.content {
         Content::Patch(_) => (None, None, Vec::new(), None),
         Content::Hook(hook) => {
-            if let Some(source) = hook.script_from.as_ref().filter(|_| hook.script.is_none()) {
-                hook.script = Some(read_script(&env.cluster, env.id.namespace(), source).await?);
+            if let Some(source) = hook.script_from.clone().filter(|_| hook.script.is_none()) {
+                read_script(env, &source, hook).await?;
             }
             (Some(extensions::inline(hook, options)?), None, hook.requested()?, None)
         }
@@ -212,14 +220,23 @@ pub(crate) fn script_object(namespace: &str, source: &ScriptSource) -> ObjectRef
     ObjectRef { gvk, namespace: namespace.to_owned(), name: source.name.clone() }
 }
 
-/// The script of `scriptFrom`. A failure to read it has `retry_after_ms`, and its absence has not.
-pub(crate) async fn read_script(cluster: &Cluster, namespace: &str, source: &ScriptSource) -> Result<String, Failure> {
-    let object = cluster.get(&script_object(namespace, source)).await.map_err(|it| transient(cluster_failure(it)))?;
+/// Puts the script of `scriptFrom` and its imports into `hook`. A failure to read it has `retry_after_ms`, and its absence has not.
+pub(crate) async fn read_script(
+    env: &Environment,
+    source: &ScriptSource,
+    hook: &mut InlineHook,
+) -> Result<(), Failure> {
+    let namespace = env.id.namespace();
+    let object = env
+        .instance
+        .source(&env.cluster, &script_object(namespace, source))
+        .await
+        .map_err(|it| transient(cluster_failure(it)))?;
     let ScriptSource { name, key } = source;
     let missing = |what: String| Code::ScriptNotFound.failure(what).hint("create it, or correct scriptFrom");
     let object = object.ok_or_else(|| missing(format!("there is no ConfigMap {namespace}/{name}")))?;
-    let script = object["data"][key].as_str().map(str::to_owned);
-    script.ok_or_else(|| missing(format!("ConfigMap {namespace}/{name} has no key '{key}'")))
+    hook.read_source(key, &object["data"]);
+    hook.script.as_ref().map(|_| ()).ok_or_else(|| missing(format!("ConfigMap {namespace}/{name} has no key '{key}'")))
 }
 
 /// Compiles and links the package of an attachment, and checks its settings.
@@ -263,6 +280,7 @@ async fn open(
         name,
         digest: resolved.digest.clone(),
         grant: packages.env.instance.attachment_grant(resolved),
+        reviewed_hosts: packages.env.instance.reviewed_hosts(resolved),
         env: Arc::clone(env),
         gate: Arc::new(Gate::new(Arc::clone(env))),
         settings: settings.clone(),

@@ -99,6 +99,7 @@ pub(super) async fn link(
         .filter_map(|hook| Some((hook.name().to_owned(), Arc::clone(by_path.get(&hook.component)?))))
         .collect();
     let loaded = LoadedPackage {
+        subchart_defaults: None,
         package,
         requested,
         grant,

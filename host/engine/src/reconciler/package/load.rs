@@ -6,7 +6,7 @@ use barbless_cluster::RecordSnapshot;
 use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Failure, Loaded};
 use barbless_domain::reason::Code;
-use barbless_domain::release::{ReleaseStatus, rendering};
+use barbless_domain::release::{ReleaseStatus, rendering, revision};
 use serde_json::{Map, Value};
 use tokio::time::Instant;
 
@@ -89,6 +89,11 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         Box::pin(records::read_on(&cluster, &packages.env, intent, false)).await.map_err(transient)?;
     }
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
+    // A dry run knows no status either, and has no UID. The folders of the operator are not pinned.
+    let is_pinned = packages.env.instance.uid.is_some() && intent.input.spec.package_repository_name.is_some();
+    if let Some(record) = deployed.filter(|it| intent.is_restore() && is_pinned && it.package.1 == found) {
+        revision::check_restored_package(record.identity().and_then(|it| it.change), &loaded.package.digest)?;
+    }
     for record in &history {
         packages.env.instance.redactor.add_record(record, Some(&loaded.package));
     }
@@ -114,6 +119,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let comparable = deployed.filter(|record| record.package.1 == found && record.set_aside.is_none());
     loaded.deployed_settings = comparable.map(|record| record.settings.clone());
     process_options::apply(&mut loaded, active.as_deref(), &history, suspended.as_ref());
+    loaded.subchart_defaults = super::subcharts::defaults(&loaded).await?;
     let loaded = Arc::new(loaded);
     let transition = transition::of_history(&packages.env.instance.redactor, &loaded.package, &history);
     let facts = Loaded {
@@ -141,8 +147,11 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     }
     Box::pin(written_secrets::mark_generated(packages, &loaded, &mut hook_values)).await.map_err(transient)?;
     let mut data = packages.data();
-    data.released_settings =
-        history.iter().rfind(|it| it.is_authentic()).map(|record| record.settings.clone()).unwrap_or_default();
+    data.released_settings = history
+        .iter()
+        .rfind(|it| it.is_authentic())
+        .map(|record| record.identity().and_then(|it| it.later_settings).unwrap_or_else(|| record.settings.clone()))
+        .unwrap_or_default();
     data.helm_values = if intent.input.requests.resets_values { Map::new() } else { helm_values };
     data.recorded = hook_values;
     data.transition = transition;

@@ -6,15 +6,19 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{Record, UnrecordedValues};
+use barbless_domain::action::StoredAction;
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::values::Patches;
+use barbless_domain::values::Values;
 use barbless_domain::values::unfinished::UnfinishedRun;
 
 use super::Packages;
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::records;
+
+pub(crate) mod actions;
 
 /// What this process knows of the Secret.
 #[derive(Default)]
@@ -36,11 +40,19 @@ pub(super) struct SecretContent {
     has_values: bool,
     /// At most one for each hook.
     runs: Vec<UnfinishedRun>,
+    /// Oldest first.
+    actions: Vec<StoredAction>,
     /// The hook whose entry in `runs` is being applied for the first time.
     running: Option<String>,
+    /// Set from an uninstall until the next settings are checked. Watches still run hooks for a while.
+    pub(super) is_discarded: bool,
 }
 
 impl SecretContent {
+    fn has_work(&self) -> bool {
+        !self.runs.is_empty() || !self.actions.is_empty()
+    }
+
     /// Moves the values of the unfinished runs of removed hooks into `values`.
     pub(super) fn abandon_runs(&mut self, hooks: &BTreeSet<String>, values: &mut Patches) {
         for run in self.runs.iter().filter(|it| !hooks.contains(&it.hook)) {
@@ -98,11 +110,37 @@ pub(super) async fn read(
         // Whoever can write the Secret must not choose what the operator does with the grant.
         found.unfinished_runs.iter_mut().for_each(|it| it.operations.clear());
     }
-    packages.data().unsaved =
-        SecretContent { has_values: true, runs: found.unfinished_runs, ..SecretContent::default() };
+    found.actions.retain(|it| !found.is_forged && Some(&it.application_uid) == env.instance.uid.as_ref());
+    packages.data().unsaved = SecretContent {
+        has_values: true,
+        runs: found.unfinished_runs,
+        actions: found.actions,
+        ..SecretContent::default()
+    };
     // A revision that failed may have put them into a Secret since.
     found.values.mark_generated(Record::manifests_of(stored.history).iter().map(|it| &it.object));
     Ok(Some(found.values))
+}
+
+/// The values before a run.
+pub(crate) struct Checkpoint {
+    values: Option<Box<Values>>,
+    has_values: bool,
+}
+
+pub(crate) fn checkpoint(packages: &Packages) -> Checkpoint {
+    let data = packages.data();
+    Checkpoint { values: data.values.clone().map(Box::new), has_values: data.unsaved.has_values }
+}
+
+impl Checkpoint {
+    /// The caller has held [`Packages::committing`] since the checkpoint.
+    pub(crate) fn restore(self, packages: &Packages) {
+        let mut data = packages.data();
+        data.values = self.values.map(|it| *it);
+        data.unsaved.has_values = self.has_values;
+        data.unsaved.version += 1;
+    }
 }
 
 /// Notes that a run has committed new values.
@@ -151,11 +189,13 @@ async fn write(packages: &Packages) -> Result<(), barbless_cluster::Error> {
     let unrecorded = {
         let data = packages.data();
         version = data.unsaved.version;
-        let Some(values) = data.valid_values().filter(|_| version != state.version) else { return Ok(()) };
-        (data.unsaved.has_values || !data.unsaved.runs.is_empty()).then(|| UnrecordedValues {
+        let is_due = version != state.version && !data.unsaved.is_discarded;
+        let Some(values) = data.valid_values().filter(|_| is_due) else { return Ok(()) };
+        (data.unsaved.has_values || data.unsaved.has_work()).then(|| UnrecordedValues {
             package_name: package.package.manifest.name.clone(),
             values: values.patches().clone(),
             unfinished_runs: data.unsaved.runs.clone(),
+            actions: data.unsaved.actions.clone(),
             continue_release: state.continues_release,
             is_forged: false,
         })
@@ -176,18 +216,17 @@ async fn warn_unsaved(packages: &Packages, error: &barbless_cluster::Error) {
     packages.env.warn(Failure::new(error.reason(), message)).await;
 }
 
-/// Stores what operations may copy into objects. If the API server refuses the Secret for good, for example because of its
-/// size, that is only a warning: no retry would help.
-pub(crate) async fn save_before_operations(packages: &Packages, hook: &str) -> Result<(), Failure> {
+/// Stores what a run depends on. If the operations of a run make the Secret too large, that is only a warning: its values fit,
+/// and are stored after them.
+pub(crate) async fn require_saved(packages: &Packages, hook: &str) -> Result<(), Failure> {
     match write(packages).await {
         Ok(()) => Ok(()),
-        Err(error) if matches!(error.code(), Some(403 | 404 | 413 | 422)) => {
+        Err(error) if matches!(error.code(), Some(413 | 422)) && !packages.data().unsaved.runs.is_empty() => {
             warn_unsaved(packages, &error).await;
             Ok(())
         }
         Err(error) => {
-            let message = format!("hook '{hook}': cannot store its values before its operations: {}", error.chain());
-            Err(Failure::new(error.reason(), message))
+            Err(Failure::new(error.reason(), format!("hook '{hook}': cannot store its values: {}", error.chain())))
         }
     }
 }
@@ -209,35 +248,22 @@ pub(crate) async fn begin_release(packages: &Packages) {
     packages.unrecorded.lock().await.continues_release = true;
 }
 
-/// Deletes the Secret if a record with these values makes it unnecessary.
+/// Deletes the Secret if a record with these values makes it unnecessary. One that has to stay gets the same values.
 pub(crate) async fn note_recorded(packages: &Packages, recorded: &Patches) {
-    let env = &packages.env;
-    let mut state = packages.unrecorded.lock().await;
-    state.continues_release = true;
-    if state.exists != Some(true) {
-        return;
-    }
-    let version = {
+    {
+        let mut state = packages.unrecorded.lock().await;
+        state.continues_release = true;
         let mut data = packages.data();
         let current = data.values.as_ref().map(|it| it.patches().entries()).unwrap_or_default();
-        if current != recorded.entries() {
+        if state.exists != Some(true) || current != recorded.entries() {
             return;
         }
         data.unsaved.has_values = false;
-        if !data.unsaved.runs.is_empty() {
-            return;
-        }
-        data.unsaved.version
-    };
-    match env.cluster.delete_unrecorded_values(&env.id).await {
-        Ok(()) => {
-            state.exists = Some(false);
-            state.version = version;
-        }
-        // It is tried again after the next render.
-        Err(error) => {
-            tracing::warn!(application = %env.id, error = error.chain(), "cannot delete the Secret of hook values")
-        }
+        data.unsaved.version += 1;
+    }
+    // It is tried again after the next render.
+    if let Err(error) = write(packages).await {
+        tracing::warn!(application = %packages.env.id, error = error.chain(), "cannot update the Secret of hook values");
     }
 }
 
@@ -262,6 +288,6 @@ pub(crate) async fn discard(packages: &Packages, intent: &Intent) -> Result<(), 
         Err(error) if error.code() != Some(403) => return Err(cluster_failure(error)),
         _ => *state = SecretState { exists: Some(false), ..SecretState::default() },
     }
-    packages.data().unsaved = SecretContent::default();
+    packages.data().unsaved = SecretContent { is_discarded: true, ..SecretContent::default() };
     Ok(())
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_cluster::UnrecordedValues;
 use barbless_domain::application::Intent;
 use barbless_domain::attachment::{self, hidden};
 use barbless_domain::event::Failure;
@@ -14,6 +15,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
 use barbless_domain::release::adoption::{drop_spent_nulls, with_helm_values, without_taken_back};
 use barbless_domain::run::{RunInput, RunOutcome, ValuesChange};
+use barbless_domain::values::derived::Derived;
 use barbless_domain::values::{Computed, Patches, Unfit, Values, digest};
 use barbless_sandbox::Verdict;
 use barbless_template as template;
@@ -136,6 +138,7 @@ async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<
         *current = bound;
     }
     data.unrestored = None;
+    data.unsaved.is_discarded = false;
     Ok(())
 }
 
@@ -184,6 +187,7 @@ pub(crate) fn visible_to(packages: &Packages, package: &LoadedPackage, computed:
         let mask = |document: &Value| {
             let mut masked = secrets.mask_settings(None, Some(document)).1.unwrap_or_default();
             hidden::reveal_empty(document, &mut masked);
+            hidden::reveal_images(document, &mut masked, false);
             masked
         };
         let (mut masked, patches) = (mask(&values), packages.patches());
@@ -242,17 +246,41 @@ pub(crate) fn values_of(
 }
 
 /// Validates the changes of a run, and returns whether they change anything.
-pub(crate) fn check_values(packages: &Packages, hook: &str, changes: &[ValuesChange]) -> Result<bool, Failure> {
-    if changes.is_empty() {
-        return Ok(false);
-    }
+pub(crate) fn check_values(
+    packages: &Packages,
+    hook: &str,
+    changes: &[ValuesChange],
+    derived: Option<&Derived>,
+) -> Result<bool, Failure> {
     let may_hide_settings = packages.current().is_ok_and(|it| it.follows_addon_operator(hook));
     let data = packages.data();
     let Some(values) = &data.values else { return Err(without_values(hook)) };
-    values
-        .apply_hook_changes(hook, changes, may_hide_settings)
-        .map(|changed| differ(values, &changed))
-        .map_err(|problems| crate::report::failure_of(&problems))
+    Ok(differ(values, &storable(values, hook, changes, derived, may_hide_settings)?))
+}
+
+/// The values after a run, if a release record can hold them.
+fn storable(
+    values: &Values,
+    hook: &str,
+    changes: &[ValuesChange],
+    derived: Option<&Derived>,
+    may_hide_settings: bool,
+) -> Result<Values, Failure> {
+    let remaining = derived.map(|_| values.without_abandoned(hook, changes));
+    let changed = remaining.as_ref().unwrap_or(values).apply_hook_changes(hook, changes, may_hide_settings);
+    let mut changed = changed.map_err(|it| failure_of(&it))?;
+    if let Some(derived) = derived {
+        changed.mark_derived(hook, derived);
+    }
+    let excess = if differ(values, &changed) { UnrecordedValues::excess_bytes(changed.patches()) } else { 0 };
+    if excess > 0 && excess > UnrecordedValues::excess_bytes(values.patches()) {
+        return Err(Code::ValuesTooLarge
+            .failure(format!(
+                "hook '{hook}': the values of hooks would be {excess} bytes too large for a release record"
+            ))
+            .hint("keep large data in cluster objects and only their names in the values"));
+    }
+    Ok(changed)
 }
 
 fn differ(before: &Values, after: &Values) -> bool {
@@ -261,17 +289,20 @@ fn differ(before: &Values, after: &Values) -> bool {
 
 /// Keeps the values that a run set. They were checked before the operations, and nobody else commits meanwhile; a new
 /// package may have been taken into use, so the whole document is validated again.
-pub(crate) fn commit_values(packages: &Packages, hook: &str, changes: &[ValuesChange]) -> Result<bool, Failure> {
-    if changes.is_empty() {
+pub(crate) fn commit_values(
+    packages: &Packages,
+    hook: &str,
+    changes: &[ValuesChange],
+    derived: Option<&Derived>,
+) -> Result<bool, Failure> {
+    if changes.is_empty() && derived.is_none() {
         return Ok(false);
     }
     let package = packages.current().ok();
     let may_hide_settings = package.as_ref().is_some_and(|it| it.follows_addon_operator(hook));
     let mut data = packages.data();
     let Some(values) = &data.values else { return Err(without_values(hook)) };
-    let mut changed = values
-        .apply_hook_changes(hook, changes, may_hide_settings)
-        .map_err(|problems| crate::report::failure_of(&problems))?;
+    let mut changed = storable(values, hook, changes, derived, may_hide_settings)?;
     if let Some(package) = &package {
         changed.note_author(hook, &package.attachments.resolved);
     }

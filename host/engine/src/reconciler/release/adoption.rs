@@ -38,9 +38,11 @@ pub(super) async fn find_integers(renderer: &ReleaseRenderer<'_>, state: &Releas
     let recorded = helm.objects.iter().map(|it| &it.object).chain(helm.hooks.iter().map(|it| &it.hook.object));
     let mut search = IntegerSearch::new(known, &candidates, recorded);
     let mut identity = renderer.identity.clone();
+    let seed = renderer.release.env.instance.seed()?;
+    let now = renderer.release.env.instance.now();
     while let Some(trial) = search.next_trial() {
         identity.integer_settings = trial;
-        let objects = ReleaseRenderer { identity: &identity, ..*renderer }.template_objects(state).await?;
+        let objects = ReleaseRenderer { identity: &identity, ..*renderer }.template_objects(state, seed, now).await?;
         search.record(objects.as_ref().map(|all| all.iter().map(|it| &it.object)));
     }
     if let Some(warning) = search.check(renderer.intent.input.requests.adoption_allows_changes)? {
@@ -58,6 +60,17 @@ pub(super) async fn check_plan(
     adoption: Option<Adoption<'_>>,
     may_take_unrecorded: bool,
 ) -> Result<(), Failure> {
+    if adoption.is_some() || may_take_unrecorded {
+        match Box::pin(env.cluster.helm_releases(env.id.namespace())).await {
+            Err(error) if error.code() == Some(403) => {
+                env.caution(
+                    "HelmReleases cannot be listed; if Flux has installed the release, suspend its HelmRelease"
+                        .to_owned(),
+                );
+            }
+            listed => adoption::check_helm_releases(&env.id, &listed.map_err(cluster_failure)?)?,
+        }
+    }
     let checked = match adoption {
         Some(adoption) => Box::pin(check(env, intent, &adoption, plan)).await,
         None if may_take_unrecorded => Box::pin(check_unrecorded(&env.cluster, intent, plan)).await,
@@ -101,8 +114,10 @@ pub(super) async fn imported_objects(env: &Environment, plan: &Plan) -> Result<B
     for target in plan.objects.iter().map(|it| &it.target).filter(|it| !plan.previous.contains(it)) {
         match env.cluster.get(target).await {
             Err(barbless_cluster::Error::KindNotServed { .. }) => {}
-            // The check of RBAC reports all that is missing.
-            Err(error) if error.code() == Some(403) => {}
+            // It may exist. The check of RBAC reports the missing right.
+            Err(error) if error.code() == Some(403) => {
+                imported.insert(target.clone());
+            }
             live => imported.extend(live.map_err(cluster_failure)?.map(|_| target.clone())),
         }
     }

@@ -80,7 +80,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
     let package = release.packages.current()?;
     let (planned, identity, admitted) = Box::pin(pass_gate(release, intent, token)).await?;
     if planned.is_repair()
-        && repair::needs_no_revision(release)
+        && (repair::needs_no_revision(release) || intent.is_restore())
         && Box::pin(repair::recreate(release, &admitted, &planned.missing)).await?
     {
         health::watch(&release.health, intent, &planned.plan.digest, &planned.plan.objects);
@@ -167,6 +167,7 @@ pub(super) async fn deploy(
         redactor.add_paths(&identity.secret_settings);
         identity.secret_settings = redactor.paths();
         identity.exemptions = Some(release.gate.exemptions());
+        identity.later_settings = None;
     }
     redactor.add_settings(revision.settings, None);
     redactor.add_revision(revision.settings, plan.objects().map(|it| &it.object));
@@ -206,7 +207,7 @@ pub(super) async fn deploy(
     release.cache().lasting = Some(lasting(plan.inventory()));
     release.packages.data().transition.record(state, is_rollback, holds);
     release.publish(plan, settings, content.outputs).await;
-    health::watch(&release.health, intent, &plan.digest, &plan.objects);
+    health::watch_applied(&release.health, intent, &plan.digest, &plan.objects).await;
     release.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);
     Ok(())
 }

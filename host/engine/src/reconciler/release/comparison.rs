@@ -48,8 +48,13 @@ pub(crate) async fn render(
             // What is in the cluster is the last release, not what was just rendered.
             health::watch(&release.health, intent, &last.digest, &last.objects);
         }
-        let identity =
+        let mut identity =
             revision::kept_identity(standing, planned.whole_identity(), last.chart_values(), last.identity(), intent);
+        if let Some(identity) = identity.as_mut().filter(|_| standing == Standing::Unchanged) {
+            let settings = release.packages.documents().settings;
+            let has_hooks = release.packages.current()?.all_hooks().next().is_some();
+            identity.later_settings = (has_hooks && *settings != last.settings).then(|| (*settings).clone());
+        }
         keep_state(release, last, identity.as_ref()).await;
     }
     if standing == Standing::Unchanged {

@@ -163,13 +163,16 @@ impl ReleaseRenderer<'_> {
     }
 
     /// The objects of the next revision before attachments and hooks edit them, unless the templates reject the inputs.
+    /// With the same seed and time, two results differ only by their inputs.
     pub(super) async fn template_objects(
         &self,
         state: &ReleaseState,
+        seed: Seed,
+        now: Time,
     ) -> Result<Option<Vec<release::Rendered>>, Failure> {
         let documents = self.documents();
-        let next = self.next_context(&documents.1);
-        let seed = self.release.env.instance.seed()?;
+        let mut next = self.next_context(&documents.1);
+        next.now_unix_ms = now.0;
         Ok(Box::pin(self.render_templates(&documents, &next, state, seed)).await?.ok().map(|it| it.objects))
     }
 

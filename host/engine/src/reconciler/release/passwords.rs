@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use barbless_cluster::Record;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::lost_values::{declares_claims, has_data_of, redirects_variable, would_use};
+use barbless_domain::release::lost_values::{declares_claims, has_data_of, would_use};
+use barbless_domain::release::password_sources::{had_variable, is_redirected, literal_values, same_object};
 use barbless_domain::release::rendering::secret_data;
 use barbless_domain::release::{Plan, ReleaseStatus};
+use barbless_template::Password;
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -32,9 +34,9 @@ pub(super) struct Earlier<'a> {
 }
 
 impl<'a> Earlier<'a> {
-    /// `None` for a new release. `state` counts if there is no record.
+    /// `None` for a new release. `state` counts until a revision has succeeded.
     pub(super) fn of(history: &'a [Record], state: Option<&'a ReleaseState>) -> Option<Self> {
-        let Some(in_use) = super::stored::deployed(history).or(history.last()) else {
+        let Some(in_use) = super::stored::deployed(history).or(history.last().filter(|_| state.is_none())) else {
             return state.map(|it| Self {
                 values: it.values.clone(),
                 manifests: it.suspended.iter().collect(),
@@ -56,6 +58,16 @@ impl<'a> Earlier<'a> {
         })
     }
 
+    /// Whether a password that `after` states for a variable takes the place of another.
+    fn loses_variable(&self, before: &Value, after: &Value, password: &Password<'_>) -> bool {
+        let old = literal_values(before, password.key);
+        if old.is_empty() {
+            return password.is_new && had_variable(&self.manifests, before, after, password.key);
+        }
+        let new = literal_values(after, password.key);
+        old.iter().any(|it| password.replaces(it.as_bytes()) && !new.contains(it))
+    }
+
     fn content(&self, secret: &str, key: &str) -> Option<Vec<u8>> {
         let all = self.manifests.iter().chain(&self.superseded);
         all.filter(|it| it["kind"] == "Secret" && it["metadata"]["name"] == secret)
@@ -63,7 +75,7 @@ impl<'a> Earlier<'a> {
     }
 }
 
-/// The keys of each Secret that get a generated password which existing data does not know. A rotation is not among them.
+/// The keys of Secrets and variables that get a generated password which existing data does not know. A rotation is not among them.
 pub(super) async fn replaced(
     env: &Environment,
     plan: &Plan,
@@ -77,12 +89,25 @@ pub(super) async fn replaced(
     let manifests = Vec::from_iter(planned.values().copied());
     let mut replaced = Vec::new();
     let mut added = Vec::new();
-    for password in generated.passwords(&earlier.values).iter().filter(|it| !rotated.contains(&(it.secret, it.key))) {
-        let secret = planned.iter().find(|(it, _)| it.gvk.is_core("Secret") && it.name == password.secret);
-        let Some((&target, manifest)) = secret else { continue };
+    for password in generated.passwords(&earlier.values).iter().filter(|it| !rotated.contains(&(it.object, it.key))) {
+        let object = planned.iter().find(|(it, _)| it.gvk.kind == password.kind && it.name == password.object);
+        let Some((&target, manifest)) = object else { continue };
+        if !target.gvk.is_core("Secret") {
+            match same_object(&earlier.manifests, manifest) {
+                Some(before) if earlier.loses_variable(before, manifest, password) => {
+                    let live = env.cluster.get(target).await.map_err(cluster_failure)?;
+                    if live.is_none_or(|it| earlier.loses_variable(&it, manifest, password)) {
+                        replaced.push((target, password.key));
+                    }
+                }
+                _ if password.is_new => added.push((target, password.key)),
+                _ => {}
+            }
+            continue;
+        }
         let content = |secret: &Value| secret_data(secret).remove(password.key);
         let is_replaced = |old: &Vec<u8>| password.replaces(old) && content(manifest).as_ref() != Some(old);
-        let old = earlier.content(password.secret, password.key);
+        let old = earlier.content(password.object, password.key);
         if !old.as_ref().map_or(password.is_new, is_replaced) {
             continue;
         }
@@ -90,7 +115,7 @@ pub(super) async fn replaced(
         match live.as_ref().and_then(content).or(old) {
             Some(old) if is_replaced(&old) => replaced.push((target, password.key)),
             Some(_) => {}
-            None if redirects_variable(&earlier.manifests, &manifests, password.secret, password.key) => {
+            None if is_redirected(&earlier.manifests, &manifests, password.object, password.key) => {
                 replaced.push((target, password.key))
             }
             None => added.push((target, password.key)),
@@ -104,8 +129,8 @@ pub(super) async fn replaced(
         replaced.extend(added);
     }
     let mut keys: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for (secret, key) in replaced {
-        keys.entry(secret.clone()).or_default().insert(key.to_owned());
+    for (object, key) in replaced {
+        keys.entry(object.clone()).or_default().insert(key.to_owned());
     }
     Ok(keys)
 }

@@ -92,6 +92,12 @@ pub(crate) struct Assessment {
 }
 
 impl Planned {
+    /// The values that the release was adopted with, and the pointers of all values that templates see as integers.
+    #[must_use]
+    pub fn adopted_values(&self) -> (serde_json::Map<String, serde_json::Value>, BTreeSet<String>) {
+        (self.identity.helm_values.clone(), self.identity.integer_settings.clone())
+    }
+
     /// Whether the plan equals the deployed revision.
     pub(crate) fn is_deployed(&self) -> bool {
         self.released.as_ref().is_some_and(|last| last.deployed && last.digest == self.plan.digest)

@@ -30,6 +30,9 @@ async fn deployed_revision(release: &Release, intent: &Intent) -> Result<Option<
     let Some(deployed) = stored::deployed(&history).filter(|it| it.is_authentic() && !it.written_by_helm) else {
         return Ok(None);
     };
+    if release.packages.current().is_err() {
+        env.instance.redactor.add_record(deployed, None);
+    }
     let attempts = history.iter().filter(|it| it.revision > deployed.revision && it.digest != deployed.digest);
     let journals = Vec::from_iter(attempts.map(Record::hook_journal));
     let mut items = deployed.inventory();

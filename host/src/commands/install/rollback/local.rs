@@ -223,8 +223,16 @@ impl StandaloneRollback<'_> {
         }
         let instance =
             self.instance(&session.cluster, self.target()?, &planned.permissions, None).within(planned.scope);
-        Box::pin(standalone::reconcile(session, instance, application, self.input(timeout)?, timeout, planned.secrets))
-            .await
+        Box::pin(standalone::reconcile(
+            session,
+            instance,
+            application,
+            self.input(timeout)?,
+            timeout,
+            planned.secrets,
+            &[],
+        ))
+        .await
     }
 
     fn target(&self) -> Result<&Record, Report> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use barbless_domain::application::CommandRequest;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::install::answer::passes_by_itself;
+use barbless_domain::install::{ApplicationWrite, git_warning};
 use barbless_domain::reason::Code;
 use barbless_domain::release::history::KEPT_REVISIONS;
 use barbless_domain::release::scope::with_changes;
@@ -45,6 +46,9 @@ impl Backend for OperatorRollback<'_> {
     async fn review(&self) -> Result<Self::Plan, Report> {
         let Self { session, args, scope, live, revision } = *self;
         check_flags(args, live)?;
+        if let Some(warning) = git_warning(&live["metadata"], ApplicationWrite::Rollback) {
+            output::tell(&format!("warning: {}", printable(&warning, false)));
+        }
         let mut plan = match Box::pin(plan(session, scope, revision, args.force_conflicts)).await {
             Err(report) if !args.dry_run => {
                 output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));

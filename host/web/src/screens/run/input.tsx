@@ -69,7 +69,7 @@ export function Snapshots({ run }: { run: Run }) {
           key={binding}
           summary={
             <>
-              <code class="grow">{binding}</code>
+              <code class="grow">{binding.replace(/^barbless:(.*)/, "($1)")}</code>
               <span class="muted">
                 {count(snapshot.objects ?? 0, "object")} · {bytes(snapshot.bytes ?? 0)}
               </span>

@@ -24,7 +24,7 @@ export function ValuesChanges({ run }: { run: Run }) {
           shown.map(({ pointer, before, after }, index) => (
             <div key={index}>
               <p class="subheader">
-                <code class="grow">{pointer}</code>
+                <code class="grow">{pointer.replace(/^\/barbless:output:/, "output ")}</code>
                 {after === undefined && <span class="tag">removed</span>}
               </p>
               {(before !== undefined || after !== undefined) && <Diff before={before} after={after} />}

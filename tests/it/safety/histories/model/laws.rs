@@ -5,6 +5,7 @@
 //! 3. Every change ends: it succeeds or reports a failure in time.
 //! 4. Success is true: kstatus reads Current only while the spec is what runs.
 
+mod backups;
 mod migrations;
 mod package;
 mod player;
@@ -35,6 +36,7 @@ const SUITE: Suite = Suite {
         "automatic rollback",
         "kill",
         "abandoned upgrade",
+        "action during a step",
     ],
     required_features: features::LAW_HISTORIES,
 };
@@ -98,7 +100,7 @@ fn an_automatic_rollback_can_undo_a_setting() {
     let actions = [Action::Install(Default::default()), Action::Word(1), Action::Word(package::BROKEN_WORD)];
     let mut script = Script::of(Flavor::Chart, &actions, Noise::Restart);
     script.auto_rollback = AutoRollback::Everything;
-    script.steps.push(Step { action: Action::DeleteSecret, noise: Noise::Restart, is_overtaken: false });
+    script.steps.push(Step::new(Action::DeleteSecret, Noise::Restart));
 
     let mut log = Log::default();
     let outcome = play(&script, packages.path(), &mut log);
@@ -120,4 +122,23 @@ fn a_restart_does_not_merge_a_hook_value_into_the_running_change() {
         outcome.unwrap_or_else(|it| panic!("{it:?}\n{}", log.lines.join("\n"))).jobs,
         ["1 0 0", "2 0 0", "2 0 1"]
     );
+}
+
+#[test]
+fn a_restore_changes_no_object_and_starts_no_job() {
+    let packages = package::publish();
+    for flavor in [Flavor::Chart, Flavor::WithHooks] {
+        for last in [Action::Word(1), Action::Rollback, Action::Version(package::BROKEN_VERSION)] {
+            let actions = [Action::Install(Default::default()), Action::Version(2), last, Action::Restore];
+            let mut script = Script::of(flavor, &actions, Noise::None);
+            script.auto_rollback = AutoRollback::Versions;
+            let mut log = Log::default();
+            let outcome = play(&script, packages.path(), &mut log);
+            let lines = log.lines.join("\n");
+            let outcome = outcome.unwrap_or_else(|it| panic!("{it:?}\n{lines}"));
+            assert_eq!(outcome.objects[3], outcome.objects[2], "{lines}");
+            // The broken version has a second Job for its rollback.
+            assert_eq!(outcome.jobs.len(), if matches!(last, Action::Version(_)) { 4 } else { 3 }, "{lines}");
+        }
+    }
 }

@@ -8,10 +8,11 @@ use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::Method;
 use barbless::cli::{Cli, Command};
-use barbless::operator::{Config, Operator};
+use barbless::operator::{Config, Operator, Shared};
 use barbless::report::Report;
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Fault, Gate};
+use barbless_domain::identity::ApplicationId;
 use barbless_sandbox::Sandbox;
 use clap::Parser as _;
 use serde_json::Value;
@@ -59,6 +60,7 @@ impl std::fmt::Display for Write {
 
 struct Running {
     gate: Gate,
+    shared: Arc<Shared>,
     shutdown: CancellationToken,
     task: AbortOnDropHandle<Result<(), Report>>,
 }
@@ -129,9 +131,10 @@ impl ModelOperator {
         let client = barbless::app::client_by(self.recorder.recording(gate.router()), "kube-system");
         let config = Config::new(&args, "kube-system").unwrap();
         let operator = Box::pin(Operator::start(client, self.sandbox.clone(), config)).await.unwrap();
+        let shared = Arc::clone(operator.shared());
         let shutdown = CancellationToken::new();
         let task = AbortOnDropHandle::new(tokio::spawn(operator.run(shutdown.clone().cancelled_owned())));
-        self.running = Some(Running { gate, shutdown, task });
+        self.running = Some(Running { gate, shared, shutdown, task });
     }
 
     pub(super) async fn stop(&mut self) {
@@ -146,6 +149,13 @@ impl ModelOperator {
         task.abort();
         let _ = task.await;
         cluster.delete_lease().await;
+    }
+
+    /// What `barbless run` sends. `None` if the operator cannot take it now.
+    pub(super) async fn serve_action(&self, request: Value) -> Option<Value> {
+        let handle = self.running.as_ref()?.shared.fleet.get(&ApplicationId::new("default", "app").unwrap())?;
+        let request = serde_json::from_value(request).unwrap();
+        Box::pin(handle.serve_action("alice", &request)).await.ok()
     }
 
     /// Replaces the fault of the running operator.

@@ -15,10 +15,8 @@ use crate::documents::{ActionInput, ScopedReview};
 use crate::reconciler::control::dry_run::DryRunLoop;
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
+use crate::reconciler::hooks::preview::PLAN_ID;
 use crate::review::Review;
-
-/// The ID of the request in a dry run.
-const PLAN_ID: &str = "plan";
 
 /// Checks a request against the active package, and returns the event that prepares it.
 pub(crate) fn prepared(app: &App, input: &ActionInput, user: &str, id: &str) -> Result<Event, Failure> {

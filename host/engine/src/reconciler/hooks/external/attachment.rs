@@ -14,11 +14,20 @@ fn remedy(attached: &AttachedAs, field: &str) -> String {
 pub(super) fn http_grant(
     attached: &AttachedAs,
     destination: Destination<'_>,
+    is_real_run: bool,
 ) -> Result<(HttpGrant, HttpTransport), String> {
-    let (grant, transport) = attached.grant.http();
+    let (reviewed, transport) = attached.grant.clone().with_hosts(attached.reviewed_hosts.clone()).http();
+    let is_reviewed = reviewed.check_host(&reviewed.hosts, destination).is_ok();
+    let grant = if is_real_run { reviewed } else { attached.grant.http().0 };
     if grant.check_host(&grant.hosts, destination).is_err() {
         let remedy = remedy(attached, &format!("httpHosts: [\"{destination}\"]"));
-        return Err(format!("this attachment cannot send HTTP requests to {destination}; {remedy}"));
+        return Err(match is_reviewed {
+            true => format!("a plan sends no request to {destination}; for that, {remedy}"),
+            false => format!(
+                "this attachment cannot send HTTP requests to {destination}; a script can add \
+                 {{ httpHosts: [\"{destination}\"] }} to requestPermissions, or {remedy}"
+            ),
+        });
     }
     Ok((grant, transport))
 }

@@ -8,7 +8,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::rollback_status::{follows_spec, lacks_result};
 use barbless_domain::reason::Code;
-use barbless_domain::request::ROLLBACK_TO;
+
 use tokio::time::Instant;
 
 use crate::reconciler::environment::{Environment, cluster_failure};
@@ -26,8 +26,7 @@ pub(crate) async fn remove_request(env: &Environment, intent: &Intent, revision:
             wait_for_status(env, intent, holds).await?;
         }
     }
-    let removed = env.cluster.replace_annotation(&env.id, ROLLBACK_TO, &revision.to_string(), None).await;
-    removed.map(drop).map_err(cluster_failure)
+    env.cluster.clear_rollback(&env.id, intent, revision).await.map(drop).map_err(cluster_failure)
 }
 
 /// Another task writes the status. Without the request, an older status would tell clients that the spec is applied,

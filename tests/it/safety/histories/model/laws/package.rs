@@ -14,6 +14,7 @@ pub(super) const BROKEN_WORD: u8 = 99;
 pub(super) enum Flavor {
     Chart,
     /// A schedule stores the time, which no template reads. A watch copies the tenant, which they do read.
+    /// Another hook derives the image, and an action runs a Job.
     WithHooks,
 }
 
@@ -52,7 +53,7 @@ spec:
   selector: {matchLabels: {app: web}}
   template:
     metadata: {labels: {app: web}, annotations: {devcluster.barbless.dev/run: {{ $run }} }}
-    spec: {containers: [{name: main, image: "web:{{ .Chart.Version }}"}]}
+    spec: {containers: [{name: main, image: "{{ .Values.image }}:{{ .Chart.Version }}"}]}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -69,6 +70,11 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: 
 const HOOKS: &str = r#"
 import { hook } from "barbless";
 hook("tick", { schedule: [{ name: "often", crontab: "@every 1s" }] }, (ctx) => ctx.values.set("/internal/time", Date.now()));
+hook("mirror", { beforeHelm: 1 }, ({ values }) => values.set("/image", `mirror${values.get("/word")}/${values.get("/image")}`));
+hook("backup", { actions: [{ name: "backup" }] }, (ctx) => {
+  const template = { spec: { restartPolicy: "Never", containers: [{ name: "main", image: "dump" }] } };
+  ctx.runJob({ apiVersion: "batch/v1", kind: "Job", metadata: { name: "backup" }, spec: { template, suspend: true } });
+});
 const source = { name: "tenant", apiVersion: "v1", kind: "ConfigMap", nameSelector: { matchNames: ["tenant"] } };
 hook("copy", { kubernetes: [source] }, (ctx) => {
   const data = ctx.snapshot("tenant")[0].data;
@@ -78,7 +84,10 @@ hook("copy", { kubernetes: [source] }, (ctx) => {
 "#;
 
 pub(super) fn permissions() -> serde_json::Value {
-    json!([{"apiGroups": [""], "kinds": ["Secret", "ConfigMap"], "verbs": ["watch"]}])
+    json!([
+        {"apiGroups": [""], "kinds": ["Secret", "ConfigMap"], "verbs": ["watch"]},
+        {"apiGroups": ["batch"], "kinds": ["Job"], "verbs": ["create", "watch"]},
+    ])
 }
 
 /// Each flavor has a folder of its own, because an operator reads all of its packages when it starts.
@@ -88,8 +97,10 @@ pub(super) fn publish() -> tempfile::TempDir {
         for version in 1..=BROKEN_VERSION {
             let name = flavor.package_name();
             let chart = json!({"apiVersion": "v2", "name": name, "version": version_name(version)});
-            let mut source =
-                PackageSource::new().with("Chart.yaml", &chart.to_string()).with("templates/all.yaml", TEMPLATE);
+            let mut source = PackageSource::new()
+                .with("Chart.yaml", &chart.to_string())
+                .with("values.yaml", "image: web")
+                .with("templates/all.yaml", TEMPLATE);
             if flavor == Flavor::WithHooks {
                 let manifest = json!({"permissions": permissions()});
                 source = source.with("package.yaml", &manifest.to_string()).with("hooks/values.js", HOOKS);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use barbless_devcluster::{Effect, Fault, Scope};
 use barbless_domain::application::{CommandRequest, RollbackOnFailure};
-use barbless_domain::request::{COMMAND, ROLLBACK_TO, UPGRADE};
+use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
@@ -15,6 +15,7 @@ use super::super::cluster::{APPLICATIONS, ModelCluster, collection};
 use super::super::package::version_name;
 use super::super::process::ModelOperator;
 use super::super::runner::{Log, Violation};
+use super::backups::Backups;
 use super::migrations::Migrations;
 use super::package::{self, Flavor};
 use super::steps::{Action, AutoRollback, Inputs, Noise, Script, Step};
@@ -45,6 +46,7 @@ pub(super) struct Player<'a> {
     cluster: ModelCluster,
     operator: ModelOperator,
     migrations: Migrations,
+    backups: Backups,
     spec: Inputs,
     last_healthy: Inputs,
     password: Option<Value>,
@@ -79,6 +81,7 @@ impl<'a> Player<'a> {
             cluster: ModelCluster::new().await,
             operator: ModelOperator::new(&packages.join(script.flavor.package_name()), SANDBOX.with(Clone::clone)),
             migrations: Migrations::default(),
+            backups: Backups::default(),
             spec: Inputs::default(),
             last_healthy: Inputs::default(),
             password: None,
@@ -104,6 +107,9 @@ impl<'a> Player<'a> {
         self.log.coverage.extend(self.migrations.is_running().then_some("step during a migration"));
         self.log.coverage.extend((self.spec != self.outcome.expected).then_some("step while a rollback holds"));
 
+        if step.has_backup && Box::pin(self.backups.request(&self.operator)).await {
+            self.log.coverage.push("action during a step");
+        }
         self.operator.set_fault(match step.noise {
             Noise::KillAtWrite(passed) => Some(Fault::killed_after(Scope::Writes, passed, true)),
             Noise::LostResponse(passed) => {
@@ -143,6 +149,7 @@ impl<'a> Player<'a> {
             sleep(POLL).await;
             Box::pin(self.disturb(&mut noise, begun.elapsed())).await;
             self.migrations.advance(&self.cluster).await?;
+            self.backups.advance(&self.cluster).await?;
             if step.is_overtaken && self.migrations.started.len() > jobs_before {
                 return Ok(());
             }
@@ -201,7 +208,7 @@ impl<'a> Player<'a> {
         };
         let is_requested = application["metadata"]["annotations"][ROLLBACK_TO].is_string();
         let is_expected = state == format!("{} {} {}", expected.version, expected.word, expected.tenant);
-        Ok(if !has_result || is_requested || self.migrations.is_running() {
+        Ok(if !has_result || is_requested || self.migrations.is_running() || !self.backups.are_done() {
             Some(Violation::new(ENDS, application["status"].to_string()))
         } else if !is_expected || password.is_null() {
             Some(Violation::new(NO_TRACE, format!("{state:?} runs instead of {expected:?}, or lacks its Secret")))
@@ -228,6 +235,7 @@ impl<'a> Player<'a> {
                 self.patch(json!({"metadata": {"annotations": {ROLLBACK_TO: first.to_string()}}})).await;
             }
             Action::AbandonedUpgrade => self.abandon_upgrade().await,
+            Action::Restore => self.restore().await,
             Action::DeleteSecret => {
                 self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;
             }
@@ -254,7 +262,7 @@ impl<'a> Player<'a> {
                 "observationPeriod": "1h",
             },
         });
-        let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "app"}, "spec": spec});
+        let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "app", "annotations": {AWAIT_PACKAGE: "true"}}, "spec": spec});
         self.cluster.send("POST", APPLICATIONS, &application).await;
     }
 
@@ -268,6 +276,22 @@ impl<'a> Player<'a> {
         self.log.coverage.extend((self.outcome.expected != spec).then_some("automatic rollback"));
         let settings = json!({"word": spec.word.to_string()});
         self.patch(json!({"spec": {"packageVersion": version_name(spec.version), "settings": settings}})).await;
+    }
+
+    async fn restore(&mut self) {
+        self.operator.kill(&self.cluster).await;
+        let mut saved = self.get(APPLICATIONS, "app").await;
+        self.patch(json!({"metadata": {"finalizers": null}})).await;
+        for path in [format!("{APPLICATIONS}/app"), format!("{}/config", collection("ConfigMap"))] {
+            self.cluster.send("DELETE", &path, &json!({})).await;
+        }
+        saved.as_object_mut().unwrap().remove("status");
+        saved["metadata"]
+            .as_object_mut()
+            .unwrap()
+            .retain(|key, _| ["name", "annotations", "finalizers"].contains(&key.as_str()));
+        self.cluster.send("POST", APPLICATIONS, &saved).await;
+        self.operator.start(&self.cluster).await;
     }
 
     async fn abandon_upgrade(&mut self) {

@@ -40,6 +40,8 @@ pub(super) enum Action {
     /// The request of an `upgrade --rollback-on-failure` with a broken setting, whose command is killed at once.
     AbandonedUpgrade,
     DeleteSecret,
+    /// The Application comes back from a backup without its status, and before one of its objects.
+    Restore,
     Uninstall,
 }
 
@@ -61,6 +63,14 @@ pub(super) struct Step {
     pub(super) noise: Noise,
     /// Whether the next step happens while the migration of this one runs.
     pub(super) is_overtaken: bool,
+    /// Whether a user requests a backup just before it.
+    pub(super) has_backup: bool,
+}
+
+impl Step {
+    pub(super) fn new(action: Action, noise: Noise) -> Self {
+        Self { action, noise, is_overtaken: false, has_backup: false }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +89,7 @@ pub(super) struct Script {
 
 impl Script {
     pub(super) fn of(flavor: Flavor, actions: &[Action], noise: Noise) -> Self {
-        let steps = actions.iter().map(|&action| Step { action, noise, is_overtaken: false }).collect();
+        let steps = actions.iter().map(|&action| Step::new(action, noise)).collect();
         Self { flavor, auto_rollback: AutoRollback::Off, steps }
     }
 
@@ -105,14 +115,13 @@ impl Script {
             };
             has_word |= matches!(action, Action::Word(_));
             previous.is_overtaken = matches!(previous.action, Action::Word(_) | Action::Version(_)) && rng.bool();
-            script.steps.push(Step { action, noise: noise(disturbances), is_overtaken: false });
+            script.steps.push(Step::new(action, noise(disturbances)));
         }
         if version != BROKEN_VERSION && rng.u8(..3) == 0 {
-            script.steps.push(Step {
-                action: Action::AbandonedUpgrade,
-                noise: noise(disturbances),
-                is_overtaken: false,
-            });
+            script.steps.push(Step::new(Action::AbandonedUpgrade, noise(disturbances)));
+        }
+        for step in script.steps.iter_mut().skip(1) {
+            step.has_backup = flavor == Flavor::WithHooks && rng.bool();
         }
         script
     }

@@ -145,7 +145,7 @@ spec:
   replicas: 1
   selector: {matchLabels: {app: web}}
   template:
-    metadata: {labels: {app: web}}
+    metadata: {labels: {app: web {{- if .Values.rolls }}, roll: {{ randAlpha 8 }}{{ end }} }}
     spec:
       containers: [{name: main, image: example.com/web, envFrom: [{configMapRef: {name: source}}]}]
 ---
@@ -346,6 +346,8 @@ pub(super) struct Desired {
     pub(super) omits_shared: bool,
     /// Whether the chart renders [`IMPORTED`].
     pub(super) has_import: bool,
+    /// Whether the Pods of `web` have a random label.
+    pub(super) has_trigger: bool,
     /// Whether it has the value that only the release before an adoption is given.
     pub(super) has_legacy_value: bool,
     /// Whether the ConfigMap [`SWITCH`] exists.
@@ -383,6 +385,7 @@ impl Desired {
         let mut values = json!({"word": format!("word-{}", self.word), "apiKey": self.api_key(), "shared": !self.omits_shared, "tier": tier});
         values["chosen"] = self.chosen().into();
         values["fails"] = self.fails.into();
+        values["rolls"] = self.has_trigger.into();
         values["imports"] = self.has_import.into();
         if self.has_legacy_value {
             values["legacy"] = "kept".into();

@@ -71,6 +71,9 @@ impl<'a> History<'a> {
 
     async fn take_all(&mut self, seed: u64, begins_in_git: bool) -> Result<(), Violation> {
         Box::pin(self.prepare()).await?;
+        if self.owner == Owner::CommandLine {
+            Box::pin(self.plan_namespace()).await?;
+        }
         if !seed.is_multiple_of(2) {
             Box::pin(self.fail_installation()).await?;
         }
@@ -167,7 +170,7 @@ impl<'a> History<'a> {
             Step::RefusePassword => return Box::pin(self.refuse_password(route)).await,
             Step::RunAction => return Box::pin(self.run_action()).await,
             Step::FailRevision => return Box::pin(self.fail_revision()).await,
-            Step::AtomicFailure => return Box::pin(self.fail_atomically()).await,
+            Step::AtomicFailure => return Box::pin(self.fail_atomically(self.desired.has_import)).await,
             Step::Import => return Box::pin(self.import()).await,
             Step::Repeat => return Box::pin(self.repeat_upgrade()).await,
             Step::ForceConflict => return Box::pin(self.force_conflict()).await,

@@ -28,6 +28,7 @@ impl History<'_> {
                 object["metadata"]["annotations"] =
                     json!({"meta.helm.sh/release-name": release, "meta.helm.sh/release-namespace": "default"});
                 self.env.cluster.send("APPLY", &path, &object).await;
+                Box::pin(self.fail_atomically(true)).await?;
                 "--yes"
             }
         };

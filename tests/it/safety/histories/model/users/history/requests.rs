@@ -6,7 +6,9 @@ use super::super::super::cluster::{Snapshot, path_of};
 use super::super::super::runner::Violation;
 use super::super::chart::{ANNOUNCED, CRD, DELETE_HOOK, Desired, Objects};
 use super::super::environment::{config_map, expect_failure};
+use super::super::journal::is_in_plan;
 use super::super::steps::Owner;
+use super::routes::Route;
 use super::{History, difference, is_state_claim};
 
 impl History<'_> {
@@ -18,7 +20,34 @@ impl History<'_> {
             return Err(Violation::new("an upgrade makes a revision", format!("{after} follows {before}")));
         }
         self.rollback_target = None;
-        self.settle(&[self.desired.objects()], Some(&plan)).await
+        self.settle(&[self.desired.objects()], Some(&plan)).await?;
+        Box::pin(self.draw_trigger_again()).await
+    }
+
+    async fn draw_trigger_again(&mut self) -> Result<(), Violation> {
+        let mut labels = Vec::new();
+        for has_trigger in [true, true, false] {
+            let next = Desired { has_trigger, ..self.next() };
+            self.change(next, Route::Command).await?;
+            labels.push(self.env.snapshot().await.objects["web"]["spec"]["template"]["metadata"]["labels"].clone());
+        }
+        self.rollback_target = None;
+        if labels[0] == labels[1] {
+            return Err(Violation::new("an upgrade draws triggers again", labels[0].to_string()));
+        }
+        Ok(())
+    }
+
+    /// The plan names a Namespace only if the command would create it.
+    pub(super) async fn plan_namespace(&mut self) -> Result<(), Violation> {
+        for (namespace, is_created) in [("default", false), ("absent", true)] {
+            let flags = format!("--dry-run --create-namespace --namespace={namespace}");
+            let plan = self.env.succeed(self.apply_command("install", &self.desired, &flags)).await?;
+            if is_in_plan(&plan, "Namespace", namespace) != is_created {
+                return Err(Violation::new("plan", plan));
+            }
+        }
+        self.env.check_writes(&[], None)
     }
 
     pub(super) async fn force_conflict(&mut self) -> Result<(), Violation> {
@@ -56,8 +85,8 @@ impl History<'_> {
         self.env.check_writes(&[installed, of_hook, kept], Some(&finished.stdout))
     }
 
-    pub(super) async fn fail_atomically(&mut self) -> Result<(), Violation> {
-        let failing = Desired { fails: true, ..self.next() };
+    pub(super) async fn fail_atomically(&mut self, has_import: bool) -> Result<(), Violation> {
+        let failing = Desired { fails: true, has_import, ..self.next() };
         let finished = self.env.run(self.apply_command("upgrade", &failing, "--yes --rollback-on-failure")).await;
         expect_failure(&finished)?;
         if !finished.stderr.contains("the release was rolled back") {

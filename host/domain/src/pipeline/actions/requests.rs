@@ -1,0 +1,138 @@
+//! The requests that an application knows, and how its status shows them.
+
+use std::sync::Arc;
+
+use barbless_api::crd::{ActionSummary, ActionSummaryPhase};
+
+use crate::action::{ActionCall, ActionState, StoredAction, full_name, outcome_unknown};
+use crate::application::change::{format_time, parse_time};
+use crate::event::Failure;
+use crate::queue::Time;
+
+/// Requests that are remembered.
+const REQUESTS_MAX: usize = 64;
+/// Requests that the status shows after their end.
+const ENDED_SHOWN: usize = 5;
+const MESSAGE_BYTES_MAX: usize = 512;
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(in crate::pipeline) struct Requests {
+    /// In the order in which they have started.
+    pub(super) all: Vec<Request>,
+    /// When the stored requests were read.
+    pub(super) resumed_at: Option<Time>,
+    pub(super) has_news: bool,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(in crate::pipeline) struct Request {
+    /// Empty if only the status tells of the request.
+    pub(super) hook: String,
+    pub(super) call: Arc<ActionCall>,
+    pub(super) state: ActionState,
+    pub(in crate::pipeline) start: Time,
+    pub(super) cancelled_by: Option<String>,
+}
+
+impl Request {
+    pub(super) fn new(hook: String, call: Arc<ActionCall>, state: ActionState, start: Time) -> Self {
+        Self { hook, call, state, start, cancelled_by: None }
+    }
+
+    pub(super) fn is_active(&self) -> bool {
+        matches!(self.state, ActionState::Running | ActionState::Waiting(_))
+    }
+
+    pub(super) fn name(&self) -> String {
+        full_name(&self.hook, &self.call.name)
+    }
+
+    fn summary(&self) -> Option<ActionSummary> {
+        let (phase, reason, message) = match &self.state {
+            ActionState::Prepared => return None,
+            ActionState::Running => (ActionSummaryPhase::Running, "", ""),
+            ActionState::Waiting(message) => (ActionSummaryPhase::Running, "", message.as_str()),
+            ActionState::Ended(Ok(())) => (ActionSummaryPhase::Succeeded, "", ""),
+            ActionState::Ended(Err(it)) => (ActionSummaryPhase::Failed, it.reason.as_str(), it.message.as_str()),
+        };
+        Some(ActionSummary {
+            id: self.call.id.clone(),
+            name: self.name(),
+            user: self.call.user.clone(),
+            phase,
+            reason: reason.to_owned(),
+            message: message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned(),
+            start_time: format_time(self.start),
+        })
+    }
+}
+
+impl Requests {
+    pub(in crate::pipeline) fn get(&self, id: &str) -> Option<&Request> {
+        self.all.iter().find(|it| it.call.id == id)
+    }
+
+    pub(super) fn add(&mut self, request: Request) {
+        self.all.retain(|it| it.call.id != request.call.id);
+        if self.all.len() >= REQUESTS_MAX
+            && let Some(oldest) = self.all.iter().position(|it| !it.is_active())
+        {
+            self.all.remove(oldest);
+        }
+        self.has_news |= request.state != ActionState::Prepared;
+        self.all.push(request);
+    }
+
+    pub(super) fn set_state(&mut self, id: &str, state: &ActionState) {
+        for request in self.all.iter_mut().filter(|it| it.call.id == id) {
+            self.has_news |= request.state != *state;
+            request.state = state.clone();
+        }
+    }
+
+    pub(in crate::pipeline) fn take_news(&mut self) -> bool {
+        std::mem::take(&mut self.has_news)
+    }
+
+    pub(super) fn summaries(&self) -> Vec<ActionSummary> {
+        let mut all = Vec::from_iter(self.all.iter().filter_map(Request::summary));
+        let has_ended = |it: &ActionSummary| it.phase != ActionSummaryPhase::Running;
+        let excess = all.iter().filter(|it| has_ended(it)).count().saturating_sub(ENDED_SHOWN);
+        all.extract_if(.., |it| has_ended(it)).take(excess).for_each(drop);
+        all
+    }
+
+    pub(in crate::pipeline) fn read_status(&mut self, summaries: Vec<ActionSummary>) {
+        for ActionSummary { id, name, user, phase, reason, message, start_time } in summaries {
+            let state = match phase {
+                ActionSummaryPhase::Running if message.is_empty() => ActionState::Running,
+                ActionSummaryPhase::Running => ActionState::Waiting(message),
+                ActionSummaryPhase::Succeeded => ActionState::Ended(Ok(())),
+                ActionSummaryPhase::Failed => ActionState::Ended(Err(Failure::new(&reason, message))),
+            };
+            let call = Arc::new(ActionCall { name, id, user, ..ActionCall::default() });
+            self.all.push(Request::new(String::new(), call, state, parse_time(&start_time).unwrap_or_default()));
+        }
+    }
+
+    /// Continues the stored requests. The status tells which have ended, so that an old copy of the store starts nothing.
+    pub(super) fn resume(&mut self, stored: Vec<StoredAction>, now: Time) {
+        if self.resumed_at.is_some() {
+            return;
+        }
+        self.resumed_at = Some(now);
+        let newest = self.all.iter().filter(|it| it.hook.is_empty()).map(|it| it.start).max();
+        for StoredAction { hook, call, start, .. } in stored {
+            let (state, start) = match self.get(&call.id) {
+                Some(known) if known.is_active() => (known.state.clone(), known.start),
+                None if Some(start) >= newest => (ActionState::Running, start),
+                Some(_) | None => continue,
+            };
+            self.add(Request::new(hook, Arc::new(call), state, start));
+        }
+        for lost in self.all.iter_mut().filter(|it| it.is_active() && it.hook.is_empty()) {
+            lost.state = ActionState::Ended(Err(outcome_unknown(&lost.call.id)));
+            self.has_news = true;
+        }
+    }
+}

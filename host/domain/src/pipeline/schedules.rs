@@ -1,0 +1,181 @@
+//! Keeps for each schedule of an application the time up to which it has been handled, so that the next process makes up for a
+//! run that was missed or cut off.
+
+use std::time::Duration;
+
+use barbless_api::crd::ScheduleStatus;
+
+use super::App;
+use crate::application::change::{format_time, parse_time};
+use crate::event::Failure;
+use crate::hook::{ScheduleBinding, Trigger};
+use crate::queue::Time;
+use crate::reason::Code;
+use crate::schedule::{Occurrence, crontab_digest};
+
+/// A run causes a write of the status only if the next one is at least this far away.
+const WRITTEN_FROM: Duration = Duration::from_secs(5 * 60);
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Schedules {
+    all: Vec<Position>,
+    has_news: bool,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+struct Position {
+    status: ScheduleStatus,
+    /// The time that the queued or running task is for.
+    pending: Option<Occurrence>,
+    /// Whether that task has run. Until then, a newer time replaces its own.
+    has_begun: bool,
+    /// A time that has come since.
+    later: Option<Occurrence>,
+}
+
+impl Position {
+    fn new(status: ScheduleStatus) -> Self {
+        Self { status, pending: None, has_begun: false, later: None }
+    }
+
+    fn is(&self, hook: &str, name: &str) -> bool {
+        self.status.hook == hook && self.status.name == name
+    }
+}
+
+impl Schedules {
+    pub(super) fn read_status(&mut self, statuses: Vec<ScheduleStatus>, now: Time) {
+        self.all = statuses.into_iter().map(Position::new).collect();
+        for position in &mut self.all {
+            let due = position.status.unfinished_time.as_deref().and_then(parse_time);
+            position.pending = due.map(|due| Occurrence { due, fired: now, next: Time::NEVER });
+            position.has_begun = due.is_some();
+        }
+    }
+
+    pub(super) fn take_news(&mut self) -> bool {
+        std::mem::take(&mut self.has_news)
+    }
+
+    pub(super) fn due_time(&self, hook: &str, name: &str) -> Option<Time> {
+        Some(self.all.iter().find(|it| it.is(hook, name))?.pending?.due)
+    }
+
+    /// A schedule that is new, or has another crontab, is owed nothing before `since`. A task that it has goes on.
+    fn position(&mut self, hook: &str, binding: &ScheduleBinding, since: Time) -> &mut Position {
+        let digest = crontab_digest(&binding.crontab);
+        for changed in self.all.iter_mut().filter(|it| it.is(hook, &binding.name) && it.status.digest != digest) {
+            changed.status.digest.clone_from(&digest);
+            changed.status.handled_until = format_time(since);
+            changed.status.unfinished_time = changed.pending.map(|it| format_time(it.due));
+            changed.later = None;
+            self.has_news = true;
+        }
+        let index = self.all.iter().position(|it| it.is(hook, &binding.name)).unwrap_or(self.all.len());
+        if index == self.all.len() {
+            let name = binding.name.clone();
+            self.all.push(Position::new(ScheduleStatus {
+                hook: hook.to_owned(),
+                name,
+                digest,
+                handled_until: format_time(since),
+                unfinished_time: None,
+            }));
+            self.has_news = true;
+        }
+        &mut self.all[index]
+    }
+
+    pub(super) fn begin(&mut self, hook: &str, name: &str) {
+        for position in self.all.iter_mut().filter(|it| it.is(hook, name)) {
+            position.has_begun = position.pending.is_some();
+        }
+    }
+
+    /// The task has left its queue.
+    pub(super) fn finish(&mut self, hook: &str, name: &str) {
+        let Some(position) = self.all.iter_mut().find(|it| it.is(hook, name)) else { return };
+        position.has_begun = false;
+        let Some(done) = std::mem::replace(&mut position.pending, position.later.take()) else { return };
+        position.status.handled_until =
+            format_time(done.due.max(parse_time(&position.status.handled_until).unwrap_or_default()));
+        self.has_news |= position.status.unfinished_time.take().is_some() || done.next >= done.due.after(WRITTEN_FROM);
+    }
+
+    /// A task that keeps failing is for the newest time, so that one failed Job does not stop all later ones.
+    pub(super) fn fail(&mut self, hook: &str, name: &str) {
+        for position in self.all.iter_mut().filter(|it| it.is(hook, name)) {
+            position.pending = position.later.take().or(position.pending);
+            position.has_begun = false;
+        }
+    }
+}
+
+impl App {
+    pub(crate) fn schedule_statuses(&self) -> Vec<ScheduleStatus> {
+        self.schedules.all.iter().map(|it| it.status.clone()).collect()
+    }
+
+    /// The schedules with their hooks. Readiness probes and the schedules of modules are not made up for.
+    fn stored_schedules(&self) -> impl Iterator<Item = (&String, &ScheduleBinding)> {
+        let hooks = self.loaded.iter().filter(|_| !self.id.is_module()).flat_map(|it| &it.hooks);
+        hooks.flat_map(|hook| {
+            hook.schedules().filter(|it| hook.readiness() != Some(&it.name)).map(|it| (&hook.name, it))
+        })
+    }
+
+    pub(super) fn schedule_fired(&mut self, hook: &str, name: String, occurrence: Occurrence, now: Time) {
+        let binding =
+            self.stored_schedules().find(|(owner, it)| *owner == hook && it.name == name).map(|(_, it)| it.clone());
+        let Some(binding) = binding else { return self.hook_due(hook, Trigger::Schedule(name), now) };
+        let position = self.schedules.position(hook, &binding, Time(occurrence.due.0.saturating_sub(1000)));
+        if !position.has_begun {
+            position.pending = Some(occurrence);
+        } else if position.pending.is_some_and(|it| it.due != occurrence.due) || occurrence.next == occurrence.due {
+            position.later = Some(occurrence);
+        }
+        self.queue_schedules(now);
+    }
+
+    /// The bindings of the package have started.
+    pub(super) fn follow_schedules(&mut self, now: Time) {
+        let declared = Vec::from_iter(self.stored_schedules().map(|(hook, it)| (hook.clone(), it.clone())));
+        let count = self.schedules.all.len();
+        self.schedules.all.retain(|position| declared.iter().any(|(hook, it)| position.is(hook, &it.name)));
+        self.schedules.has_news |= self.schedules.all.len() != count;
+        for (hook, binding) in declared {
+            self.schedules.position(&hook, &binding, now);
+        }
+        self.queue_schedules(now);
+    }
+
+    /// Gives each time that is owed a task, unless it has one.
+    pub(super) fn queue_schedules(&mut self, now: Time) {
+        let owed = self.schedules.all.iter().filter(|it| it.pending.is_some());
+        for (hook, name) in Vec::from_iter(owed.map(|it| (it.status.hook.clone(), it.status.name.clone()))) {
+            let trigger = Trigger::Schedule(name.clone());
+            if self.hooks.values().flat_map(|it| it.iter()).any(|it| it.task.hook == hook && it.task.trigger == trigger)
+            {
+                continue;
+            }
+            if self.is_skipped(&hook) {
+                self.schedules.finish(&hook, &name);
+            }
+            self.hook_due(&hook, trigger, now);
+        }
+    }
+
+    /// When a scheduled run that has answered "not yet" runs again. `None` if it has failed, or has waited for too long.
+    pub(super) fn next_scheduled_attempt(
+        &self,
+        hook: &str,
+        trigger: &Trigger,
+        failure: &Failure,
+        now: Time,
+    ) -> Option<Time> {
+        let Trigger::Schedule(name) = trigger else { return None };
+        let fired = self.schedules.all.iter().find(|it| it.is(hook, name))?.pending?.fired;
+        (failure.reason == Code::HookNotYet && now < self.wait_deadline(fired))
+            .then(|| now.after(self.intervals.hooks.wait(1, failure.retry_after_ms)))
+    }
+}

@@ -1,0 +1,125 @@
+//! Applies the operations of a run in order, within its time limit.
+
+use barbless_cluster::{Cluster, HookWriter};
+use barbless_domain::gate::AdmittedOperations;
+use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
+use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
+use futures::future::BoxFuture;
+use tokio::time::Instant;
+
+use super::foreground;
+use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::package::jq::JqPatches;
+
+#[cfg(test)]
+mod tests;
+
+pub(super) type Results = Vec<(Operation, OperationResult)>;
+
+/// Why the settling of a run ends before it is done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Interruption {
+    /// Its time is up.
+    Late,
+    /// The application is removed or suspended.
+    Stopped(&'static str),
+}
+
+/// How long settling may go on.
+pub(super) struct Until<'a> {
+    pub(super) deadline: Instant,
+    pub(super) stop: &'a Stop,
+}
+
+impl<'a> Until<'a> {
+    pub(super) fn from_now(stop: &'a Stop) -> Self {
+        Self { deadline: Instant::now() + SETTLING, stop }
+    }
+
+    /// Waits for the end.
+    pub(super) async fn reached(&self) -> Interruption {
+        tokio::select! {
+            biased;
+            () = self.stop.operations.cancelled() => Interruption::Stopped(self.stop.operations_why()),
+            () = tokio::time::sleep_until(self.deadline) => Interruption::Late,
+        }
+    }
+
+    /// Whether it is there already.
+    pub(super) fn is_reached(&self) -> Option<Interruption> {
+        if self.stop.operations.is_cancelled() {
+            return Some(Interruption::Stopped(self.stop.operations_why()));
+        }
+        (Instant::now() >= self.deadline).then_some(Interruption::Late)
+    }
+}
+
+/// Carries out one operation.
+pub(super) trait Perform: Sync {
+    fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult>;
+}
+
+/// Applies the operations of an application to its cluster.
+pub(super) struct OperationExecutor<'a> {
+    pub(super) writer: HookWriter,
+    pub(super) admitted: AdmittedOperations,
+    pub(super) jq: JqPatches<'a>,
+    /// Set if foreground deletions are waited for.
+    pub(super) waits_on: Option<&'a Cluster>,
+}
+
+impl Perform for OperationExecutor<'_> {
+    fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
+        Box::pin(async move {
+            let result = self.writer.apply(operation, &self.jq, &self.admitted).await;
+            if let (Some(cluster), OperationResult::Done) = (self.waits_on, &result) {
+                foreground::wait_until_gone(cluster, operation).await;
+            }
+            result
+        })
+    }
+}
+
+/// Carries operations out in order, until it has to end. The one that is under way then has a moment to end,
+/// so that what became of it is known. Gives the results of all, and why it ended if something is left undone by that.
+pub(super) async fn carry_out(
+    operations: Vec<Operation>,
+    after_failure: impl Fn() -> AfterFailure,
+    until: &Until<'_>,
+    executor: &impl Perform,
+) -> (Results, Option<Interruption>) {
+    let mut results = Vec::with_capacity(operations.len());
+    let mut interruption = None;
+    // Read from the manifest only once something has failed.
+    let mut policy: Option<AfterFailure> = None;
+    for operation in operations {
+        let failed = policy.is_some_and(|it| it.skips(&results, &operation));
+        if !failed && interruption.is_none() {
+            interruption = until.is_reached();
+        }
+        if failed || interruption.is_some() {
+            results.push((operation, OperationResult::Skipped));
+            continue;
+        }
+        let result = {
+            let mut work = executor.perform(&operation);
+            tokio::select! {
+                biased;
+                result = &mut work => result,
+                why = until.reached() => match tokio::time::timeout(SETTLING_GRACE, &mut work).await {
+                    Ok(result) => result,
+                    Err(_elapsed) => {
+                        interruption = Some(why);
+                        let message = "the API server did not respond before the deadline".to_owned();
+                        OperationResult::Failed { reason: OUTCOME_UNKNOWN.to_owned(), message }
+                    }
+                },
+            }
+        };
+        if matches!(result, OperationResult::Failed { .. }) {
+            policy.get_or_insert_with(&after_failure);
+        }
+        results.push((operation, result));
+    }
+    (results, interruption)
+}

@@ -1,0 +1,60 @@
+//! Answers the requests for the task of a run and for its base values.
+
+use std::sync::{Arc, OnceLock};
+
+use barbless_domain::external::{Request, Response};
+use barbless_domain::run::facts::RunTask;
+use barbless_sandbox::{PendingResponse, Responder};
+use serde_json::Value;
+
+use crate::reconciler::package::values::visible_to;
+use crate::reconciler::package::{LoadedPackage, Packages, subcharts};
+
+/// Passes all other requests on.
+pub(crate) struct RunInputs<'a> {
+    packages: &'a Packages,
+    package: &'a LoadedPackage,
+    task: Option<RunTask>,
+    others: &'a dyn Responder,
+    base: OnceLock<Option<Arc<Value>>>,
+}
+
+impl<'a> RunInputs<'a> {
+    pub(crate) fn new(
+        packages: &'a Packages,
+        package: &'a LoadedPackage,
+        task: Option<RunTask>,
+        others: &'a dyn Responder,
+    ) -> Self {
+        Self { packages, package, task, others, base: OnceLock::new() }
+    }
+
+    /// The base values, as the hook may see them.
+    pub(crate) fn base(&self) -> Option<&Value> {
+        let compute = || {
+            let base = self.packages.data().values.as_ref()?.without_hooks();
+            Some(visible_to(self.packages, self.package, subcharts::with_defaults(self.packages, base)).values)
+        };
+        self.base.get_or_init(compute).as_deref()
+    }
+}
+
+impl Responder for RunInputs<'_> {
+    fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
+        Box::pin(std::future::ready(match request {
+            Request::Task => Response::Task(self.task.clone()),
+            Request::BaseValue(pointer) => {
+                Response::Values(Vec::from_iter(self.base().and_then(|it| it.pointer(pointer)).cloned()))
+            }
+            _ => return self.others.respond(request),
+        }))
+    }
+
+    fn missing_grant(&self, request: &Request) -> Option<String> {
+        self.others.missing_grant(request)
+    }
+
+    fn is_live(&self) -> bool {
+        self.others.is_live()
+    }
+}

@@ -1,0 +1,102 @@
+//! The flags with which `plan`, `render` and `lint` read Applications from files.
+
+use std::path::PathBuf;
+
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, ValueEnum as _};
+
+use super::Output;
+
+const MARKDOWN: &str = "markdown";
+/// The arguments that have an effect beside `--manifests`. The others would contradict the manifests.
+const COMPATIBLE: [&str; 15] = [
+    "package",
+    "namespace",
+    "platform",
+    "kubeconfig",
+    "context",
+    "no_cluster",
+    "prune",
+    "show_secrets",
+    "timeout",
+    "output",
+    "strict",
+    "kube_version",
+    "api_versions",
+    "include_crds",
+    "skip_tests",
+];
+
+/// `--manifests`. It must be the last field of its command, because it looks at the other arguments.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ManifestsFlag {
+    pub(crate) paths: Vec<PathBuf>,
+}
+
+impl Args for ManifestsFlag {
+    fn augment_args(command: Command) -> Command {
+        let others = command.get_arguments().map(Arg::get_id).filter(|it| !COMPATIBLE.contains(&it.as_str()));
+        // A variable may be set for all commands.
+        let has_variable = |id: &&clap::Id| {
+            command.get_arguments().any(|it| it.get_id() == *id && it.get_env().and_then(std::env::var_os).is_some())
+        };
+        let argument = Arg::new("manifests")
+            .long("manifests")
+            .value_name("PATH")
+            .value_parser(clap::value_parser!(PathBuf))
+            .action(clap::ArgAction::Append)
+            .help_heading(None)
+            .conflicts_with_all(others.filter(|id| !has_variable(id)))
+            .help("Use the Applications in this file or folder, or `-` for standard input. PACKAGE is then the folder of the packages without a repository");
+        command.arg(argument)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for ManifestsFlag {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
+        Ok(Self { paths: matches.get_many("manifests").into_iter().flatten().cloned().collect() })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        self.paths.extend(Self::from_arg_matches(matches)?.paths);
+        Ok(())
+    }
+}
+
+/// Whether `--output` is `markdown`, which the released type of that field lacks. It must precede that field.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct MarkdownFlag {
+    pub(crate) is_set: bool,
+}
+
+impl MarkdownFlag {
+    pub(super) fn parser() -> impl TypedValueParser<Value = Output> {
+        let markdown = PossibleValue::new(MARKDOWN).help("A comment for a pull request");
+        let all = Output::value_variants().iter().filter_map(Output::to_possible_value).chain([markdown]);
+        PossibleValuesParser::new(all).map(|text| Output::from_str(&text, false).unwrap_or(Output::Table))
+    }
+}
+
+impl FromArgMatches for MarkdownFlag {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
+        Ok(Self { is_set: matches.get_raw("output").into_iter().flatten().any(|it| it == MARKDOWN) })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        Self::from_arg_matches(matches).map(|new| *self = new)
+    }
+}
+
+impl Args for MarkdownFlag {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}

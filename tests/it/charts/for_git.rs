@@ -1,0 +1,70 @@
+//! What `-o json` prints for Git, and what Flux and Argo CD must leave alone. See `docs/guides/gitops.md`.
+
+use barbless_domain::gitops::{INSTANCE_LABEL, SUBSTITUTE};
+use serde_json::{Value, json};
+
+use super::standalone::run;
+use super::upgrade::{Mode, ReleaseFixture};
+use super::write;
+use crate::support::{OperatorEnv, isolated_command, skip_without, text};
+
+async fn generate(env: &OperatorEnv, flags: &str) -> Value {
+    let printed = run(env, &format!("install web packages/web --repository local -o json {flags}"), 0).await;
+    assert!(!printed.contains("chosen-in-helm"), "{printed}");
+    let list: Value = serde_json::Deserializer::from_str(&printed).into_iter().next().unwrap().unwrap();
+    list["items"].as_array().unwrap().last().unwrap().clone()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn adopted_values_are_named_in_the_status_until_the_manifest_has_them() {
+    if skip_without("helm") {
+        return;
+    }
+    let test = "{apiVersion: v1, kind: ConfigMap, metadata: {name: 'test-{{ randAlpha 5 | lower }}', annotations: {helm.sh/hook: test}}}";
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {it: '{{ .Values.db.phrase }}'}}";
+    let fixture =
+        ReleaseFixture::start(Mode::Operator, &[("templates/test.yaml", test), ("templates/db.yaml", secret)]).await;
+    let env = &fixture.env;
+    let mut helm = tokio::process::Command::from(isolated_command("helm"));
+    helm.args("install web ./packages/web --disable-openapi-validation --set replicas=2,db.debug=true,db.phrase=chosen-in-helm".split(' '));
+    let output = helm.current_dir(env.path("")).env("KUBECONFIG", env.path("kubeconfig")).output().await.unwrap();
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    let settings = json!({"replicas": 2, "db": {"debug": true}});
+    assert_eq!(generate(env, "--take-ownership").await["spec"]["settings"], settings);
+
+    fixture.upgrade("--take-ownership", 0).await;
+    let inherited = json!(["/db/debug", "/db/phrase", "/replicas"]);
+    env.wait_for_application("web", "naming them", |it| it["status"]["inheritedValues"] == inherited).await;
+
+    let mut application = generate(env, "--secret-out secret.yaml").await;
+    assert_eq!(application["spec"]["settings"], settings);
+    application["spec"]["settings"] = json!({"replicas": 2});
+    let secret = serde_saphyr::from_slice(&std::fs::read(env.path("secret.yaml")).unwrap()).unwrap();
+    for object in [secret, application] {
+        env.cluster.apply_object("git", "", &object).await.unwrap();
+    }
+    env.shows("web", "values", json!({"db": {"phrase": "chosen-in-helm"}, "replicas": 2}).to_string().into()).await;
+    env.wait_for_application("web", "without them", |it| it["status"]["inheritedValues"].is_null()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scripts_opt_out_of_substitution_and_labelled_objects_out_of_pruning() {
+    let labelled =
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: data, labels: {app.kubernetes.io/instance: web}}}";
+    let fixture = ReleaseFixture::start(Mode::Operator, &[("templates/data.yaml", labelled)]).await;
+    let env = &fixture.env;
+    write(
+        &env.path("team.js"),
+        b"import { hook } from 'barbless'; hook('a', { beforeHelm: 1 }, (ctx) => ctx.values.set('/a', `${1}`));",
+    );
+    assert!(generate(env, "").await["metadata"]["annotations"][SUBSTITUTE].is_null());
+    let mut application = generate(env, "--attach team.js").await;
+    assert_eq!(application["metadata"]["annotations"][SUBSTITUTE], "disabled");
+
+    application["metadata"]["labels"] = json!({INSTANCE_LABEL: "web"});
+    env.cluster.apply_object("argocd-controller", "", &application).await.unwrap();
+    env.ready("web").await;
+    let options =
+        async |name| env.config_map(name).await["metadata"]["annotations"]["argocd.argoproj.io/sync-options"].take();
+    assert_eq!([options("data").await, options("web-config").await], [json!("Prune=false,Delete=false"), Value::Null]);
+}

@@ -1,0 +1,140 @@
+//! `plan`, `render` and `lint` with `--manifests`. See `docs/guides/gitops.md`.
+
+use super::*;
+
+const SCRIPT: &str = r#"import { hook } from "barbless";
+import { team } from "./lib/names.js";
+hook("label", { afterRender: 1 }, (ctx) => ctx.edit("ConfigMap", (it) => { it.data.team = team; }));"#;
+
+fn application(name: &str, mut spec: Value) -> Value {
+    spec["packageName"] = "web".into();
+    spec["packageVersion"] = "1.0.0".into();
+    json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": name}, "spec": spec})
+}
+
+/// An Application with its values, its password and its script in other objects.
+fn commit(colour: &str, team: &str) -> Vec<Value> {
+    let data = json!({"values.yaml": format!("colour: {colour}"), "main.js": SCRIPT, "names.js": format!("export const team = '{team}';")});
+    let spec = json!({
+    "settingsFrom": [{"kind": "ConfigMap", "name": "files"}, {"kind": "Secret", "name": "given", "valuesKey": "it", "targetPath": "other"}],
+    "hooks": [{"name": "team", "scriptFrom": {"name": "files", "key": "main.js"}}],
+    });
+    vec![
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "files"}, "data": data}),
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "given"}, "stringData": {"it": PASSWORD}}),
+        application("web", spec),
+    ]
+}
+
+fn stream(objects: &[Value]) -> String {
+    objects.iter().map(|it| format!("---\n{it}\n")).collect()
+}
+
+async fn sync(env: &OperatorEnv, objects: &[Value]) {
+    for mut object in objects.iter().cloned() {
+        object["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": env.api.namespace(), "kustomize.toolkit.fluxcd.io/namespace": "flux"});
+        env.cluster.apply_object("kustomize-controller", env.api.namespace(), &object).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_commit_does_what_its_plan_says() {
+    let grant = json!({"packages": ["*"], "asApproved": true, "attachments": "Approved"});
+    let fixture = PlanFixture::start(json!({"grants": [grant]}), &[SECURE]).await;
+    let env = &fixture.env;
+    chart(&env.path("packages"), "web", &[ROLE]);
+    let plan = async |objects: &[Value], flags: &str, code| {
+        write(&env.path("git/all.yaml"), stream(objects).as_bytes());
+        fixture.run(&format!("plan --manifests git {flags}"), code).await.stdout
+    };
+
+    let mut objects = Vec::new();
+    for (colour, team, missing) in [("red", "north", 2), ("blue", "south", 1)] {
+        objects = commit(colour, team);
+        let planned: Value = serde_json::from_str(&plan(&objects, "-o json", 6).await).unwrap();
+        let approvals = planned["items"][0]["missingApprovals"].as_array().unwrap();
+        assert_eq!(approvals.len(), missing, "{planned}");
+        objects.extend_from_slice(approvals);
+        let comment = plan(&objects, "-o markdown", 3).await;
+        assert!(comment.contains(&format!("team: {team}")) && comment.contains(colour), "{comment}");
+        assert!(!comment.contains(PASSWORD) && !comment.contains("127.0.0.1"), "{comment}");
+        assert_ne!(env.config_map("web-config").await["data"]["team"], team);
+
+        sync(env, &objects).await;
+        env.shows("web", "team", json!(team)).await;
+        env.shows("web", "values", json!({"colour": colour, "other": PASSWORD}).to_string().into()).await;
+        env.ready("web").await;
+    }
+    assert!(plan(&objects, "", 0).await.contains("nothing to apply"));
+    let pruned = plan(&objects[1..], &format!("--prune flux/{} -o json", env.api.namespace()), 1).await;
+    assert!(pruned.contains("ConfigMap files, which would be pruned"), "{pruned}");
+    let removal = plan(&[], &format!("--prune flux/{}", env.api.namespace()), 3).await;
+    assert!(removal.contains("delete ConfigMap/web-config"), "{removal}");
+
+    for command in [
+        "upgrade web packages/web --repository local --dry-run",
+        "uninstall web --dry-run",
+        "rollback web 1 --dry-run",
+        "eject web --dry-run",
+    ] {
+        let shown = fixture.planned(command, 0).await;
+        assert!(shown.contains("the Flux Kustomization flux/"), "{command}: {shown}");
+    }
+
+    env.change("web", json!({"settings": {"size": 2}})).await;
+    env.ready("web").await;
+    assert!(plan(&objects, "", 0).await.contains("the spec keeps /settings/size of another field manager"));
+}
+
+#[test]
+fn a_bad_document_is_located_and_hides_no_other() {
+    let folder = tempfile::tempdir().unwrap();
+    chart(&folder.path().join("packages"), "web", &[]);
+    let of_argo = json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "metadata": {"name": "web"}});
+    let mut misspelled = application("b", json!({}));
+    misspelled["kind"] = "Aplication".into();
+    let bad = stream(&[application("a", json!({"setings": {}})), misspelled, of_argo]) + "---\na: b: c\n";
+    write(&folder.path().join("git/all.yaml"), (bad + &stream(&commit("red", "north"))).as_bytes());
+
+    for (command, shown) in
+        [("plan --no-cluster", "team: north"), ("render", "team: north"), ("lint", "errors: 3, warnings: 1")]
+    {
+        let mut program = crate::support::barbless_command();
+        program.args(command.split(' ')).args(["packages", "--manifests", "git"]).current_dir(folder.path());
+        let output = program.output().unwrap();
+        let printed = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{command}: {printed}");
+        for part in [shown, "all.yaml:2: ", "setings", "all.yaml:4: ", "all.yaml:8: "] {
+            assert!(printed.contains(part), "{command} lacks {part}: {printed}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_must_be_protected_before_label_tracking_takes_it_over() {
+    let fixture = PlanFixture::start(json!({"grants": [{"packages": ["*"], "asRequested": true}]}), &[SECURE]).await;
+    let env = &fixture.env;
+    let data = "{apiVersion: v1, kind: ConfigMap, metadata: {name: data, labels: {app.kubernetes.io/instance: web}}}";
+    chart(&env.path("packages"), "web", &[("templates/data.yaml", data)]);
+    write(&env.path("git/all.yaml"), stream(&[application("web", json!({}))]).as_bytes());
+    fixture.run("plan --manifests git --prune web", 3).await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+
+    fixture.run("plan --manifests git --prune other", 0).await;
+    let refusal = fixture.run("plan --manifests git --prune web -o json", 1).await.stdout;
+    assert!(refusal.contains(&format!("kubectl annotate configmap -n {}", env.api.namespace())), "{refusal}");
+    let annotations = json!({"argocd.argoproj.io/sync-options": "Prune=false,Delete=false"});
+    let mark =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "data", "annotations": annotations}});
+    env.cluster.apply_object("kubectl", env.api.namespace(), &mark).await.unwrap();
+    fixture.run("plan --manifests git --prune web", 0).await;
+}
+
+#[test]
+fn a_flag_without_an_effect_is_refused() {
+    for flag in ["--history-max=3", "--limit=memory=64Mi"] {
+        let output = crate::support::barbless_command().args(["plan", "--manifests", "git", flag]).output().unwrap();
+        assert!(text(&output.stderr).contains("cannot be used with"), "{}", text(&output.stderr));
+    }
+}
