@@ -42,6 +42,24 @@ properties:
         type: string
         description: Storage class; the default one of the cluster if unset.
         x-deckhouse-immutable: true
+  backup:
+    type: object
+    default: {}
+    properties:
+      schedule:
+        type: string
+        description: When to back up the database, as a crontab in UTC. Only before upgrades if unset.
+        x-example: 0 3 * * *
+      keep:
+        type: integer
+        description: How many backups are kept.
+        minimum: 1
+        default: 14
+      size:
+        type: string
+        description: Space for the backups. It counts when the first one is made.
+        pattern: '^[1-9][0-9]*(Mi|Gi|Ti)$'
+        default: 5Gi
 x-deckhouse-validations:
   - expression: "self.replicas == 1 || self.pollingMinutes >= 5"
     message: several web servers fetch each feed on their own, so poll at most every 5 minutes

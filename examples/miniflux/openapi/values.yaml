@@ -48,6 +48,8 @@ properties:
         version: v1
       - kind: PersistentVolumeClaim
         version: v1
+      - kind: Job
+        version: batch/v1
       # A net under hook `cleanup`: a last heartbeat may come after it.
       - kind: ConfigMap
         version: v1

@@ -30,8 +30,9 @@ spec:
       labels:
         {{- include "miniflux.selector" $labels | nindent 8 }}
       annotations:
-        # A Pod reads both only when it starts.
+        # A Pod reads these only when it starts.
         checksum/config: {{ include (print .Template.BasePath "/config.yaml") . | sha256sum }}
+        checksum/secret: {{ include (print .Template.BasePath "/secret.yaml") . | sha256sum }}
         checksum/feeds: {{ include "miniflux.opml" . | sha256sum }}
     spec:
       automountServiceAccountToken: false

@@ -1,6 +1,6 @@
 //! The hooks of the Miniflux package, in the order in which they first run.
 //!
-//! Each is a function of what it is given to what it asks for; none waits, and each can be run again at any time with
+//! Each is a function of what it is given to what it asks for; each can be run again at any time with
 //! the same result, because the host repeats a hook that fails and runs one whenever what it watches changes.
 
 use std::collections::BTreeMap;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use barbless_sdk::prelude::*;
 use barbless_sdk::{Change, object};
 
+mod database;
 #[cfg(test)]
 mod tests;
 
