@@ -1,0 +1,1 @@
+"""Plays seeded accidents on a real database, and checks that nothing is lost."""
