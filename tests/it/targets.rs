@@ -10,8 +10,9 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
-use std::process::{Command, Stdio};
-use std::time::Instant;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
 
 use crate::support::cluster::{BEGAN, ENDED, FAULTS, LOG, TARGET, TWICE, deletions, seed};
 use crate::support::{SKIPPED, envtest, skip};
@@ -134,6 +135,8 @@ const ONLY: &str = "BARBLESS_ONLY";
 /// Modules whose tests compile hooks. The compiler has a low priority and a wall-clock limit, so beside the other tests a large
 /// component would time out. A cargo build would starve the compilers of the other tests.
 const COMPILING: &[&str] = &["languages::", "std_crates::"];
+/// A pass that prints nothing for this long has a test that hangs.
+const SILENCE_MAX: Duration = Duration::from_secs(15 * 60);
 const RUNNERS: &[&str] = &["targets::all_passes", "targets::first_pass"];
 
 /// `tests/run --fast` starts this by name.
@@ -269,6 +272,32 @@ fn deleted_only_under_faults(faults: &Pass, first_log: &str) -> Vec<String> {
     suspects.iter().map(|line| format!("deleted only under faults: {line}")).collect()
 }
 
+/// Prints and returns the output of a pass, and kills one that goes silent.
+fn follow_output(child: &mut Child, silence_max: Duration) -> String {
+    let stdout = BufReader::new(child.stdout.take().unwrap());
+    let (sender, lines) = mpsc::channel();
+    std::thread::spawn(move || stdout.lines().try_for_each(|line| sender.send(line.unwrap())));
+    let mut output = Vec::new();
+    loop {
+        match lines.recv_timeout(silence_max) {
+            Ok(line) => {
+                println!("{line}");
+                output.push(line);
+            }
+            Err(RecvTimeoutError::Disconnected) => break,
+            Err(RecvTimeoutError::Timeout) => {
+                println!(
+                    "a test hangs; the last lines of its pass were {:#?}",
+                    &output[output.len().saturating_sub(8)..]
+                );
+                child.kill().unwrap();
+                break;
+            }
+        }
+    }
+    output.join("\n")
+}
+
 /// The result of running some tests in another process.
 #[derive(Default)]
 struct Pass {
@@ -296,8 +325,7 @@ impl Pass {
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         // The child ends when this is closed, which `wait` would do.
         let input = child.stdin.take();
-        let lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
-        let output = lines.inspect(|line| println!("{line}")).collect::<Vec<_>>().join("\n");
+        let output = follow_output(&mut child, SILENCE_MAX);
         let exited_well = child.wait().unwrap().success();
         drop(input);
         let (tests, log) = (tests.iter().map(|&name| name.to_owned()).collect(), std::fs::read_to_string(log).unwrap());
@@ -382,4 +410,11 @@ fn the_log_shows_missing_targets_and_repeated_writes() {
         pass.repeated_writes(),
         ["written twice: a: POST /x", "b leaks its target, so its writes were not checked"]
     );
+}
+
+#[test]
+fn a_pass_that_hangs_is_killed() {
+    let mut child = Command::new("sleep").arg("60").stdout(Stdio::piped()).spawn().unwrap();
+    follow_output(&mut child, Duration::from_millis(10));
+    assert!(!child.wait().unwrap().success());
 }

@@ -78,7 +78,8 @@ impl TestCluster {
     /// Waits until no other test of a real control plane has objects that are in no namespace, since their names are the
     /// same in all tests. What such objects this one makes goes with it.
     pub(crate) async fn alone(&self) {
-        if let Some(plane) = self.scenario.plane {
+        let is_alone = self.scenario.alone.lock().unwrap().is_some();
+        if let Some(plane) = self.scenario.plane.filter(|_| !is_alone) {
             let alone = plane.alone().await;
             *self.scenario.alone.lock().unwrap() = Some(alone);
         }
