@@ -42,7 +42,7 @@ pub(crate) struct HealthMonitor {
     env: Arc<Environment>,
     packages: Arc<Packages>,
     watch: Mutex<Option<Monitor>>,
-    /// Whether the last report was Degraded.
+    /// Whether it has been Degraded since it was last Healthy.
     is_degraded: Arc<AtomicBool>,
 }
 
@@ -155,7 +155,9 @@ async fn run(
                 tell_at = Some(*at + HEALTH_INTERVAL);
             }
             (Some(health), _) => {
-                is_degraded.store(health.status == "Degraded", Ordering::Relaxed);
+                if health.status == "Degraded" || health.status == "Healthy" {
+                    is_degraded.store(health.status == "Degraded", Ordering::Relaxed);
+                }
                 let (health, _) = told.insert((Arc::new(health), Instant::now()));
                 let _ = env.events.send(Event::Health(Arc::clone(health))).await;
             }
