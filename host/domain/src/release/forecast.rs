@@ -132,6 +132,7 @@ pub fn surviving_account(rendered: &Value, foreseen: &Foreseen) -> Option<String
     let name =
         foreseen.after.as_ref()?.pointer(pointer)?["serviceAccountName"].as_str().filter(|it| *it != "default")?;
     (pod["serviceAccountName"].is_null() && pod["serviceAccount"].is_null()).then(|| {
-format!("{} keeps the ServiceAccount {name}, which it no longer names; to drop it, set serviceAccountName to default", foreseen.target)
-})
+        let remedy = "new Pods fail if it is deleted; to drop it, set serviceAccountName to default";
+        format!("{} keeps the ServiceAccount {name}, which it no longer names: {remedy}", foreseen.target)
+    })
 }

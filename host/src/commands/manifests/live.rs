@@ -240,8 +240,10 @@ impl<'a> LiveCluster<'a> {
             match (commit.get("PackageRepository", "", name)?, live) {
                 (Some(_), Some(live)) if live["metadata"]["deletionTimestamp"].is_string() => {
                     let patch = r#"{"metadata":{"finalizers":null}}"#;
-                    return Err(Report::new(Code::Deleting.as_str(), format!("PackageRepository {name} is being deleted"))
-.hint(format!("to let the sync create it again, run `kubectl patch packagerepository {name} --type merge -p '{patch}'`")));
+                    let command = format!("kubectl patch packagerepository {name} --type merge -p '{patch}'");
+                    let report =
+                        Report::new(Code::Deleting.as_str(), format!("PackageRepository {name} is being deleted"));
+                    return Err(report.hint(format!("to let the sync create it again, run `{command}`")));
                 }
                 (Some(manifest), live) => {
                     let spec = planner.defaulted(manifest).await?["spec"].take();
@@ -308,6 +310,7 @@ impl<'a> LiveCluster<'a> {
 fn surviving_fields(synced: &Value, manifest: &Value) -> Option<String> {
     let fields = value_pointers(&inherited_values(synced["spec"].as_object()?, &manifest["spec"])).join(", ");
     (!fields.is_empty()).then(|| {
-format!("the spec keeps {fields} of another field manager, which the manifest lacks; add that to Git, or remove it with `kubectl edit bapp`")
-})
+        let remedy = "add that to Git, or remove it with `kubectl edit bapp`";
+        format!("the spec keeps {fields} of another field manager, which the manifest lacks; {remedy}")
+    })
 }

@@ -16,9 +16,10 @@ pub fn check_helm_releases(id: &ApplicationId, helm_releases: &[Value]) -> Resul
         return Ok(());
     };
     let name = format!("{}/{}", text(active, "/metadata/namespace"), text(active, "/metadata/name"));
-    Err(Code::AdoptionBlocked
-.failure(format!("Flux still reconciles the release through HelmRelease {name}"))
-.hint("set its spec.suspend to true, in Git if it comes from there; do not delete it, which would uninstall the release"))
+    let message = format!("Flux still reconciles the release through HelmRelease {name}");
+    let hint = "set its spec.suspend to true, in Git if it comes from there; do not delete it, which would \
+                uninstall the release";
+    Err(Code::AdoptionBlocked.failure(message).hint(hint))
 }
 
 fn is_for(id: &ApplicationId, helm_release: &Value) -> bool {
