@@ -53,6 +53,8 @@ mod manifest;
 pub mod metrics;
 pub mod module;
 pub mod operation;
+#[doc(hidden)]
+pub mod outage;
 pub mod pace;
 pub mod package;
 pub mod pipeline;

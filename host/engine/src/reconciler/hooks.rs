@@ -8,6 +8,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use barbless_domain::action::ActionProgress;
 use barbless_domain::approval::PendingDecision;
@@ -18,6 +19,7 @@ use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::limits::SETTLING;
 use barbless_domain::operation::{AfterFailure, Operation, OperationResult, PartialResult};
+use barbless_domain::outage;
 use barbless_domain::reason::Code;
 use barbless_domain::run::facts::RunTask;
 use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
@@ -126,17 +128,26 @@ pub(crate) async fn run(
     let RunOptions { ref rules, storage, task } = options;
     let (runner, package) = runner.of_hook(hook)?;
     let (runner, component) = (&runner, package.component(hook)?);
-    let mut finished_values = false;
-    if let Some(run) = unrecorded::interrupted_run(&runner.packages, hook).filter(|_| storage == ValueStorage::Secret) {
-        match Box::pin(interrupted::finish(runner, &package, &run, rules, stop)).await {
-            Ok(values_changed) => finished_values = values_changed,
-            Err(refusal) => return refusal.into_answer(&runner.env.instance.redactor.secrets()),
-        }
-    }
     let action = match &trigger {
         Trigger::Action(call) => unrecorded::actions::progress(&runner.packages, &call.id).map(|_| call.id.clone()),
         _ => None,
     };
+    let after_failure = |failure, is_outage: bool| match &action {
+        Some(id) if is_outage => actions::wait_out_outage(runner, id, failure),
+        _ => failure,
+    };
+    let mut finished_values = false;
+    if let Some(run) = unrecorded::interrupted_run(&runner.packages, hook).filter(|_| storage == ValueStorage::Secret) {
+        match Box::pin(interrupted::finish(runner, &package, &run, rules, stop)).await {
+            Ok(values_changed) => finished_values = values_changed,
+            Err(refusal) => {
+                let is_outage = refusal.is_outage();
+                return refusal
+                    .into_answer(&runner.env.instance.redactor.secrets())
+                    .map_err(|it| after_failure(it, is_outage));
+            }
+        }
+    }
     if let Some(id) = &action
         && !Box::pin(actions::needs_run(runner, &package, hook, id)).await?
     {
@@ -198,17 +209,25 @@ pub(crate) async fn run(
         Err(Refusal::Stopped(what)) => RunEnd::Unsettled { what: what.clone() },
         _ => outcome.end.clone(),
     };
-    let is_waiting = end.is_not_yet();
+    let is_outage = match &verdict {
+        // A hook with operations for its failure has given up.
+        Err(Refusal::Run(_)) => {
+            !end.is_not_yet() && results.is_empty() && responder.is_read_unanswered.load(Ordering::Relaxed)
+        }
+        verdict => verdict.as_ref().is_err_and(Refusal::is_outage),
+    };
     let record = record(runner, kept, (&input, exchanges), outline, end, outcome, results);
     let secrets = shown::secrets_of(&record, false);
     runner.env.notice(Notice::Ran(record));
     match verdict {
         Ok(values_changed) => Ok(Answer::HookRan { values_changed: values_changed || finished_values }),
-        Err(refusal) => refusal.into_answer(&secrets).inspect_err(|failure| {
-            if let Some(id) = action.filter(|_| !is_waiting) {
-                unrecorded::actions::set_progress(&runner.packages, &id, ActionProgress::Failed(failure.clone()));
-            }
-        }),
+        Err(refusal) => {
+            refusal.into_answer(&secrets).map_err(|it| after_failure(it, is_outage)).inspect_err(|failure| {
+                if let Some(id) = action.as_ref().filter(|_| failure.reason != Code::HookNotYet) {
+                    unrecorded::actions::set_progress(&runner.packages, id, ActionProgress::Failed(failure.clone()));
+                }
+            })
+        }
     }
 }
 
@@ -280,6 +299,15 @@ enum Refusal {
 }
 
 impl Refusal {
+    /// Whether the operations have failed only because the API server is unavailable.
+    fn is_outage(&self) -> bool {
+        match self {
+            Self::Late(_) => true,
+            Self::Denied(failure) | Self::Operation(failure) => outage::is_outage(&failure.reason),
+            Self::Run(_) | Self::Output(_) | Self::NeedsApproval(_) | Self::Stopped(_) => false,
+        }
+    }
+
     /// From here on it is shown: in the status, in Events and in messages.
     fn into_answer(self, secrets: &Secrets) -> Result<Answer, Failure> {
         match self {
@@ -443,9 +471,17 @@ async fn settle(
             unrecorded::actions::set_progress(&runner.packages, id, progress);
         }
     };
-    // The message is not redacted yet, so the caller stores the whole failure.
-    let abandon = || {
-        set_progress(ActionProgress::Failed(Code::HookOperationRefused.failure(format!("hook '{hook}' has failed"))))
+    let end_stored_run = |refusal: Option<&Refusal>, results: &[(Operation, OperationResult)]| {
+        if ends_action && refusal.is_some_and(Refusal::is_outage) {
+            return unrecorded::postpone_run(&runner.packages, hook, results);
+        }
+        if refusal.is_some() {
+            // The message is not redacted yet, so the caller stores the whole failure.
+            set_progress(ActionProgress::Failed(
+                Code::HookOperationRefused.failure(format!("hook '{hook}' has failed")),
+            ));
+        }
+        unrecorded::end_run(&runner.packages, hook);
     };
     if not_yet.is_some() {
         set_progress(ActionProgress::Waiting);
@@ -471,8 +507,7 @@ async fn settle(
         };
         if let Err(refusal) = stored {
             if is_stored_ahead {
-                abandon();
-                unrecorded::end_run(&runner.packages, hook);
+                end_stored_run(Some(&refusal), &[]);
             }
             return (skipped(&wanted), Err(failed.map_or(refusal, Refusal::Run)));
         }
@@ -518,10 +553,7 @@ async fn settle(
         return (results, Err(Refusal::Operation(failure)));
     }
     if is_stored_ahead {
-        if verdict.is_err() {
-            abandon();
-        }
-        unrecorded::end_run(&runner.packages, hook);
+        end_stored_run(verdict.as_ref().err(), &results);
     }
     (results, verdict)
 }

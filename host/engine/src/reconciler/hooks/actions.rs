@@ -2,10 +2,25 @@
 
 use barbless_domain::action::{ActionProgress, outcome_unknown};
 use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
 
 use super::HookRunner;
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::unrecorded::{self, actions};
+
+const OUTAGE_RETRY_MS: u64 = 2000;
+
+/// Turns a failure that an outage of the API server has caused into a wait. That is not safe if the hook may have sent an HTTP
+/// request, and has not asked to run again.
+pub(super) fn wait_out_outage(runner: &HookRunner, id: &str, failure: Failure) -> Failure {
+    match actions::progress(&runner.packages, id) {
+        Some(ActionProgress::Queued | ActionProgress::Waiting | ActionProgress::Finishing) => {
+            let message = format!("the API server is unavailable: {}", failure.message);
+            Failure { retry_after_ms: Some(OUTAGE_RETRY_MS), ..Code::HookNotYet.failure(message) }
+        }
+        None | Some(ActionProgress::Sending | ActionProgress::Failed(_)) => failure,
+    }
+}
 
 /// False if an earlier run has completed the request. What was left of that run has been applied by now.
 pub(super) async fn needs_run(

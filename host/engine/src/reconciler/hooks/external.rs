@@ -1,22 +1,26 @@
 //! Answers the `cluster` and `http` requests of a hook, within its grant.
 
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use barbless_cluster::{Cluster, Error};
 use barbless_domain::external::http::{Destination, HttpGrant, MissingGrant, check_request, requested_hosts};
-use barbless_domain::external::{Collection, HttpRequest, Kind, Request, Response};
+use barbless_domain::external::{Collection, HttpRequest, Request, Response};
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Interface, Scope};
-use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::outage::is_outage;
 use barbless_sandbox::{PendingResponse, Responder};
 
+use self::cluster::{ReadError, parse, read};
 use crate::reconciler::environment::instance::Grants;
 use crate::reconciler::environment::{Environment, locked};
 use crate::reconciler::gate::permissions;
 use crate::reconciler::package::LoadedPackage;
 
 mod attachment;
+mod cluster;
 mod http;
+
+pub use cluster::read_cluster;
 
 /// Denied reads that are remembered of one run.
 const DENIED_READS_MAX: usize = 100;
@@ -30,18 +34,31 @@ pub(crate) struct Granted<'a> {
     pub(crate) test_case: Option<&'a dyn Responder>,
     /// The permissions that its reads lacked.
     pub(crate) denied_reads: Mutex<Vec<MissingPermission>>,
+    /// Whether its last read is still pending, or has met an outage of the API server.
+    pub(crate) is_read_unanswered: AtomicBool,
 }
 
 impl<'a> Granted<'a> {
     pub(crate) fn new(env: &'a Environment, package: &'a LoadedPackage) -> Self {
-        Self { env, package, dry_run: false, test_case: None, denied_reads: Mutex::default() }
+        Self {
+            env,
+            package,
+            dry_run: false,
+            test_case: None,
+            denied_reads: Mutex::default(),
+            is_read_unanswered: AtomicBool::default(),
+        }
     }
 
     async fn ask(&self, request: &Request) -> Response {
-        match self.test_case {
-            Some(responder) => responder.respond(request).await,
-            None => read_cluster(&self.env.cluster, request).await,
+        if let Some(responder) = self.test_case {
+            return responder.respond(request).await;
         }
+        self.is_read_unanswered.store(true, Ordering::Relaxed);
+        let response = read(&self.env.cluster, request).await;
+        let has_met_outage = matches!(&response, Err(ReadError::Api(error)) if is_outage(error.reason()));
+        self.is_read_unanswered.store(has_met_outage, Ordering::Relaxed);
+        response.unwrap_or_else(Response::from)
     }
 
     async fn objects(&self, collection: &Collection, request: &Request) -> Result<Response, Response> {
@@ -167,54 +184,4 @@ impl Responder for Granted<'_> {
         let Request::Http(http) = request else { return None };
         Some(self.http_denial(http::destination(&http::parse(http).ok()?).ok()?))
     }
-}
-
-fn parse(api_version: &str, kind: &str) -> Result<Gvk, Response> {
-    Gvk::parse(api_version, kind).map_err(|error| Response::Failed(error.to_string()))
-}
-
-/// Answers a request from a cluster, without checking any grant.
-pub async fn read_cluster(cluster: &Cluster, request: &Request) -> Response {
-    let failed = |error: Error| match error {
-        Error::KindNotServed { .. } => Response::KindNotServed(error.chain()),
-        _ if error.code() == Some(403) => Response::Denied(error.chain()),
-        _ => Response::Failed(error.chain()),
-    };
-    let response = async {
-        Ok(match request {
-            Request::Get(Collection { api_version, kind, namespace }, name) => {
-                let target =
-                    ObjectRef { gvk: parse(api_version, kind)?, namespace: namespace.clone(), name: name.clone() };
-                let mut object = cluster.get(&target).await.map_err(failed)?;
-                // As in a list.
-                if let Some(metadata) = object.as_mut().and_then(|it| it.get_mut("metadata")?.as_object_mut()) {
-                    metadata.remove("managedFields");
-                }
-                Response::Objects(Vec::from_iter(object))
-            }
-            Request::List(Collection { api_version, kind, namespace }, selectors) => {
-                let (gvk, namespace) =
-                    (parse(api_version, kind)?, Some(namespace.as_str()).filter(|it| !it.is_empty()));
-                Response::Objects(cluster.list_selected(&gvk, namespace, selectors).await.map_err(failed)?)
-            }
-            Request::ApiVersions => {
-                Response::ApiVersions(cluster.capabilities().await.map_err(failed)?.group_versions())
-            }
-            Request::Kinds(api_version) => {
-                let resources = cluster.kinds_beside(&parse(api_version, "Unnamed")?).await.map_err(failed)?;
-                Response::Kinds(Vec::from_iter(resources.into_iter().map(|it| Kind {
-                    name: it.api.kind,
-                    plural: it.api.plural,
-                    namespaced: it.scope == Scope::Namespaced,
-                })))
-            }
-            Request::Http(_)
-            | Request::Duration(..)
-            | Request::Crds
-            | Request::Task
-            | Request::Job(_)
-            | Request::BaseValue(_) => Response::Failed("this is not a request to the cluster".to_owned()),
-        })
-    };
-    response.await.unwrap_or_else(|error| error)
 }

@@ -1,0 +1,17 @@
+//! Internal. Tells the failures of the API server from those of the work that it was asked for.
+
+use crate::reason::Code;
+
+/// Whether a request got no response, so that the state of its object is unknown.
+#[must_use]
+pub fn is_silence(reason: &str) -> bool {
+    matches!(Code::parse(reason), Some(Code::ApiTimedOut | Code::ApiUnreachable))
+}
+
+/// Whether the same request is expected to succeed once the API server has recovered.
+#[must_use]
+pub fn is_outage(reason: &str) -> bool {
+    is_silence(reason)
+        || matches!(Code::parse(reason), Some(Code::ServiceUnavailable | Code::InternalError))
+        || matches!(reason, "Timeout" | "TooManyRequests")
+}
