@@ -8,6 +8,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::recovery::{
     PriorState, Recovery, has_applied_spec, last_success, rollback_target, undo_request,
 };
+use barbless_domain::outage::is_silence;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::data_loss::may_own_claims;
@@ -111,6 +112,9 @@ pub(super) async fn in_this_process(
     failure: Report,
 ) -> Report {
     let Some(recovery) = recovery else { return failure };
+    if is_silence(&failure.code) {
+        return with_outcome(failure, Ok(STATE_UNKNOWN.to_owned()));
+    }
     let undo = async {
         let current = Box::pin(Release::find(session, release.id.namespace(), &release.name, true)).await?;
         let last_request = current.history.last().and_then(Record::identity).and_then(|it| it.upgrade_request);
@@ -156,6 +160,9 @@ pub(super) async fn through_operator(
     // Undoing it would overrule the newer request.
     let is_replaced = failure.code == Code::UpgradeRolledBack;
     let Some(recovery) = recovery.filter(|_| !is_waiting && !is_replaced) else { return failure };
+    if is_silence(&failure.code) {
+        return with_outcome(failure, Ok(STATE_UNKNOWN.to_owned()));
+    }
     let undo = async {
         let find = || Box::pin(Release::find(session, release.id.namespace(), &release.name, false));
         // The operator may have begun the rollback itself, and would remove a second request together with its own.
@@ -246,6 +253,7 @@ async fn remove(
     Ok("the release was uninstalled".to_owned())
 }
 
+const STATE_UNKNOWN: &str = "the state of the release is unknown, so nothing was undone; see barbless status";
 const NO_TARGET: &str = "there is no revision to go back to";
 
 fn rolled_back(revision: u32) -> String {

@@ -7,6 +7,7 @@ use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::install::answer::{CommandAnswer, is_deletion_approved, passes_by_itself, request_of, status_of};
+use barbless_domain::outage::is_silence;
 use barbless_domain::reason::Code;
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_engine::format::text_of;
@@ -52,9 +53,10 @@ impl<'a> Submitted<'a> {
                 Ok(()) => return Ok(live),
                 Err(report) => report,
             },
-            () = tokio::time::sleep(timeout) => {
-                Report::new(Code::TimedOut.as_str(), format!("it did not finish within {timeout:?}")).hint("the operator goes on")
-            }
+            () = tokio::time::sleep(timeout) => match Box::pin(self.read_again(session, &mut live, timeout)).await {
+                Ok(()) => return Ok(live),
+                Err(report) => report,
+            },
             () = interrupted() => {
                 let report = Report::new(Code::Interrupted.as_str(), "stopped by the user");
                 return Err(report.hint("the operator goes on; see barbless why"));
@@ -68,15 +70,36 @@ impl<'a> Submitted<'a> {
         Err(report)
     }
 
+    /// The result once the time is up. The last read may have got a dead connection.
+    async fn read_again(&self, session: &Session, live: &mut Value, timeout: Duration) -> Result<(), Report> {
+        let late = |code: Code, what: &str| {
+            Report::new(code.as_str(), format!("{what} within {timeout:?}")).hint("the operator goes on")
+        };
+        *live =
+            self.read(session).await.map_err(|_| late(Code::ApiTimedOut, "the API server did not tell the result"))?;
+        if Box::pin(self.has_succeeded(session, live)).await? {
+            return Ok(());
+        }
+        Err(match status_of(live).change.and_then(|it| it.reason) {
+            Some(reason) if is_silence(&reason) => late(Code::ApiTimedOut, "the operator got no response"),
+            _ => late(Code::TimedOut, "it did not finish"),
+        })
+    }
+
+    /// Null if the object is gone.
+    async fn read(&self, session: &Session) -> Result<Value, Report> {
+        let target = ObjectRef::of(self.written).map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
+        let found = ask(session, session.cluster.get(&target)).await?;
+        Ok(found.filter(|it| it["metadata"]["uid"] == self.written["metadata"]["uid"]).unwrap_or_default())
+    }
+
     /// Keeps the newest copy of the object in `live`.
     async fn follow(&self, session: &Session, live: &mut Value) -> Result<(), Report> {
-        let target = ObjectRef::of(self.written).map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
         let mut shown = String::new();
         loop {
-            let line = match ask(session, session.cluster.get(&target)).await {
+            let line = match self.read(session).await {
                 Ok(found) => {
-                    *live =
-                        found.filter(|it| it["metadata"]["uid"] == self.written["metadata"]["uid"]).unwrap_or_default();
+                    *live = found;
                     if Box::pin(self.has_succeeded(session, live)).await? {
                         return Ok(());
                     }
