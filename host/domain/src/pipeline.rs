@@ -274,6 +274,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     }
     app.queue_actions(now);
     app.pump(now, &mut out);
+    app.repair_during_action(now);
 
     app.follow_availability(now);
     app.follow_change();
@@ -778,7 +779,8 @@ impl App {
             Some(
                 Task::Switch(SwitchAt::Idle) | Task::Disable(DisableAt::Idle) | Task::Remove { at: RemoveAt::Idle, .. },
             ) => self.hooks_running(),
-            _ => false,
+            Some(Task::CheckDrift) => false,
+            _ => self.waits_for_action(),
         }
     }
 

@@ -536,7 +536,7 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
         return make("Pending", progress(app), None);
     }
     match facts.unhealthy() {
-        _ if facts.manifests != Condition::True || app.waiting_hook().is_some() => {
+        _ if facts.manifests != Condition::True || app.waiting_hook().is_some() || app.waits_for_action() => {
             make("Updating", progress(app), None)
         }
         Some(Unhealthy { reason: facts::WAIT_FOR_READINESS, message, .. }) => make("Updating", message, None),
@@ -570,6 +570,9 @@ pub(crate) fn progress(app: &App) -> String {
     }
     if app.is_waiting_for_dependencies() {
         return "waiting for the Applications in spec.dependsOn".to_owned();
+    }
+    if let Some(message) = app.awaited_action() {
+        return message;
     }
     if let Some(message) = app.waiting_hook() {
         return message.to_owned();

@@ -1,5 +1,8 @@
 //! What a command sends to the API server, and how it treats warnings and silence.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
@@ -85,4 +88,28 @@ async fn a_plan_reads_objects_together_and_an_uninstall_lists_only_its_own_secre
     super::standalone::run(&fixture.env, "uninstall web --yes --no-operator", 0).await;
     let lists = Vec::from_iter(reads.try_iter().filter(|it| it.contains("/secrets?")));
     assert!(lists.len() <= 5 && lists.iter().all(|it| it.contains("Selector=")), "{lists:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_whose_state_is_unknown_is_not_undone() {
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[WORKLOAD]).await;
+    let is_applied = Arc::new(AtomicBool::new(false));
+    let silence = from_fn(move |request: Request, next: Next| {
+        let uri = request.uri().to_string();
+        let is_read = request.method() == "GET";
+        let is_silent = uri.contains("/deployments")
+            && !uri.contains("dryRun")
+            && is_applied.fetch_or(!is_read, Ordering::Relaxed)
+            && is_read;
+        async move {
+            match is_silent || uri.contains("watch=true") {
+                true => std::future::pending().await,
+                false => next.run(request).await,
+            }
+        }
+    });
+    let _server = fixture.env.serve(fixture.env.api.router().layer(silence)).await;
+    let shown = fixture.upgrade("--atomic --timeout 25s", 1).await;
+    assert!(shown.contains("unknown, so nothing was undone"), "{shown}");
+    assert!(fixture.env.api.writes().iter().all(|it| it.verb != "delete"));
 }

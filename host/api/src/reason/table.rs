@@ -891,6 +891,8 @@ reasons! {
         VolumeRecreated(Failed, "A deleted PVC of the release was created again, without its data.")
             .fix("Restore the data from a backup."),
         WaitForReadiness(Failed, "A readiness hook has not run since the objects were applied."),
+        WaitingForAction(Failed, "An action of the release is still running.")
+            .fix("Wait for it, or cancel it with `barbless run --cancel`."),
         WaitingForHelmHook(Failed, "A Helm hook of an earlier change is still running.")
             .fix("Wait for it, or delete its Job or Pod."),
         WaitingForWindow(Failed, "An update waits for the next window of `spec.update.windows`."),

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::limits::{TIMEOUT_NAMES, TRACKING_INTERVAL};
+use barbless_domain::outage::is_outage;
 use barbless_domain::release::conflict::{own_rules, take_object};
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
     DeleteCause, Directives, Execution, HelmHook, HookEvent, Outcome, Plan, Readiness, ReleaseAction, Step, StepId,
-    Work, why_kept,
+    StepState, Work, why_kept,
 };
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -178,7 +179,7 @@ fn summary(execution: &Execution<'_>) -> Applied {
     }
     let mut objects: BTreeMap<usize, Change> = BTreeMap::new();
     for (step, state) in execution.states() {
-        let barbless_domain::release::StepState::Completed(outcome) = state else { continue };
+        let StepState::Completed(outcome) = state else { continue };
         let Some(target) = plan.target_of(step) else { continue };
         match (&step.work, outcome) {
             (_, Outcome::Tolerated(why)) => applied.tolerated.push((target.clone(), why.clone())),
@@ -318,10 +319,14 @@ impl<'r> PlanExecutor<'r> {
                 biased;
                 () = run.options.cancel.cancelled() => break Stop::Cancelled,
                 () = tokio::time::sleep_until(until) => {
-                    if until != run.until || !Box::pin(self.read_again(self.waiter.all())).await {
+                    if until != run.until {
                         break Stop::TimeUp;
                     }
-                    until = Instant::now() + LATE_FINISH;
+                    match Box::pin(self.read_again(self.waiter.all())).await {
+                        Ok(true) => until = Instant::now() + LATE_FINISH,
+                        Ok(false) => break Stop::TimeUp,
+                        Err(silence) => return Err(silence.into()),
+                    }
                 }
                 Some((step, ended)) = self.work.next() => self.ended(step, ended),
                 Some((step, ended)) = self.awaits.next() => self.ended(step, ended),
@@ -336,7 +341,7 @@ impl<'r> PlanExecutor<'r> {
                 () = tokio::time::sleep_until(self.tell_at.unwrap_or(run.until)) => {}
                 () = tokio::time::sleep_until(idle_at.unwrap_or(run.until)), if idle_at.is_some() => {
                     let idle = self.waiter.idle(Instant::now());
-                    Box::pin(self.read_again(idle.iter().map(|(who, _)| *who).collect())).await;
+                    Box::pin(self.read_again(idle.iter().map(|(who, _)| *who).collect())).await?;
                     for (who, why) in idle {
                         self.judge(who, Verdict::Failed(why));
                     }
@@ -347,20 +352,26 @@ impl<'r> PlanExecutor<'r> {
     }
 
     /// Reads the objects of these waits, because their watch may be silent. Returns whether that has ended all of them.
-    async fn read_again(&mut self, waits: Vec<Waiting>) -> bool {
+    ///
+    /// Fails if no read gets a response. The objects may be healthy, so nothing counts as failed, and nothing is cleaned up.
+    async fn read_again(&mut self, waits: Vec<Waiting>) -> Result<bool, Error> {
         let mut unread =
             BTreeMap::from_iter(waits.iter().filter_map(|who| Some((*who, self.waiter.target(*who)?.clone()))));
         let cluster = self.run.cluster;
+        let begun = Instant::now();
         // The first attempt may get the dead connection.
-        for _ in 0..2 {
+        for patience in [DRAIN, 3 * DRAIN] {
             let looks = unread
                 .clone()
                 .into_iter()
                 .map(|(who, target)| async move { (who, cluster.get(&target).await) }.boxed());
             let looks: Vec<Look<'r>> = looks.collect();
             let mut looks = futures::stream::iter(looks).buffer_unordered(PARALLEL);
-            let deadline = Instant::now() + DRAIN;
+            let deadline = Instant::now() + patience;
             while let Ok(Some((who, found))) = tokio::time::timeout_at(deadline, looks.next()).await {
+                if found.as_ref().is_err_and(|it| is_outage(it.reason())) {
+                    continue;
+                }
                 unread.remove(&who);
                 let verdict = found.ok().and_then(|it| self.waiter.confirmed(who, it.as_ref()));
                 // The reason of a wait stays, because it may say what is wrong with the watch.
@@ -369,16 +380,27 @@ impl<'r> PlanExecutor<'r> {
                 }
             }
         }
+        if let Some(target) = unread.values().next().filter(|_| unread.len() == waits.len()) {
+            return Err(Error::TimedOut { action: "read", object: target.to_string(), waited: begun.elapsed() });
+        }
         for who in unread.into_keys() {
             self.judge(who, Verdict::Pending("its state is unknown: the API server does not respond".to_owned()));
         }
-        !waits.is_empty() && waits.iter().all(|who| self.waiter.target(*who).is_none())
+        Ok(!waits.is_empty() && waits.iter().all(|who| self.waiter.target(*who).is_none()))
     }
 
     /// Tells how far it is, to whoever wants to know.
     fn tell_how_far(&mut self) {
         let run = self.run;
         self.tell_at = Some(Instant::now() + TRACKING_INTERVAL);
+        let is_left = |(step, state): (&Step, &StepState)| {
+            matches!(step.work, Work::Apply { .. }) && !matches!(state, StepState::Completed(_))
+        };
+        if let Some(attempt) = &run.cluster.attempt
+            && !self.execution.states().any(is_left)
+        {
+            attempt.progress.send_if_modified(|it| !std::mem::replace(&mut it.has_applied_objects, true));
+        }
         if run.options.tracking.is_closed() {
             return;
         }

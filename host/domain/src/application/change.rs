@@ -36,6 +36,8 @@ pub struct AttemptProgress {
     pub revision: Option<u32>,
     /// The Helm hook of an earlier change that it waits for, and the deadline of that change.
     pub earlier_hook: Option<(ObjectRef, Time)>,
+    /// Whether all objects of the revision are applied. They may not be ready.
+    pub has_applied_objects: bool,
 }
 
 /// The one-off requests of an input, by their IDs.

@@ -50,7 +50,8 @@ pub fn is_deletion_approved(application: &Value) -> bool {
 /// Whether a change with this reason is expected to continue without a person.
 #[must_use]
 pub fn passes_by_itself(reason: &str) -> bool {
-    TRANSIENT.contains(&reason) || matches!(Code::parse(reason), Some(Code::WaitingForHelmHook | Code::HookNotYet))
+    TRANSIENT.contains(&reason)
+        || matches!(Code::parse(reason), Some(Code::WaitingForAction | Code::WaitingForHelmHook | Code::HookNotYet))
 }
 
 impl CommandAnswer {

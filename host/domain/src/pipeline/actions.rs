@@ -17,6 +17,7 @@ use crate::limits::APPLY_DEADLINE;
 use crate::queue::{Entry, Ticket, Time};
 use crate::reason::Code;
 
+mod exclusion;
 mod requests;
 
 pub(super) use requests::Requests;
@@ -142,12 +143,15 @@ impl App {
     }
 
     fn action_deadline(&self, request: &Request) -> Option<Time> {
-        // The time without an operator does not count against it.
-        Some(self.wait_deadline(request.start.max(self.actions.resumed_at.unwrap_or_default())))
-            .filter(|_| !request.hook.is_empty())
+        // The time without an operator, or behind an apply, does not count against it.
+        let start = request.start.max(self.actions.resumed_at.unwrap_or_default()).max(self.actions.held_until);
+        Some(self.wait_deadline(start)).filter(|_| !request.hook.is_empty() && !self.actions.is_held)
     }
 
     pub(super) fn actions_wake(&self) -> Option<Time> {
+        if self.actions.is_held && !self.is_applying() {
+            return Some(self.actions.held_until);
+        }
         self.idle_actions().filter_map(|it| self.action_deadline(it)).min()
     }
 
@@ -172,6 +176,9 @@ impl App {
         };
         if head.cancelled || matches!(state, ActionState::Ended(_)) {
             self.hooks.remove(QUEUE);
+        }
+        if matches!(state, ActionState::Ended(_)) {
+            self.actions.unseen_end = Some(now);
         }
         self.actions.set_state(id, &state);
         if matches!(answer, Answer::HookRan { values_changed: true }) {
@@ -199,11 +206,14 @@ impl App {
 
     /// Ends the requests that get no further run, and gives the first of the others its task.
     pub(super) fn queue_actions(&mut self, now: Time) {
+        self.hold_actions(now);
         let ended = self.idle_actions().filter_map(|it| Some((it.call.id.clone(), self.end_of_action(it, now)?)));
         for (id, failure) in Vec::from_iter(ended) {
             self.actions.set_state(&id, &ActionState::Ended(Err(failure)));
+            self.actions.unseen_end = Some(now);
         }
-        let next = self.active_actions().next().filter(|it| self.passing_obstacle(it).is_none());
+        let next =
+            self.active_actions().next().filter(|it| !self.actions.is_held && self.passing_obstacle(it).is_none());
         let is_running = self.hooks.get(QUEUE).and_then(|it| it.head()).is_some_and(|it| it.running.is_some());
         if is_running || next.is_some_and(|it| self.task_of(it).is_some()) {
             return;

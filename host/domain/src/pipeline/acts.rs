@@ -64,7 +64,7 @@ impl App {
         if self.next_lifecycle_run_at() > now && self.delays_run(now, out) {
             return false;
         }
-        if self.leave_accepted_version(&task, now, out) {
+        if self.leave_accepted_version(&task, now, out) || self.catch_up_with_action(&task, now) {
             return true;
         }
         self.absorb_follow_up(&task);

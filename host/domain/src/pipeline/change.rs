@@ -41,7 +41,7 @@ pub(super) struct ChangeState {
     pub(super) is_step_outdated: bool,
     /// Whether the running step was stopped in order to start again.
     pub(super) is_step_stopped: bool,
-    attempt: AttemptProgress,
+    pub(super) attempt: AttemptProgress,
 }
 
 impl ChangeState {
@@ -268,6 +268,7 @@ impl App {
             (self.change.attempt.earlier_hook.is_some(), Code::WaitingForHelmHook.as_str()),
             (!self.unmet().is_empty() && !self.removing, Code::RequirementsUnmet.as_str()),
             (self.is_waiting_for_dependencies(), Code::DependencyNotReady.as_str()),
+            (self.waits_for_action(), Code::WaitingForAction.as_str()),
             (self.waiting_hook().is_some(), Code::HookNotYet.as_str()),
             (is_idle && self.facts.held.is_some(), Code::RolledBack.as_str()),
             (is_idle && self.maintenance(), Code::InMaintenance.as_str()),

@@ -80,6 +80,6 @@ impl App {
         let is_change = matches!(head.task, Task::Configure | Task::Enable(_) | Task::Run { .. }) && self.release;
         (is_change || self.is_download_for_release(&head.task))
             && self.mode == ReconcileMode::Continuous
-            && (has_failed || self.waiting_hook().is_some())
+            && (has_failed || self.waiting_hook().is_some() || self.waits_for_action())
     }
 }

@@ -1,5 +1,10 @@
 //! Actions, schedules and the IDs of changes outlive the operator's process.
 
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn};
+use axum::response::IntoResponse as _;
+
 use super::*;
 use crate::safety::policy::warns;
 
@@ -59,12 +64,14 @@ async fn requests_outlive_an_upgrade_and_a_restart_unless_they_are_cancelled() {
     let queued = request(&env, &operator).await;
     says(&env, "copying").await;
     env.change("web", json!({"packageVersion": "2.0.0"})).await;
-    env.shows("web", "version", json!("2.0.0")).await;
+    says(&env, "WaitingForAction").await;
     assert_eq!(send(&env, &operator, json!({"step": "cancel", "id": cancelled})).await["reason"], "HookCancelled");
 
     operator.stop().await;
     let _operator = env.operator(&[]).await;
+    assert_eq!(env.config_map("web-config").await["data"]["version"], "1.0.0");
     let_finish(&env).await;
+    env.shows("web", "version", json!("2.0.0")).await;
 
     assert_eq!(wait_for_mark(&env, &queued).await, [waiting.as_str(), &queued]);
     let ended = env
@@ -125,4 +132,44 @@ async fn a_task_outlives_a_change_of_its_crontab_and_a_restart() {
     let _operator = env.operator(&[]).await;
     let_finish(&env).await;
     assert_eq!(wait_for_mark(&env, &id).await, [id]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_outlasts_an_outage_of_its_reads_and_of_its_last_write() {
+    let (env, operator) = installed(ACTION).await;
+    operator.stop().await;
+    let (outage, failing) = tokio::sync::watch::channel(None);
+    let refuse = from_fn(move |request: Request, next: Next| {
+        let fails = failing.borrow().is_some_and(|end: &str| request.uri().path().ends_with(end));
+        let status = json!({"kind": "Status", "status": "Failure", "code": 503, "reason": "ServiceUnavailable", "message": "down"});
+        async move {
+            match fails {
+                true => (StatusCode::SERVICE_UNAVAILABLE, axum::Json(status)).into_response(),
+                false => next.run(request).await,
+            }
+        }
+    });
+    let operator = env.operator_on(env.api.router().layer(refuse), &[]).await;
+    env.change("web", json!({"settings": {"text": "restarted"}})).await;
+    env.shows("web", "word", json!("restarted")).await;
+    let id = request(&env, &operator).await;
+    says(&env, "copying").await;
+    let waits_for = async |text: &str| {
+        env.wait_for_application("web", text, |it| {
+            let action = &it["status"]["actions"][0];
+            assert_eq!(action["phase"], "Running", "{action}");
+            action.to_string().contains(text)
+        })
+        .await
+    };
+
+    outage.send_replace(Some("/configmaps/go"));
+    waits_for("the API server is unavailable").await;
+    let_finish(&env).await;
+    outage.send_replace(Some("/configmaps"));
+    waits_for("cannot create").await;
+    outage.send_replace(None);
+
+    warns(&env, "ActionSucceeded", &id).await;
+    assert_eq!(marks(&env).await, [id]);
 }

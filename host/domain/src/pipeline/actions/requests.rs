@@ -21,6 +21,12 @@ pub(in crate::pipeline) struct Requests {
     pub(super) all: Vec<Request>,
     /// When the stored requests were read.
     pub(super) resumed_at: Option<Time>,
+    /// Whether they wait for an apply.
+    pub(super) is_held: bool,
+    /// When they last did.
+    pub(super) held_until: Time,
+    /// When a request has ended, until the lifecycle has caught up with it.
+    pub(super) unseen_end: Option<Time>,
     pub(super) has_news: bool,
 }
 

@@ -83,3 +83,43 @@ fn a_request_during_a_deletion_is_refused_and_a_queued_one_is_cancelled() {
     assert_eq!(result(&world, "queued"), Err("HookCancelled".into()));
     assert_eq!(result(&world, "late"), Err("ActionUnavailable".into()));
 }
+
+fn change_settings(world: &mut World) {
+    world.digest = "d2".into();
+    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+}
+
+#[test]
+fn a_change_waits_for_an_action_and_then_renders_again() {
+    let mut world = installed_with(vec![backup()]);
+    request(&mut world, "1");
+    world.fail("HookNotYet");
+    change_settings(&mut world);
+    while world.answer() {}
+    assert_eq!(world.take_log(), ["action h", "Configure", "Render"]);
+    let summary = world.app.status().summary;
+    assert!(summary.message.contains("waiting for the action"), "{summary:?}");
+    assert!(world.app.may_check_drift() && world.app.next_drift.is_some());
+
+    world.settle();
+    assert_eq!(world.take_log(), ["action h", "Render", "Apply"]);
+}
+
+#[test]
+fn an_action_waits_until_the_objects_are_applied_but_not_until_they_are_ready() {
+    let mut world = installed_with(vec![backup()]);
+    change_settings(&mut world);
+    while !world.take_log().contains(&"Apply".to_owned()) {
+        assert!(world.answer());
+    }
+    request(&mut world, "1");
+    world.now = world.now.after(2 * limits::APPLY_DEADLINE);
+    world.send(Event::Tick);
+    assert!(world.take_log().is_empty());
+
+    let progress = crate::application::AttemptProgress { has_applied_objects: true, ..Default::default() };
+    world.send(Event::Attempt(progress.into()));
+    assert_eq!(world.take_log(), ["action h"]);
+    world.settle();
+    assert_eq!(result(&world, "1"), Ok(()));
+}

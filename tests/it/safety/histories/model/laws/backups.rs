@@ -26,6 +26,11 @@ impl Backups {
         self.open.is_empty()
     }
 
+    /// Whether the Job of a request is known to be unfinished.
+    pub(super) fn is_running(&self) -> bool {
+        self.open.values().flatten().any(|it| it.elapsed() < DURATION)
+    }
+
     /// Whether the operator has accepted it. No fault may be set, so that this is known.
     pub(super) async fn request(&mut self, operator: &ModelOperator) -> bool {
         let Some(prepared) = operator.serve_action(json!({"step": "prepare", "action": "backup"})).await else {

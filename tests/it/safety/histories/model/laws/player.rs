@@ -148,7 +148,14 @@ impl<'a> Player<'a> {
         loop {
             sleep(POLL).await;
             Box::pin(self.disturb(&mut noise, begun.elapsed())).await;
+            let migrations = self.migrations.started.len();
             self.migrations.advance(&self.cluster).await?;
+            if self.migrations.started.len() > migrations && self.backups.is_running() {
+                return Err(Violation::new(
+                    "actions and applies take turns",
+                    "a migration has started during a backup",
+                ));
+            }
             self.backups.advance(&self.cluster).await?;
             if step.is_overtaken && self.migrations.started.len() > jobs_before {
                 return Ok(());

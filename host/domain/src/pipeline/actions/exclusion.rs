@@ -1,0 +1,98 @@
+//! Actions and applies take turns. Otherwise an apply could write what it has rendered over the result of an action, such as a new
+//! password, and a restore could run during a migration.
+//!
+//! An apply that only waits for its objects holds up no action, because they may need one to become ready.
+
+use std::time::Duration;
+
+use barbless_api::crd::ChangePhase;
+
+use super::Request;
+use crate::action::ActionState;
+use crate::pipeline::{App, RollbackAt, RunAt, Task};
+use crate::queue::Time;
+
+/// The time that the snapshots of other hooks get to show what an action has written.
+const SNAPSHOT_DELAY: Duration = Duration::from_secs(2);
+
+fn applies(task: &Task) -> bool {
+    matches!(task, Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. } | Task::Rollback(RollbackAt::Apply(_)))
+}
+
+/// Whether a task acts on a plan.
+fn has_plan(task: &Task) -> bool {
+    applies(task)
+        || matches!(
+            task,
+            Task::Run { at: RunAt::Admit | RunAt::BeforeApply(_), .. }
+                | Task::Rollback(RollbackAt::Admit(_) | RollbackAt::BeforeApply(..))
+        )
+}
+
+impl App {
+    /// Whether an attempt has begun, in this process or an earlier one, and has objects left to apply.
+    pub(super) fn is_applying(&self) -> bool {
+        match self.current_operation() {
+            Some(head) if head.running.is_some() && applies(&head.task) => !self.change.attempt.has_applied_objects,
+            Some(_) => self
+                .changes()
+                .unfinished()
+                .is_some_and(|it| it.phase == ChangePhase::Progressing && it.deadline.is_some()),
+            None => false,
+        }
+    }
+
+    /// Notes whether the requests wait for an apply.
+    pub(super) fn hold_actions(&mut self, now: Time) {
+        if self.actions.is_held {
+            self.actions.held_until = now;
+        }
+        self.actions.is_held = self.active_actions().next().is_some() && self.is_applying();
+        let first = self.idle_actions().next().filter(|_| self.actions.is_held).map(|it| it.call.id.clone());
+        if let Some(id) = first {
+            self.actions.set_state(&id, &ActionState::Waiting("the release is being applied".to_owned()));
+        }
+    }
+
+    /// The request that the lifecycle waits for. One whose hooks have not started could not end first.
+    fn blocking_action(&self) -> Option<&Request> {
+        let request = self.active_actions().next()?;
+        self.current_operation().filter(|it| it.running.is_none() && has_plan(&it.task))?;
+        let is_running = self.task_of(request).is_some_and(|it| it.running.is_some());
+        let can_run = self.bindings && !self.are_bindings_for_rollback && !self.is_applying();
+        (is_running || can_run).then_some(request)
+    }
+
+    pub(crate) fn waits_for_action(&self) -> bool {
+        self.blocking_action().is_some()
+    }
+
+    /// That wait, in words.
+    pub(crate) fn awaited_action(&self) -> Option<String> {
+        let request = self.blocking_action()?;
+        Some(format!(
+            "waiting for the action {}; to continue now, cancel its request {}",
+            request.name(),
+            request.call.id
+        ))
+    }
+
+    /// The action may need an object that is missing, so drift checks go on meanwhile.
+    pub(in crate::pipeline) fn repair_during_action(&mut self, now: Time) {
+        if self.next_drift.is_none() && self.waits_for_action() && self.is_change_waiting() {
+            self.plan_drift_check(now);
+        }
+    }
+
+    /// Delays a render or a plan that follows an action, and discards a render from before it. True if it did.
+    pub(in crate::pipeline) fn catch_up_with_action(&mut self, task: &Task, now: Time) -> bool {
+        let is_affected = has_plan(task) || matches!(task, Task::Run { at: RunAt::Before(0), .. });
+        let Some(ended_at) = self.actions.unseen_end.take_if(|_| is_affected) else { return false };
+        let Some(head) = self.lifecycle.head_mut() else { return false };
+        head.not_before = ended_at.after(SNAPSHOT_DELAY).max(now);
+        if let Task::Run { at, .. } = &mut head.task {
+            *at = RunAt::Before(0);
+        }
+        true
+    }
+}
