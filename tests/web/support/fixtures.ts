@@ -6,7 +6,8 @@ export { expect };
 
 /** Signs in with the URL that a server printed, and then goes to `route`. */
 export async function open(page: Page, server: Server, route = "") {
-  await page.goto(server.url);
+  // In a tab that shows this server, only the fragment changes: `goto` returns, and then the page reloads itself.
+  await Promise.all([page.waitForEvent("load"), page.goto(server.url)]);
   await expect(page).not.toHaveURL(/token/);
   if (route) await go(page, route);
 }
