@@ -165,7 +165,7 @@ pub struct App {
     schedules: schedules::Schedules,
     /// The settings have changed the bindings, and the running ones are still the old ones.
     are_bindings_outdated: bool,
-    /// The bindings run only for the snapshots of the hooks of a rollback, and trigger nothing.
+    /// The bindings run only for the hooks of a rollback and the actions before it, and trigger nothing.
     are_bindings_for_rollback: bool,
     /// Hooks that had something to do while they were skipped.
     missed: BTreeSet<String>,
@@ -443,6 +443,8 @@ impl App {
                 .is_some_and(|it| it.kind == barbless_api::crd::ChangeKind::Install),
             time_left: self.change.time_left,
             looks_for_hold: self.looks_for_hold(),
+            needs_package_for_action: self.needs_package_for_action(),
+            ended_actions: self.actions.ended,
             task: None,
             schedules: Vec::new(),
         }

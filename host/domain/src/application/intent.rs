@@ -55,6 +55,10 @@ pub struct Intent {
     pub time_left: Option<Duration>,
     /// Whether a load has to find out if a rollback holds.
     pub looks_for_hold: bool,
+    /// Whether a rollback has to load the package, so that an action of an earlier process can end first.
+    pub needs_package_for_action: bool,
+    /// How many actions have ended in this process. The snapshots for a render must be newer than all of them.
+    pub ended_actions: u64,
     /// What the run of a hook is a part of.
     pub task: Option<crate::run::facts::RunTask>,
     /// Where the schedules continue when the bindings start.

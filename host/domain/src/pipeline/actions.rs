@@ -131,7 +131,7 @@ impl App {
     fn passing_obstacle(&self, request: &Request) -> Option<&'static str> {
         let obstacles = [
             (self.frozen().is_some(), "the application is frozen"),
-            (!self.bindings || self.are_bindings_for_rollback, "the hooks have not started"),
+            (!self.bindings || (self.are_bindings_for_rollback && !request.is_active()), "the hooks have not started"),
             (self.degraded(&request.hook).is_some(), "a snapshot of its hook is not synchronised"),
         ];
         obstacles.into_iter().find_map(|(holds, why)| holds.then_some(why))
@@ -178,7 +178,7 @@ impl App {
             self.hooks.remove(QUEUE);
         }
         if matches!(state, ActionState::Ended(_)) {
-            self.actions.unseen_end = Some(now);
+            self.actions.note_end(now);
         }
         self.actions.set_state(id, &state);
         if matches!(answer, Answer::HookRan { values_changed: true }) {
@@ -210,7 +210,7 @@ impl App {
         let ended = self.idle_actions().filter_map(|it| Some((it.call.id.clone(), self.end_of_action(it, now)?)));
         for (id, failure) in Vec::from_iter(ended) {
             self.actions.set_state(&id, &ActionState::Ended(Err(failure)));
-            self.actions.unseen_end = Some(now);
+            self.actions.note_end(now);
         }
         let next =
             self.active_actions().next().filter(|it| !self.actions.is_held && self.passing_obstacle(it).is_none());

@@ -71,7 +71,8 @@ impl App {
         self.change.is_step_outdated = false;
         match self.next_act(&task, attempt) {
             Act::Do(effect) => {
-                if matches!(*effect, Effect::Apply { .. } | Effect::Rollback { .. }) {
+                if matches!(*effect, Effect::Apply { .. } | Effect::Rollback { .. }) && !self.needs_package_for_action()
+                {
                     self.begin_attempt(now);
                 }
                 if let Effect::RunHook { hook, .. } = effect.as_ref() {

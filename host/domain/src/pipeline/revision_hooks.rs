@@ -37,7 +37,8 @@ impl App {
     pub(super) fn first_rollback_step(&self, revision: u32) -> RollbackAt {
         // A package that is being activated is active by the time that the rollback starts.
         let mut hooks = self.loaded.iter().chain(&self.candidate).flat_map(|it| &it.hooks);
-        if hooks.any(|it| it.is_revision_hook()) { RollbackAt::Prepare(revision) } else { RollbackAt::Apply(revision) }
+        let needs_hooks = hooks.any(|it| it.is_revision_hook()) || self.has_action_to_finish();
+        if needs_hooks { RollbackAt::Prepare(revision) } else { RollbackAt::Apply(revision) }
     }
 
     /// A process that starts with a rollback has no package yet.
@@ -51,7 +52,9 @@ impl App {
     pub(super) fn prepare_rollback(&self, revision: u32) -> Act {
         let hooks = self.loaded.iter().flat_map(|it| &it.hooks);
         let mut hooks = hooks.filter(|it| it.is_revision_hook() && !self.is_skipped(&it.name));
-        if !self.bindings && hooks.any(|it| it.kubernetes().next().is_some() || it.depends_on_settings()) {
+        let needs_bindings = hooks.any(|it| it.kubernetes().next().is_some() || it.depends_on_settings())
+            || (self.loaded.is_some() && self.has_action_to_finish());
+        if !self.bindings && needs_bindings {
             return Act::Defer(Task::Rollback(RollbackAt::Prepare(revision)), vec![Task::StartBindings]);
         }
         Act::Defer(self.prepared_rollback(revision), self.report_task(None))
@@ -82,13 +85,14 @@ impl App {
             self.report_failure(None, now);
             return true;
         }
-        let message =
-            format!("its beforeApply and onFailure hooks cannot run: {}: {}", failure.reason, failure.message);
-        self.task_failed(
-            &rollback,
-            Code::HookFailed.failure(message).hint("repair the package, or skip those hooks"),
-            now,
-        );
+        let (what, hint) = if self.needs_package_for_action() {
+            ("the action before it cannot finish", "repair the package, or wait for spec.release.timeout")
+        } else {
+            ("its beforeApply and onFailure hooks cannot run", "repair the package, or skip those hooks")
+        };
+        self.give_up_package_for_actions(now);
+        let message = format!("{what}: {}: {}", failure.reason, failure.message);
+        self.task_failed(&rollback, Code::HookFailed.failure(message).hint(hint), now);
         true
     }
 

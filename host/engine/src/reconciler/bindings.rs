@@ -4,6 +4,7 @@
 //! before the application knows that all bindings are synchronised is held back and told right after.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -28,6 +29,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::filter_retries::FilterRetries;
+use self::relisting::{Relist, RelistRequests, Requester};
 use self::selection::{Selection, Sharing};
 use self::snapshot_memory::SnapshotMemory;
 use super::environment::clock::{SLEEP_MAX, now};
@@ -37,6 +39,7 @@ use crate::redaction::secrets::output::is_sensitive;
 
 mod filter_retries;
 pub(crate) mod listing;
+mod relisting;
 mod selection;
 mod snapshot_memory;
 
@@ -47,11 +50,19 @@ pub(crate) struct Bindings {
     /// By hook and binding.
     snapshots: Mutex<BTreeMap<String, BTreeMap<String, SnapshotStore>>>,
     running: tokio::sync::Mutex<Option<Running>>,
+    /// How many actions had ended when the snapshots were last listed for that reason.
+    seen_actions: AtomicU64,
 }
 
 impl Bindings {
     pub(crate) fn new(env: Arc<Environment>, packages: Arc<Packages>) -> Self {
-        Self { env, packages, snapshots: Mutex::default(), running: tokio::sync::Mutex::default() }
+        Self {
+            env,
+            packages,
+            snapshots: Mutex::default(),
+            running: tokio::sync::Mutex::default(),
+            seen_actions: AtomicU64::new(0),
+        }
     }
 
     /// The snapshots that a run of a hook gets.
@@ -92,6 +103,7 @@ impl Bindings {
 struct Running {
     tasks: JoinSet<()>,
     barrier: EventBarrier,
+    relists: Vec<Requester>,
 }
 
 /// Holds back what bindings have to tell.
@@ -116,8 +128,8 @@ pub(crate) async fn start(bindings: &Arc<Bindings>, positions: &[ScheduleStatus]
     bindings.stop().await;
     let mut tasks = JoinSet::new();
     match begin(bindings, positions, token, &mut tasks).await {
-        Ok(barrier) => {
-            *bindings.running.lock().await = Some(Running { tasks, barrier });
+        Ok((barrier, relists)) => {
+            *bindings.running.lock().await = Some(Running { tasks, barrier, relists });
             Answer::Done
         }
         Err(answer) => {
@@ -136,10 +148,11 @@ async fn begin(
     positions: &[ScheduleStatus],
     token: &CancellationToken,
     tasks: &mut JoinSet<()>,
-) -> Result<EventBarrier, Answer> {
+) -> Result<(EventBarrier, Vec<Requester>), Answer> {
     let package = settings_bindings::refresh(&bindings.packages).await?;
     let (open, opened) = watch::channel(false);
     let mut waiting = Vec::new();
+    let mut relists = Vec::new();
     let mut stores: BTreeMap<String, BTreeMap<String, SnapshotStore>> = BTreeMap::new();
     for hook in package.all_hooks().map(|(_, hook)| &hook.declaration) {
         for binding in hook.kubernetes() {
@@ -164,7 +177,9 @@ async fn begin(
                 memory: SnapshotMemory::new(&bindings.env, &all_bytes),
             };
             let opened = opened.clone();
-            tasks.spawn(async move { watched.run(&selection, tell, opened).await });
+            let (requester, requests) = RelistRequests::new();
+            relists.push(requester);
+            tasks.spawn(async move { watched.run(&selection, tell, opened, requests).await });
         }
     }
     tasks.spawn(schedules(Arc::clone(&bindings.env), Arc::clone(&package), positions.to_vec(), opened));
@@ -182,7 +197,7 @@ async fn begin(
             }
         }
     }
-    Ok(EventBarrier(Arc::new(open)))
+    Ok((EventBarrier(Arc::new(open)), relists))
 }
 
 /// The failure of a binding whose snapshot is not there.
@@ -276,7 +291,13 @@ impl Interruption {
 }
 
 impl Watched {
-    async fn run(&self, selection: &Selection, tell: oneshot::Sender<()>, mut opened: watch::Receiver<bool>) {
+    async fn run(
+        &self,
+        selection: &Selection,
+        tell: oneshot::Sender<()>,
+        mut opened: watch::Receiver<bool>,
+        mut relists: RelistRequests,
+    ) {
         let mut tell = Some(tell);
         let mut held: Vec<Change> = Vec::new();
         let mut list = Listing::default();
@@ -302,6 +323,16 @@ impl Watched {
                     // It fails again below, which starts a new list.
                     Err(OutOfSync) => Some(Observation::Applied(Arc::new(Value::clone(&object)))),
                 },
+                Some(relist) = relists.next() => {
+                    match relist {
+                        Relist::Requested => events = selection.observe(&self.bindings.env, Sharing::Shared),
+                        Relist::TimedOut => {
+                            self.fail(Trouble::Watch("no list since the last action".to_owned()));
+                            relists.finish();
+                        }
+                    }
+                    continue;
+                }
                 changed = opened.changed(), if !is_open => match changed {
                     Ok(()) => continue,
                     Err(_) => return,
@@ -337,6 +368,7 @@ impl Watched {
                 Ok(changes) => held.extend(changes),
                 Err(OutOfSync) => {
                     broken = true;
+                    relists.finish();
                     list = Listing::default();
                     self.release_unused_memory();
                     let why = self.problem.borrow().text().to_owned();
@@ -362,6 +394,7 @@ impl Watched {
                 let _ = tell.send(());
             }
             if synced {
+                relists.finish();
                 pause = FILTER_PAUSE_FIRST;
                 if std::mem::take(&mut broken) {
                     self.tell_state(None).await;

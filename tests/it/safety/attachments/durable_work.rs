@@ -1,9 +1,11 @@
 //! Actions, schedules and the IDs of changes outlive the operator's process.
 
+use axum::body::Body;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse as _;
+use futures::StreamExt as _;
 
 use super::*;
 use crate::safety::policy::warns;
@@ -172,4 +174,69 @@ async fn a_request_outlasts_an_outage_of_its_reads_and_of_its_last_write() {
 
     warns(&env, "ActionSucceeded", &id).await;
     assert_eq!(marks(&env).await, [id]);
+}
+
+/// Stops the operator during an action, and then requests a rollback to 1.0.0.
+async fn interrupted_rollback() -> (OperatorEnv, String) {
+    let (env, operator) = installed(ACTION).await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    env.shows("web", "version", json!("2.0.0")).await;
+    env.ready("web").await;
+    let id = request(&env, &operator).await;
+    says(&env, "copying").await;
+    operator.stop().await;
+    annotate(&env, ROLLBACK_TO, Some("1")).await;
+    (env, id)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_waits_for_the_action_of_an_earlier_process() {
+    let (env, id) = interrupted_rollback().await;
+    let _operator = env.operator(&[]).await;
+    says(&env, "WaitingForAction").await;
+    assert_eq!(env.config_map("web-config").await["data"]["version"], "2.0.0");
+
+    let_finish(&env).await;
+    env.shows("web", "version", json!("1.0.0")).await;
+    assert_eq!(marks(&env).await, [id]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_passes_an_action_without_a_package_after_its_timeout() {
+    let (env, _) = interrupted_rollback().await;
+    env.change("web", json!({"hooks": marking("not JavaScript")})).await;
+    let _operator = env.operator(&[]).await;
+    says(&env, "the action before it cannot finish").await;
+    assert_eq!(env.config_map("web-config").await["data"]["version"], "2.0.0");
+
+    env.change("web", json!({"release": {"timeout": "10s"}})).await;
+    env.shows("web", "version", json!("1.0.0")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_render_after_an_action_sees_its_writes_although_the_watch_is_silent() {
+    let counts = r#"const selector = { matchLabels: { mark: "yes" } };
+    const kubernetes = [{ name: "marks", apiVersion: "v1", kind: "ConfigMap", labelSelector: selector }];
+    hook("count", { beforeHelm: 1, kubernetes }, (ctx) => ctx.values.set("/word", `${ctx.snapshot("marks").length} marks`));"#;
+    let (env, operator) = installed(&format!("{ACTION}{counts}")).await;
+    operator.stop().await;
+    let silence = from_fn(async |request: Request, next: Next| {
+        let is_silent = request.uri().query().is_some_and(|it| it.contains("watch=true") && it.contains("mark%3Dyes"));
+        let response = next.run(request).await;
+        match is_silent {
+            true => response.map(|body| Body::from_stream(body.into_data_stream().filter(|_| async { false }))),
+            false => response,
+        }
+    });
+    let operator = env.operator_on(env.api.router().layer(silence), &[]).await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    env.shows("web", "version", json!("2.0.0")).await;
+    request(&env, &operator).await;
+    says(&env, "copying").await;
+    env.change("web", json!({"packageVersion": "1.0.0"})).await;
+    says(&env, "WaitingForAction").await;
+
+    let_finish(&env).await;
+    env.shows("web", "version", json!("1.0.0")).await;
+    assert_eq!(env.config_map("web-config").await["data"]["word"], "1 marks");
 }

@@ -12,7 +12,7 @@ use crate::action::ActionState;
 use crate::pipeline::{App, RollbackAt, RunAt, Task};
 use crate::queue::Time;
 
-/// The time that the snapshots of other hooks get to show what an action has written.
+/// The time that hooks without a lifecycle binding get to react to what an action has written.
 const SNAPSHOT_DELAY: Duration = Duration::from_secs(2);
 
 fn applies(task: &Task) -> bool {
@@ -34,12 +34,29 @@ impl App {
     pub(super) fn is_applying(&self) -> bool {
         match self.current_operation() {
             Some(head) if head.running.is_some() && applies(&head.task) => !self.change.attempt.has_applied_objects,
-            Some(_) => self
-                .changes()
-                .unfinished()
-                .is_some_and(|it| it.phase == ChangePhase::Progressing && it.deadline.is_some()),
+            Some(_) => self.has_begun_attempt(),
             None => false,
         }
+    }
+
+    fn has_begun_attempt(&self) -> bool {
+        self.changes().unfinished().is_some_and(|it| it.phase == ChangePhase::Progressing && it.deadline.is_some())
+    }
+
+    /// Whether a rollback has to start the hooks, so that a request can end first.
+    pub(in crate::pipeline) fn has_action_to_finish(&self) -> bool {
+        self.active_actions().next().is_some() && !self.has_begun_attempt()
+    }
+
+    /// Whether it also has to load the package for that.
+    pub(in crate::pipeline) fn needs_package_for_action(&self) -> bool {
+        self.loaded.is_none() && !self.actions.is_package_given_up && self.has_action_to_finish()
+    }
+
+    /// The package cannot be loaded. Nobody can cancel a request without it, so a rollback waits only until the timeout.
+    pub(in crate::pipeline) fn give_up_package_for_actions(&mut self, now: Time) {
+        let have_timed_out = self.active_actions().all(|it| now >= self.wait_deadline(it.start));
+        self.actions.is_package_given_up = have_timed_out;
     }
 
     /// Notes whether the requests wait for an apply.
@@ -59,7 +76,7 @@ impl App {
         let request = self.active_actions().next()?;
         self.current_operation().filter(|it| it.running.is_none() && has_plan(&it.task))?;
         let is_running = self.task_of(request).is_some_and(|it| it.running.is_some());
-        let can_run = self.bindings && !self.are_bindings_for_rollback && !self.is_applying();
+        let can_run = self.bindings && !self.is_applying();
         (is_running || can_run).then_some(request)
     }
 

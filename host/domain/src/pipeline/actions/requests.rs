@@ -27,6 +27,10 @@ pub(in crate::pipeline) struct Requests {
     pub(super) held_until: Time,
     /// When a request has ended, until the lifecycle has caught up with it.
     pub(super) unseen_end: Option<Time>,
+    /// How many have ended in this process.
+    pub(in crate::pipeline) ended: u64,
+    /// Whether a rollback goes ahead without the package that could finish them.
+    pub(super) is_package_given_up: bool,
     pub(super) has_news: bool,
 }
 
@@ -94,6 +98,11 @@ impl Requests {
             self.has_news |= request.state != *state;
             request.state = state.clone();
         }
+    }
+
+    pub(super) fn note_end(&mut self, now: Time) {
+        self.unseen_end = Some(now);
+        self.ended += 1;
     }
 
     pub(in crate::pipeline) fn take_news(&mut self) -> bool {

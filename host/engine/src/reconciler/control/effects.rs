@@ -37,6 +37,17 @@ pub(super) async fn act(parts: Arc<Parts>, intent: Intent, effect: Effect, stop:
         effect,
         Effect::Deploy { .. } | Effect::Load { .. } | Effect::CheckDrift { .. } | Effect::CorrectDrift { .. }
     );
+    let needs_current_snapshots = matches!(
+        effect,
+        Effect::Render { .. } | Effect::RunHook { trigger: Trigger::Lifecycle(_) | Trigger::Action(_), .. }
+    );
+    if needs_current_snapshots {
+        tokio::select! {
+            biased;
+            () = parts.bindings.catch_up(intent.ended_actions) => {}
+            () = stop.token.cancelled() => return Answer::Cancelled,
+        }
+    }
     let work = work(&parts, &intent, effect, &stop);
     if is_droppable { stop.token.run_until_cancelled(work).await.unwrap_or(Answer::Cancelled) } else { work.await }
 }

@@ -39,7 +39,8 @@ pub(crate) fn package_to_load(release: &Release, intent: &Intent, history: &[Rec
         |it: &Record| it.rollback_of.is_none() || is_selected(it) || intent.mode == ReconcileMode::Once;
     let rendered = history.iter().rfind(|it| it.is_authentic() && has_current_hooks(it))?;
     let has_hooks = rendered.identity()?.revision_hooks.iter().any(|it| intent.input.wants_revision_hook(it));
-    (has_hooks && release.packages.current().is_err()).then(|| rendered.package.1.clone())
+    ((has_hooks || intent.needs_package_for_action) && release.packages.current().is_err())
+        .then(|| rendered.package.1.clone())
 }
 
 /// Keeps the last revision for `onFailure` hooks, if it has failed and they have not run for it.

@@ -144,16 +144,13 @@ impl<'a> Player<'a> {
         let begun = Instant::now();
         let jobs_before = self.migrations.started.len();
         let mut unsettled_at = begun;
-        // A new process rolls back before it loads the hooks that could finish an action. See docs/limitations.md.
-        let may_pass_action =
-            step.action == Action::Rollback && matches!(step.noise, Noise::Restart | Noise::KillAtWrite(_));
         let mut noise = step.noise;
         loop {
             sleep(POLL).await;
             Box::pin(self.disturb(&mut noise, begun.elapsed())).await;
             let migrations = self.migrations.started.len();
             self.migrations.advance(&self.cluster).await?;
-            if self.migrations.started.len() > migrations && self.backups.is_running() && !may_pass_action {
+            if self.migrations.started.len() > migrations && self.backups.is_running() {
                 return Err(Violation::new(
                     "actions and applies take turns",
                     "a migration has started during a backup",
