@@ -26,6 +26,7 @@ const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_
 pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses: watch::Receiver<Option<Status>>) {
     let mut pause = PAUSE.0;
     let mut announced = None;
+    let interval = || TRACKING_INTERVAL.max(parts.env.cluster.batching_delay());
     // The last status, and until when mere progress from it is not written.
     let mut written: Option<(Status, tokio::time::Instant)> = None;
     while statuses.changed().await.is_ok() {
@@ -33,6 +34,12 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
             let first = statuses.borrow().clone();
             let first = first.filter(|it| is_start_of_new_application(&parts.env, &state, it));
             written = first.map(|status| (status, tokio::time::Instant::now() + parts.env.cluster.batching_delay()));
+        }
+        // The first progress after a long wait is usually followed by the result, which then takes it along.
+        if let Some((last, until)) = &mut written
+            && statuses.borrow().as_ref().is_some_and(|it| it.tracking != last.tracking)
+        {
+            *until = (*until).max(tokio::time::Instant::now() + interval());
         }
         loop {
             let last = written.as_ref().map(|(status, until)| (status, *until));
@@ -48,8 +55,7 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
                     Box::pin(announce(&parts.env, &status, &mut announced)).await;
                     Box::pin(action_results::report(&parts, ended)).await;
                     pause = PAUSE.0;
-                    let interval = TRACKING_INTERVAL.max(parts.env.cluster.batching_delay());
-                    written = Some((status, tokio::time::Instant::now() + interval));
+                    written = Some((status, tokio::time::Instant::now() + interval()));
                     break;
                 }
                 // The loop has ended, and the API may be gone with it: whoever goes on with the application writes its own.
