@@ -193,3 +193,30 @@ fn the_tests_of_a_directory_are_counted_and_a_failure_is_exit_code_7() {
     let (code, said) = test();
     assert!(code == 2 && said.contains("error[BadHealthCheck]: a.io/A/health.lua: line 2: goto"), "{said}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revert_gets_time_to_recover_also_in_a_new_process() {
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("site", "1.0.0", ""));
+    let script = "return {status = obj.data.state or 'Healthy', message = obj.data.word}";
+    let config = json!({"resource.customizations.health.ConfigMap": script}).to_string();
+    let config = format!("--health-config={}", write(env.folder.path(), "argocd-cm.yaml", &config));
+    let operator = env.operator(&[&config, PATIENT]).await;
+    env.install("web", "site", json!({})).await;
+    env.ready("web").await;
+    operator.stop().await;
+    env.send("PATCH", "api/v1", "configmaps/web-config", &json!({"data": {"state": "Degraded"}})).await.unwrap();
+    env.change("web", json!({"settings": {"word": "reverted"}})).await;
+
+    let begun = std::time::Instant::now();
+    let _operator = env.operator(&[&config, PATIENT]).await;
+    env.wait_for_application("web", "a verdict on the new revision", |it| {
+        let is_new = it["status"]["observedGeneration"] == it["metadata"]["generation"];
+        let is_settled = !condition(it, "Reconciling").starts_with("True");
+        is_new && is_settled
+    })
+    .await;
+    // A slow machine cannot fail a lower bound.
+    assert!(begun.elapsed().as_secs() >= 5);
+    shows(&env, "Degraded", "reverted").await;
+}

@@ -33,8 +33,8 @@ use crate::health::{Assessed, Assessor, Component, summarize};
 mod fingerprints;
 mod observe;
 
-/// How long the successor of a degraded revision is not reported as degraded. A Deployment keeps its failure for a moment after it
-/// has observed a new generation.
+/// How long a new revision is not reported as degraded, unless its predecessor is known to have been healthy. A Deployment keeps its
+/// failure for a moment after it has observed a new generation.
 const RECOVERY: Duration = Duration::from_secs(5);
 
 /// The health of one application.
@@ -42,13 +42,13 @@ pub(crate) struct HealthMonitor {
     env: Arc<Environment>,
     packages: Arc<Packages>,
     watch: Mutex<Option<Monitor>>,
-    /// Whether it has been Degraded since it was last Healthy.
-    is_degraded: Arc<AtomicBool>,
+    /// Whether the last report of this process was Healthy.
+    was_healthy: Arc<AtomicBool>,
 }
 
 impl HealthMonitor {
     pub(crate) fn new(env: Arc<Environment>, packages: Arc<Packages>) -> Self {
-        Self { env, packages, watch: Mutex::default(), is_degraded: Arc::default() }
+        Self { env, packages, watch: Mutex::default(), was_healthy: Arc::default() }
     }
 
     pub(crate) fn stop(&self) {
@@ -66,6 +66,16 @@ struct Monitor {
 
 /// Watches the objects of a release, unless just that is watched already.
 pub(crate) fn watch(health: &HealthMonitor, intent: &Intent, digest: &str, objects: &[ReleaseObject]) {
+    start(health, intent, digest, objects, None);
+}
+
+fn start(
+    health: &HealthMonitor,
+    intent: &Intent,
+    digest: &str,
+    objects: &[ReleaseObject],
+    recovers_until: Option<Instant>,
+) {
     let components = health.packages.current().map(|package| package.assessors.clone()).unwrap_or_default();
     let digests: Vec<String> = components.iter().map(|it| it.digest.clone()).chain([digest.to_owned()]).collect();
     let detects_drift = intent.input.detects_drift();
@@ -84,7 +94,8 @@ pub(crate) fn watch(health: &HealthMonitor, intent: &Intent, digest: &str, objec
         watched.collect(),
         components,
         detects_drift,
-        Arc::clone(&health.is_degraded),
+        Arc::clone(&health.was_healthy),
+        recovers_until,
     ));
     *monitor = Some(Monitor { digests, detects_drift, task: AbortOnDropHandle::new(task) });
 }
@@ -98,7 +109,8 @@ pub(crate) async fn watch_applied(health: &HealthMonitor, intent: &Intent, diges
         let _ = task.await;
         let _ = health.env.events.send(Event::HealthOutdated).await;
     }
-    watch(health, intent, digest, objects);
+    let may_recover = !health.was_healthy.swap(false, Ordering::Relaxed);
+    start(health, intent, digest, objects, may_recover.then(|| Instant::now() + RECOVERY));
 }
 
 /// Watches what an earlier process has deployed, for one that does not get as far as rendering: those objects still serve.
@@ -120,9 +132,9 @@ async fn run(
     objects: Vec<(ReleaseObject, bool)>,
     components: Vec<Arc<LinkedComponent>>,
     detects_drift: bool,
-    is_degraded: Arc<AtomicBool>,
+    was_healthy: Arc<AtomicBool>,
+    recovers_until: Option<Instant>,
 ) {
-    let recovers_until = is_degraded.load(Ordering::Relaxed).then(|| Instant::now() + RECOVERY);
     let components: Vec<Component<'_>> = components.iter().map(|it| (it.path.as_str(), &it.prepared)).collect();
     let judge = Judge { env: &env, components: &components, detects_drift };
     let (specs, mut selections) = Box::pin(judge.select(objects)).await;
@@ -155,9 +167,7 @@ async fn run(
                 tell_at = Some(*at + HEALTH_INTERVAL);
             }
             (Some(health), _) => {
-                if health.status == "Degraded" || health.status == "Healthy" {
-                    is_degraded.store(health.status == "Degraded", Ordering::Relaxed);
-                }
+                was_healthy.store(health.status == "Healthy", Ordering::Relaxed);
                 let (health, _) = told.insert((Arc::new(health), Instant::now()));
                 let _ = env.events.send(Event::Health(Arc::clone(health))).await;
             }
