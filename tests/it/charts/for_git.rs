@@ -68,3 +68,24 @@ async fn scripts_opt_out_of_substitution_and_labelled_objects_out_of_pruning() {
         async |name| env.config_map(name).await["metadata"]["annotations"]["argocd.argoproj.io/sync-options"].take();
     assert_eq!([options("data").await, options("web-config").await], [json!("Prune=false,Delete=false"), Value::Null]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_claims_of_an_application_opt_out_of_pruning_before_the_first_sync() {
+    const OPTIONS: &str = "argocd.argoproj.io/sync-options";
+    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, labels: {app.kubernetes.io/instance: web}}, \
+                 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+    for (mode, expected) in [(Mode::Standalone, None), (Mode::Operator, Some("Prune=false,Delete=false"))] {
+        let fixture = ReleaseFixture::start(mode, &[("templates/data.yaml", claim)]).await;
+        let env = &fixture.env;
+        let options =
+            async || env.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["annotations"][OPTIONS].take();
+        fixture.upgrade("--wait=false", 0).await;
+        assert_eq!(options().await.as_str(), expected);
+
+        let metadata = json!({"name": "data", "annotations": {OPTIONS: "Prune=confirm"}});
+        let edit = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata});
+        env.cluster.apply_object("kubectl", env.api.namespace(), &edit).await.unwrap();
+        fixture.upgrade("--wait=false --set replicas=2", 0).await;
+        assert_eq!(options().await, "Prune=confirm");
+    }
+}

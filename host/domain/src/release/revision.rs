@@ -164,6 +164,13 @@ pub fn check_restored_package(deployed: Option<RecordedChange>, package_digest: 
         ))
 }
 
+/// Whether the next revision should get [`ReleaseIdentity::has_data_marks`]. They are no reason for a revision, because that would
+/// run the upgrade hooks.
+#[must_use]
+pub fn lacks_data_marks(application: &ApplicationId, identity: &ReleaseIdentity, intent: &Intent) -> bool {
+    !identity.has_data_marks && intent.mode == ReconcileMode::Continuous && !application.is_module()
+}
+
 /// Adds what the identity of a release asks for to its rendered objects.
 pub fn mark_objects(application: &ApplicationId, identity: &ReleaseIdentity, objects: &mut [Rendered]) {
     apply_pins(&identity.pinned_annotations, objects);
@@ -172,6 +179,8 @@ pub fn mark_objects(application: &ApplicationId, identity: &ReleaseIdentity, obj
     }
     if identity.has_argo_marks {
         objects.iter_mut().for_each(|it| crate::gitops::prevent_pruning(&mut it.object));
+    } else if identity.has_data_marks {
+        objects.iter_mut().for_each(|it| crate::gitops::prevent_pruning_of_data(&mut it.object));
     }
 }
 
@@ -268,6 +277,7 @@ pub fn restored_identity(
     };
     identity.attachments = restored.attachments;
     identity.helm_values = restored.helm_values;
+    identity.has_data_marks = restored.has_data_marks;
     if restores_inputs(intent) || identity.change.is_some() {
         identity.render = restored.render;
     }

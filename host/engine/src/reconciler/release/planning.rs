@@ -240,6 +240,7 @@ pub(crate) async fn planned(
     let options = renderer.plan_options();
     let computed = release.packages.computed();
     let saved = (!state.suspended.is_empty()).then(|| state.clone());
+    let mut adds_data_marks = revision::lacks_data_marks(&env.id, &identity, intent);
     let mut made = match &adoption {
         // Its own check reports Secrets that would change.
         Some(adoption) => {
@@ -248,13 +249,19 @@ pub(crate) async fn planned(
             identity.pinned_annotations = pin_annotations(adoption.objects, &made.objects, &reseeded.objects);
             made
         }
-        None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
+        None => {
+            let made = Box::pin(generated::render_without_loss(&renderer, state)).await?;
+            adds_data_marks = adds_data_marks && Box::pin(renderer.needs_revision(&made)).await;
+            made
+        }
     };
     for warning in &made.warnings {
         env.progress(format!("templates: {warning}"));
     }
     let next_renewal = made.generated.next_renewal_unix_ms().map(|time| Time(time.try_into().unwrap_or_default()));
     let rendered = env.instance.offline_release().map(|_| [made.objects.clone(), made.definitions.clone()]);
+
+    identity.has_data_marks |= adds_data_marks;
 
     let source = source_of(release, &package);
     let result =

@@ -135,7 +135,7 @@ data:
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {name: data}
+metadata: {name: data, labels: {app.kubernetes.io/instance: web}}
 spec: {accessModes: [{{ .Values.accessMode | default "ReadWriteOnce" }}], resources: {requests: {storage: 1Gi}}}
 ---
 apiVersion: apps/v1
