@@ -20,6 +20,7 @@ mod discovery;
 mod drift;
 mod error;
 mod event;
+mod expiring;
 mod former_marks;
 mod gate;
 mod hook_secrets;
@@ -155,6 +156,9 @@ struct Inner {
     hubs: watch::Hubs,
     changed: watch::ChangedObjects,
     recent: recent::Recent,
+    version: expiring::Expiring<String>,
+    /// The RBAC rules that this connection has in all namespaces.
+    cluster_rules: expiring::Expiring<Vec<serde_json::Value>>,
     write_latency: latency::WriteLatency,
 }
 
@@ -192,6 +196,8 @@ impl Cluster {
                 hubs: watch::Hubs::default(),
                 changed: watch::ChangedObjects::default(),
                 recent: recent::Recent::default(),
+                version: expiring::Expiring::default(),
+                cluster_rules: expiring::Expiring::default(),
                 write_latency: latency::WriteLatency::default(),
             }),
         }

@@ -78,7 +78,13 @@ impl Cluster {
 
     /// The needs that the listed rules do not meet.
     async fn without_rules<'a>(&self, plan: &Plan, mut needs: Vec<Need<'a>>) -> Vec<Need<'a>> {
+        // A denial never rests on the shared answer: the permission may just have been granted.
+        let recent = self.inner.cluster_rules.get();
+        if recent.is_some_and(|rules| needs.iter().all(|it| rbac::allows(&rules, &it.permission))) {
+            return Vec::new();
+        }
         let Some(everywhere) = self.rules(NO_NAMESPACE).await else { return Vec::new() };
+        self.inner.cluster_rules.set(everywhere.clone());
         needs.retain(|it| !rbac::allows(&everywhere, &it.permission));
         let mut held = BTreeMap::from([(String::new(), Some(everywhere))]);
         let mut unmet = Vec::new();

@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use barbless_domain::identity::ObjectRef;
 use serde_json::{Value, json};
 
-const OBJECTS_MAX: usize = 64;
+const OBJECTS_MAX: usize = 256;
 const BYTES_MAX: usize = 32 * 1024;
-/// After this, somebody else has probably caused the next write by changing the object.
-const AGE_MAX: Duration = Duration::from_secs(15);
+/// It outlasts the usual wait for a rollout. After this, somebody else has probably changed the object.
+const AGE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub(crate) struct Recent(Mutex<VecDeque<(ObjectRef, Instant, String)>>);

@@ -18,7 +18,16 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn version(&self) -> Result<String, Error> {
-        Ok(answered("get", "version", self.client().apiserver_version()).await?.git_version)
+        let version = answered("get", "version", self.client().apiserver_version()).await?.git_version;
+        self.host().inner.version.set(version.clone());
+        Ok(version)
+    }
+
+    /// Internal. The result of [`Self::version`], if it has just been asked for.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn recent_version(&self) -> Option<String> {
+        self.host().inner.version.get()
     }
 
     /// What the cluster serves: `v1`, `apps/v1`, and with kinds `v1/Pod`, `apps/v1/Deployment`. Sorted.

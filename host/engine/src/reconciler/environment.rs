@@ -8,6 +8,7 @@ use barbless_domain::grant::Denial;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::access::ReleaseAccess;
+use barbless_domain::requirement::Platform;
 use jiff::Timestamp;
 
 use self::auto_grant::Purpose;
@@ -44,6 +45,15 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
+    /// The version of the API server. A recent answer is used, unless the platform has another version by now.
+    pub(crate) async fn server_version(&self) -> Result<String, Failure> {
+        let known = self.services.platform.borrow().kubernetes_version.clone();
+        match self.cluster.recent_version().filter(|it| Platform::parse_server_version(it).ok() == known) {
+            Some(version) => Ok(version),
+            None => self.cluster.version().await.map_err(cluster_failure),
+        }
+    }
+
     /// The environment of one of this application's attachments.
     pub(crate) fn for_attachment(&self, name: &str) -> Self {
         let mut services = Services::clone(&self.services);

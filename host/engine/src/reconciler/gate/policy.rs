@@ -96,7 +96,7 @@ impl WriteCheck for OperationCheck {
 
 async fn violations(env: &Environment, grant: &Grant, mut review: Review<'_>) -> Result<Vec<Violation>, Failure> {
     if review.depends_on_kubernetes_version()
-        && let Ok(version) = Platform::parse_server_version(&env.cluster.version().await.map_err(cluster_failure)?)
+        && let Ok(version) = Platform::parse_server_version(&env.server_version().await?)
     {
         review = review.on_kubernetes(version.major, version.minor);
     }

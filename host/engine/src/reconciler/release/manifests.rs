@@ -23,7 +23,6 @@ use super::generated::SecretKeys;
 use super::resumption;
 use super::{Release, after_render};
 use crate::reconciler::environment::auto_grant::Purpose;
-use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::environment::offline::OfflineRelease;
 use crate::reconciler::environment::seed::Seed;
 use crate::reconciler::gate::permissions;
@@ -370,7 +369,7 @@ impl ReleaseRenderer<'_> {
         let cluster = &release.env.cluster;
         let id = &release.env.id;
         let capabilities = capabilities::discover(cluster, &package.package).await?;
-        let kube_version = cluster.version().await.map_err(cluster_failure)?;
+        let kube_version = release.env.server_version().await?;
         release.env.instance.redactor.add_found(&Secrets::of([], [&**values]));
         let view = View {
             registry: release.env.instance.bundles.registry(id.namespace()),
