@@ -19,7 +19,7 @@ use tokio::sync::{OnceCell, mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::deploy::{Moment, ReleaseRecorder};
-use super::waiter::{Ask, Goal, Verdict, Waiter, Waiting, Wanted, finalizers};
+use super::waiter::{Ask, Goal, Verdict, Waiter, Waiting, Wanted, established, finalizers};
 use super::{Change, Ended, Progress, ReleaseError, ReleaseOptions, Remaining, Run};
 use crate::Cluster;
 use crate::error::Error;
@@ -480,6 +480,10 @@ impl<'r> PlanExecutor<'r> {
                 self.awaits.push(async move { (id, run.await_external(id, external).await) }.boxed());
             }
             Work::Defined { .. } => match run.plan.target_of(step) {
+                // A watch would list all CRDs of the cluster.
+                Some(target) if matches!(self.applied.get(target).map(established), Some(Verdict::Done)) => {
+                    self.reached(id, target)
+                }
                 Some(target) => self.add(id, target, Goal::Established),
                 None => self.execution.complete(id, Outcome::Done),
             },

@@ -618,7 +618,7 @@ pub(super) fn outcome(object: &Value) -> Verdict {
 }
 
 /// Whether a definition of a kind is served.
-fn established(definition: &Value) -> Verdict {
+pub(super) fn established(definition: &Value) -> Verdict {
     let conditions = definition.pointer("/status/conditions").and_then(Value::as_array);
     let text = |value: &Value, field: &str| value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
     for condition in conditions.into_iter().flatten() {

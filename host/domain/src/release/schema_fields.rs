@@ -23,6 +23,13 @@ pub fn replace(own: &mut BTreeMap<String, String>, live: Option<&Value>, new: &V
     }
 }
 
+/// Internal. Whether `own` has a CRD with the fields of this one.
+#[doc(hidden)]
+#[must_use]
+pub fn is_recorded(own: &BTreeMap<String, String>, definition: &Value) -> bool {
+    own.get(definition["metadata"]["name"].as_str().unwrap_or_default()) == Some(&digest(definition))
+}
+
 /// As [`replace`], for a copy that a patch or hook has edited. The package's author did not choose its fields, so the release
 /// does not own it.
 #[must_use]

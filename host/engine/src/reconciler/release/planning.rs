@@ -147,9 +147,16 @@ impl Planned {
         for definition in
             self.plan.definitions.iter().filter(|it| it.target.gvk.is_definition() && !release.env.id.is_module())
         {
-            let live = Box::pin(release.env.cluster.get(&definition.target)).await.map_err(cluster_failure)?;
             let ObjectRef { gvk, name, .. } = &definition.target;
             let edits = Vec::from_iter(edits_of(&self.changes, &gvk.kind, name));
+            // The result is the same whether it exists or not.
+            if is_create_only(&definition.object)
+                && edits.is_empty()
+                && schema_fields::is_recorded(&identity.own_definitions, &definition.object)
+            {
+                continue;
+            }
+            let live = Box::pin(release.env.cluster.get(&definition.target)).await.map_err(cluster_failure)?;
             if live.is_some() && is_create_only(&definition.object) {
                 for edit in edits {
                     release.env.caution(format!(
@@ -322,6 +329,15 @@ pub(crate) async fn planned(
     release::check_release_name(&plan, &identity.name, deployed_objects, lineage != Lineage::New)?;
     Box::pin(adoption::check_plan(env, intent, &plan, adoption, take_over && deployed.is_none())).await?;
     let missing = match last {
+        // The forecast of a new revision reads all its objects anyway.
+        Some(record)
+            if env.instance.is_preview()
+                && record.digest != plan.digest
+                && record.set_aside.is_none()
+                && !maintenance =>
+        {
+            Vec::new()
+        }
         Some(record) if record.status == ReleaseStatus::Deployed && !is_rename => {
             env.cluster.missing_items(&env.id, &lasting(previous)).await.map_err(cluster_failure)?
         }
