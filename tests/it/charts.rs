@@ -16,6 +16,7 @@ mod operator_confirmation;
 mod operator_plan;
 mod parity;
 mod release;
+mod requests;
 mod rollback;
 mod sources;
 pub(crate) mod standalone;

@@ -97,6 +97,7 @@ const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
 
 /// Tests that do not run under faults: a test or the beginning of its name, and why.
 const NOT_UNDER_FAULTS: &[(&str, &str)] = &[
+    ("charts::requests::", "counts requests, which faults repeat"),
     (
         "hooks::bindings::a_rate_limit_collects_what_happens_meanwhile",
         "wants all that happened within five seconds; a watch that broke shows the rest later",

@@ -122,6 +122,8 @@ pub struct Cluster {
     record_source: Option<Arc<str>>,
     /// See [`Self::with_record_snapshot`].
     record_snapshot: Option<Arc<RecordSnapshot>>,
+    /// See [`Self::listing_claims_once`].
+    claim_lists: Option<Arc<release::ClaimLists>>,
     /// See [`Self::expecting_first_revision`].
     expects_first_revision: bool,
     /// See [`Self::taking_unowned_objects`].
@@ -177,6 +179,7 @@ impl Cluster {
             verified_hooks: None,
             record_source: None,
             record_snapshot: None,
+            claim_lists: None,
             expects_first_revision: false,
             takes_unowned_objects: false,
             revision_fence: None,

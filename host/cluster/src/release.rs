@@ -42,7 +42,7 @@ mod resize;
 mod waiter;
 
 pub(crate) use apply::{is_immutable, is_job};
-pub(crate) use data_loss::DataLossFinder;
+pub(crate) use data_loss::{ClaimLists, DataLossFinder};
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
 pub(crate) use hooks::is_updated_in_place;

@@ -1,6 +1,7 @@
 //! Finds the live PVCs, Namespaces and CRDs that a plan would delete, directly or through the garbage collector.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::release::Plan;
@@ -30,6 +31,9 @@ struct ClaimOwners {
     scaled: Vec<(Value, std::ops::Range<u64>)>,
 }
 
+/// The responses that [`Cluster::listing_claims_once`] keeps, by namespace.
+pub(crate) type ClaimLists = tokio::sync::Mutex<BTreeMap<String, Vec<Value>>>;
+
 /// Lists the metadata of the PVCs of each namespace once.
 struct Claims<'a> {
     cluster: &'a Cluster,
@@ -40,7 +44,7 @@ impl Claims<'_> {
     /// The PVCs that are not being deleted, or `None` without permission to list them. An empty name means all namespaces.
     async fn of(&mut self, namespace: &str) -> Result<Option<&[Value]>, Error> {
         if !self.by_namespace.contains_key(namespace) {
-            let listed = match self.list(Some(namespace).filter(|it| !it.is_empty())).await {
+            let listed = match self.shared_list(namespace).await {
                 Err(error) if error.code() == Some(403) => None,
                 listed => Some(listed?.into_iter().filter(|it| metadata(it, "deletionTimestamp").is_none()).collect()),
             };
@@ -49,7 +53,17 @@ impl Claims<'_> {
         Ok(self.by_namespace[namespace].as_deref())
     }
 
-    async fn list(&self, namespace: Option<&str>) -> Result<Vec<Value>, Error> {
+    async fn shared_list(&self, namespace: &str) -> Result<Vec<Value>, Error> {
+        let Some(lists) = &self.cluster.claim_lists else { return self.list(namespace).await };
+        let mut lists = lists.lock().await;
+        if !lists.contains_key(namespace) {
+            lists.insert(namespace.to_owned(), self.list(namespace).await?);
+        }
+        Ok(lists[namespace].clone())
+    }
+
+    async fn list(&self, namespace: &str) -> Result<Vec<Value>, Error> {
+        let namespace = Some(namespace).filter(|it| !it.is_empty());
         let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "PersistentVolumeClaim".to_owned() };
         let resource = self.cluster.resolve(&gvk).await?;
         match (self.cluster.list_in(&resource, namespace, "", true).await, &self.cluster.host) {
@@ -64,6 +78,13 @@ fn identify(live: &Value) -> Option<(ObjectRef, String)> {
 }
 
 impl Cluster {
+    /// Internal. The same connection, for questions about PVCs that follow each other without a wait or a deletion.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn listing_claims_once(&self) -> Self {
+        Self { claim_lists: Some(Arc::default()), ..self.clone() }
+    }
+
     /// Internal. The metadata of the PVCs of a namespace that are not being deleted, or `None` without permission to list them.
     ///
     /// # Errors

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use barbless_cluster::RevisionFence;
+use barbless_cluster::{Cluster, RevisionFence};
 use barbless_domain::application::{AnnotationRequests, Intent};
 use barbless_domain::approval::{APPROVE_DELETION, PendingDecision};
 use barbless_domain::attachment::Resolved;
@@ -206,9 +206,21 @@ pub(crate) async fn data_at_risk(
     intent: &Intent,
     plan: &Plan,
     also: &[&ObjectRef],
+    at_risk: DataAtRisk,
+) -> Result<(DeletionRule, DataAtRisk), Failure> {
+    data_at_risk_on(&env.cluster, env, intent, plan, also, at_risk).await
+}
+
+/// As [`data_at_risk`], on a connection that may keep its lists of PVCs.
+pub(crate) async fn data_at_risk_on(
+    cluster: &Cluster,
+    env: &Environment,
+    intent: &Intent,
+    plan: &Plan,
+    also: &[&ObjectRef],
     mut at_risk: DataAtRisk,
 ) -> Result<(DeletionRule, DataAtRisk), Failure> {
-    let (cluster, rule) = (&env.cluster, deletion_rule(env, intent, plan.action));
+    let rule = deletion_rule(env, intent, plan.action);
     if rule != DeletionRule::Allowed || confirmed_plan(env, intent, plan.action).is_some() {
         at_risk.deleted = Box::pin(cluster.endangered_by(plan, also)).await.map_err(cluster_failure)?;
     }

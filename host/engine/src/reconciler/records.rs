@@ -200,6 +200,7 @@ fn saved_values(mut saved: SuspendedRelease) -> (Map<String, Value>, Patches) {
 
 /// Saves what the release needs to resume after its records are deleted, and returns whether there was a reason to.
 pub(crate) async fn save_for_resume(
+    cluster: &Cluster,
     env: &Environment,
     history: &[Record],
     hook_values: Option<Patches>,
@@ -209,7 +210,7 @@ pub(crate) async fn save_for_resume(
     release.hook_values = hook_values.unwrap_or(release.hook_values);
     // The volumes may never have seen the passwords of a failed reinstallation.
     if history.iter().all(|it| it.status != ReleaseStatus::Deployed)
-        && let Some(earlier) = env.cluster.suspended_release(&env.id).await.map_err(cluster_failure)?
+        && let Some(earlier) = cluster.suspended_release(&env.id).await.map_err(cluster_failure)?
         && !earlier.is_forged
         && earlier.version.is_some()
     {
@@ -218,5 +219,5 @@ pub(crate) async fn save_for_resume(
         release.manifests.extend(earlier.manifests);
         release.version = earlier.version;
     }
-    env.cluster.save_release_state(&env.id, &release).await.map_err(cluster_failure)
+    cluster.save_release_state(&env.id, &release).await.map_err(cluster_failure)
 }

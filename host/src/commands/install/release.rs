@@ -1,8 +1,9 @@
 //! What the cluster has under the name of a release, and who reconciles it.
 
 use std::fmt;
+use std::sync::Arc;
 
-use barbless_cluster::{Record, crd};
+use barbless_cluster::{Record, RecordSnapshot, crd};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::install::{ApplicationWrite, git_warning};
 use barbless_domain::reason::Code;
@@ -45,6 +46,8 @@ pub(super) struct Release {
     pub(super) neighbours: Vec<Value>,
     /// The revisions of Barbless. Empty if the user may not read them.
     pub(super) history: Vec<Record>,
+    /// The responses that `history` is from.
+    pub(super) records: Arc<RecordSnapshot>,
     /// Whether Helm has a release of this name.
     pub(super) is_of_helm: bool,
     /// Why the user may not read the records.
@@ -62,6 +65,7 @@ impl Release {
             application: None,
             neighbours: Vec::new(),
             history: Vec::new(),
+            records: Arc::default(),
             is_of_helm: false,
             unreadable: None,
             has_operator: false,
@@ -102,6 +106,7 @@ impl Release {
                 application["metadata"]["managedFields"] = whole["metadata"]["managedFields"].take();
             }
         }
+        let cluster = cluster.with_record_snapshot(&release.records);
         match ask(session, cluster.release_history(&release.id)).await {
             Err(report) if report.code == Code::Forbidden => release.unreadable = Some(report),
             history => release.history = history?,

@@ -135,13 +135,15 @@ pub(crate) async fn uninstall(
         hooks: &hooks,
         skip_hooks,
     });
-    let data = Box::pin(gate::data_at_risk(&release.env, intent, &plan, &[], DataAtRisk::default()))
-        .await
-        .map_err(|it| unknown_loss(&it))?;
+    let before_removal = cluster.listing_claims_once();
+    let data =
+        Box::pin(gate::data_at_risk_on(&before_removal, &release.env, intent, &plan, &[], DataAtRisk::default()))
+            .await
+            .map_err(|it| unknown_loss(&it))?;
     let admitted = async { with_hooks(release, &record, plan).await?.admit(&release.gate, intent, data).await };
     let admitted = Box::pin(admitted).await.map_err(delete_hooks::with_skip_hint)?;
     let hook_values = release.packages.data().valid_values().map(|values| values.patches().clone());
-    let is_saved = Box::pin(records::save_for_resume(&release.env, &history, hook_values)).await?;
+    let is_saved = Box::pin(records::save_for_resume(&before_removal, &release.env, &history, hook_values)).await?;
     let deadline = intent.input.release().timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
     let (options, reported) = reporting_options(release, deadline, token);
     release.health.stop();

@@ -1,7 +1,7 @@
 //! Tells the pipeline whether a deletion has a reason to wait for a package that cannot be fetched or loaded.
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::{Answer, Event};
 use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_domain::release::{HookEvent, ReleaseStatus};
@@ -12,7 +12,10 @@ use crate::reconciler::records;
 
 /// Completes the answer to fetching or loading this version.
 pub(crate) async fn report(env: &Environment, intent: &Intent, version: &str, answer: Answer) -> Answer {
+    // A command has decided from the same records that it needs no package.
+    let is_decided = intent.mode == ReconcileMode::Once && intent.input.observed.recorded.version.is_none();
     if answer.failure().is_some()
+        && !is_decided
         && intent.input.observed.is_deleting
         && !env.id.is_module()
         && let Some(work) = Box::pin(recorded_work(env, intent, version)).await

@@ -130,7 +130,7 @@ impl LocalUninstall<'_> {
         release: &Release,
     ) -> Result<UninstallPlan, Report> {
         let cluster = session.cluster.for_dry_runs().with_local_application(&release::parse(&application(release))?);
-        let cluster = cluster.with_record_snapshot(&std::sync::Arc::default());
+        let cluster = cluster.with_record_snapshot(&release.records);
         let instance = self.instance(&cluster, release);
         let sandbox = plan::sandbox(&self.grants, LimitOverrides::default())?;
         let (_platform, facts) = watch::channel(standalone::platform(session).await?.platform);
