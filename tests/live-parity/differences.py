@@ -19,7 +19,12 @@ SERVER_METADATA = ("creationTimestamp", "generation", "managedFields", "resource
 # See docs/reference/annotations.md.
 BARBLESS_METADATA = {
     "labels": ("heritage", "packages.deckhouse.io/instance", "packages.deckhouse.io/package"),
-    "annotations": ("packages.deckhouse.io/application", "packages.deckhouse.io/crd-policy"),
+    "annotations": (
+        "argocd.argoproj.io/compare-options",
+        "argocd.argoproj.io/sync-options",
+        "packages.deckhouse.io/application",
+        "packages.deckhouse.io/crd-policy",
+    ),
 }
 JOB_UID_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
 

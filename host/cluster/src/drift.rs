@@ -89,10 +89,11 @@ impl Cluster {
                 let edit = ObjectEdit { target: object.target.clone(), fields: Vec::new(), fingerprint: 0, state };
                 return Ok(Some((edit, false)));
             }
+            let expected = self.prune_protection.annotated(&object.target.gvk, &expected, Some(&live));
             if changes_nothing(&expected, &live, MANAGER) {
                 return Ok(None);
             }
-            match self.compare(&at, expected.clone(), &live, rules, undo).await {
+            match self.compare(&at, expected.into_owned(), &live, rules, undo).await {
                 Err(error) if error.is_lost_race() => {}
                 outcome => return outcome,
             }

@@ -9,6 +9,7 @@
 use std::sync::{Arc, OnceLock};
 
 use barbless_domain::identity::Gvk;
+use barbless_domain::release::prune_protection::PruneProtection;
 
 mod application;
 mod approval;
@@ -128,6 +129,8 @@ pub struct Cluster {
     expects_first_revision: bool,
     /// See [`Self::taking_unowned_objects`].
     takes_unowned_objects: bool,
+    /// See [`Self::with_prune_protection`].
+    prune_protection: PruneProtection,
     /// See [`Self::with_revision_fence`].
     revision_fence: Option<Arc<RevisionFence>>,
     /// See [`Self::with_confirmed_plan`].
@@ -182,6 +185,7 @@ impl Cluster {
             claim_lists: None,
             expects_first_revision: false,
             takes_unowned_objects: false,
+            prune_protection: PruneProtection::default(),
             revision_fence: None,
             confirmed_plan: None,
             attempt: None,
@@ -211,6 +215,13 @@ impl Cluster {
     #[must_use]
     pub fn with_verified_hooks(&self, objects: Vec<serde_json::Value>) -> Self {
         Self { verified_hooks: Some(Arc::new(objects)), ..self.clone() }
+    }
+
+    /// Internal. The same connection, which applies and previews the objects of a release with this protection.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_prune_protection(&self, prune_protection: PruneProtection) -> Self {
+        Self { prune_protection, ..self.clone() }
     }
 
     /// The client. It asks again what the API server was too busy for, or did not answer.

@@ -14,6 +14,7 @@ use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::changes_nothing;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
 use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::rejection::{self, Cause, Rejection};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::volumes::is_stateful_set;
@@ -262,6 +263,9 @@ impl Look<'_> {
             seen.outlook = outlook;
             return Ok(seen);
         }
+        let protection = if seen.role == Role::Object { &self.cluster.prune_protection } else { &PruneProtection::Off };
+        let object = &*protection.annotated(&target.gvk, object, seen.before.as_ref());
+        seen.after = Some(object.clone());
         let mut object = with_creator(self.application, target, object, as_renamed.as_ref()).into_owned();
         if let Some(replicas) = Directives::of(&object).replicas_on_creation
             && let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut)

@@ -57,6 +57,8 @@ mod output;
 pub mod password_sources;
 mod plan_summary;
 #[doc(hidden)]
+pub mod prune_protection;
+#[doc(hidden)]
 pub mod rejection;
 mod removal;
 #[doc(hidden)]

@@ -1,12 +1,15 @@
 //! What `-o json` prints for Git, and what Flux and Argo CD must leave alone. See `docs/guides/gitops.md`.
 
 use barbless_domain::gitops::{INSTANCE_LABEL, SUBSTITUTE};
+use barbless_domain::request::ROLLBACK_TO;
 use serde_json::{Value, json};
 
 use super::standalone::run;
 use super::upgrade::{Mode, ReleaseFixture};
 use super::write;
-use crate::support::{OperatorEnv, isolated_command, skip_without, text};
+use crate::support::{OperatorEnv, eventually, isolated_command, skip_without, text};
+
+const OPTIONS: &str = "argocd.argoproj.io/sync-options";
 
 async fn generate(env: &OperatorEnv, flags: &str) -> Value {
     let printed = run(env, &format!("install web packages/web --repository local -o json {flags}"), 0).await;
@@ -71,7 +74,6 @@ async fn scripts_opt_out_of_substitution_and_labelled_objects_out_of_pruning() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_claims_of_an_application_opt_out_of_pruning_before_the_first_sync() {
-    const OPTIONS: &str = "argocd.argoproj.io/sync-options";
     let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, labels: {app.kubernetes.io/instance: web}}, \
                  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
     for (mode, expected) in [(Mode::Standalone, None), (Mode::Operator, Some("Prune=false,Delete=false"))] {
@@ -88,4 +90,35 @@ async fn the_claims_of_an_application_opt_out_of_pruning_before_the_first_sync()
         fixture.upgrade("--wait=false --set replicas=2", 0).await;
         assert_eq!(options().await, "Prune=confirm");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tracking_makes_no_revision_and_its_protection_outlasts_drift_and_a_rollback() {
+    let labelled = "{apiVersion: v1, kind: ConfigMap, metadata: {name: data, labels: {app.kubernetes.io/instance: web}}, data: {a: b}}";
+    let fixture = ReleaseFixture::start(Mode::Operator, &[("templates/data.yaml", labelled)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("", 0).await;
+    fixture.upgrade("--set replicas=2", 0).await;
+    let is_protected = async || {
+        let found = json!(env.list("ConfigMap", &format!("{INSTANCE_LABEL}=web")).await);
+        let has_options = found[0]["metadata"]["annotations"][OPTIONS] == "Prune=false,Delete=false";
+        (has_options && found[0]["data"]["a"] == "b").then_some(()).ok_or_else(|| found.to_string())
+    };
+
+    env.cluster.delete_for_user(&env.config_map("data").await).await.unwrap();
+    let tracked = json!({
+        "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application",
+        "metadata": {"name": "web", "labels": {INSTANCE_LABEL: "web"}}, "spec": {"driftDetection": {"mode": "Correct"}},
+    });
+    env.cluster.apply_object("argocd-controller", env.api.namespace(), &tracked).await.unwrap();
+    eventually("the repair", is_protected).await;
+    let edit = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "data"}, "data": {"a": "edited"}});
+    env.cluster.apply_object("kubectl", env.api.namespace(), &edit).await.unwrap();
+    eventually("the correction", is_protected).await;
+    assert_eq!(fixture.deployed_revision().await, 2);
+
+    env.cluster.annotate_application(&env.id("web"), ROLLBACK_TO, Some("1")).await.unwrap();
+    eventually("the rollback", async || (fixture.deployed_revision().await == 3).then_some(()).ok_or_else(String::new))
+        .await;
+    is_protected().await.unwrap();
 }

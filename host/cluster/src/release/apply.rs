@@ -73,6 +73,7 @@ impl Run<'_> {
             after_hook = self.cluster.get(target).await?;
             before = after_hook.as_ref();
         }
+        let object = &*self.cluster.prune_protection.annotated(&target.gvk, object, before);
         let object = &*with_creator(self.application(), target, object, before);
         let mut recreated = false;
         match before {

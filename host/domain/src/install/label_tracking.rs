@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use crate::event::Failure;
-use crate::gitops::{INSTANCE_LABEL, NO_PRUNING, SYNC_OPTIONS};
+use crate::gitops::{INSTANCE_LABEL, SYNC_OPTIONS};
 use crate::identity::ObjectRef;
 use crate::reason::Code;
+use crate::release::prune_protection::ANNOTATIONS;
 
 /// Fails if the first sync of an Argo CD application of this name would delete live objects of a release, before the operator can
 /// mark them.
@@ -30,12 +31,13 @@ pub fn check_label_tracking(name: &str, objects: &[Value]) -> Result<(), Failure
     if kinds.is_empty() {
         return Ok(());
     }
+    let annotations = ANNOTATIONS.map(|(key, options)| format!("{key}={options}")).join(" ");
     let commands = kinds.into_iter().map(|(flag, kinds)| {
         let kinds = Vec::from_iter(kinds).join(",");
-        format!("kubectl annotate {kinds}{flag} -l {INSTANCE_LABEL}={name} --overwrite {SYNC_OPTIONS}={NO_PRUNING}")
+        format!("kubectl annotate {kinds}{flag} -l {INSTANCE_LABEL}={name} --overwrite {annotations}")
     });
     let message = format!(
-        "with label tracking, an Argo CD application named {name} deletes the objects of this release, PVCs included"
+        "with label tracking, an Argo CD application named {name} deletes the unprotected objects of this release, even PVCs"
     );
     Err(Code::ObjectsPrunable
         .failure(message)

@@ -97,8 +97,7 @@ pub fn rules(document: &Value) -> Result<Vec<Rule>, BadRules> {
 pub fn own_rules(objects: &[ReleaseObject]) -> Vec<Rule> {
     let mut rules = Vec::new();
     for ReleaseObject { target, object, .. } in objects {
-        // An annotation that a user has set for Argo CD is no reason to fail.
-        for field in Directives::of(object).yields.into_iter().chain(crate::gitops::pruning_mark_path(object)) {
+        for field in Directives::of(object).yields {
             let object = format!("{}/{}", qualified_kind(target), target.name);
             rules.push(Rule { object, field, settlement: Settlement::Yield });
         }

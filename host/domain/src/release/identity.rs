@@ -149,14 +149,6 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_version: Option<String>,
-    /// Internal. Whether its objects ask Argo CD not to prune them.
-    #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_argo_marks: bool,
-    /// Internal. The same for those that hold or own data, before Argo CD tracks its Application.
-    #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_data_marks: bool,
     /// Internal. Set while a rollback holds.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -249,8 +241,6 @@ impl ReleaseIdentity {
             keeps_heritage: true,
             change: None,
             replaced_version: None,
-            has_argo_marks: false,
-            has_data_marks: false,
             hold: None,
         }
     }

@@ -118,8 +118,6 @@ pub fn rendered_identity(
     };
     // Adding the marks to the objects of an existing release would be an upgrade.
     identity.has_helm_marks |= source.uses_helm_values && lineage != Lineage::Own;
-    let tracked_as = intent.input.observed.tracking_label.as_ref();
-    identity.has_argo_marks |= tracked_as.is_some_and(|it| lineage != Lineage::Own || *it == identity.name);
     identity.package_hooks = Some(source.hooks.clone());
     identity.hook_object_names = source.object_names;
     identity.requested_permissions = Some(source.requested.to_vec());
@@ -164,23 +162,11 @@ pub fn check_restored_package(deployed: Option<RecordedChange>, package_digest: 
         ))
 }
 
-/// Whether the next revision should get [`ReleaseIdentity::has_data_marks`]. They are no reason for a revision, because that would
-/// run the upgrade hooks.
-#[must_use]
-pub fn lacks_data_marks(application: &ApplicationId, identity: &ReleaseIdentity, intent: &Intent) -> bool {
-    !identity.has_data_marks && intent.mode == ReconcileMode::Continuous && !application.is_module()
-}
-
 /// Adds what the identity of a release asks for to its rendered objects.
 pub fn mark_objects(application: &ApplicationId, identity: &ReleaseIdentity, objects: &mut [Rendered]) {
     apply_pins(&identity.pinned_annotations, objects);
     if identity.has_helm_marks {
         helm_marks::add(application, objects);
-    }
-    if identity.has_argo_marks {
-        objects.iter_mut().for_each(|it| crate::gitops::prevent_pruning(&mut it.object));
-    } else if identity.has_data_marks {
-        objects.iter_mut().for_each(|it| crate::gitops::prevent_pruning_of_data(&mut it.object));
     }
 }
 
@@ -277,7 +263,6 @@ pub fn restored_identity(
     };
     identity.attachments = restored.attachments;
     identity.helm_values = restored.helm_values;
-    identity.has_data_marks = restored.has_data_marks;
     if restores_inputs(intent) || identity.change.is_some() {
         identity.render = restored.render;
     }

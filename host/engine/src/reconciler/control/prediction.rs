@@ -138,7 +138,10 @@ impl Prediction {
         let mut foreseen = match &run.planned {
             Some(planned) => {
                 let rules = [subject.rules.as_slice(), &run.rules].concat();
-                let cluster = cluster.with_predicted_writes(&run.writes);
+                let mut cluster = cluster.with_predicted_writes(&run.writes);
+                if run.applies {
+                    cluster = cluster.with_prune_protection(planned.prune_protection.clone());
+                }
                 cluster.foresee_release(&planned.plan, &rules, subject.take_over).await?
             }
             None => Vec::new(),

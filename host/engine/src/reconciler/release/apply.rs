@@ -10,6 +10,7 @@ use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
 use barbless_domain::release::access::ReleaseAccess;
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::rules::Actor;
 use barbless_domain::release::spec::ReleaseSpec;
 use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history, scope};
@@ -81,7 +82,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
     let (planned, identity, admitted) = Box::pin(pass_gate(release, intent, token)).await?;
     if planned.is_repair()
         && (repair::needs_no_revision(release) || intent.is_restore())
-        && Box::pin(repair::recreate(release, &admitted, &planned.missing)).await?
+        && Box::pin(repair::recreate(release, intent, &admitted, &planned.missing)).await?
     {
         health::watch(&release.health, intent, &planned.plan.digest, &planned.plan.objects);
         return Ok(());
@@ -188,6 +189,7 @@ pub(super) async fn deploy(
     if found_no_records && revision.action == history::Action::Install && !revision.take_over {
         cluster = cluster.expecting_first_revision();
     }
+    let cluster = cluster.with_prune_protection(PruneProtection::of(&release.env.id, intent));
     let cluster = cluster.with_revision_fence(release.gate.fence.clone());
     let cluster = cluster.with_confirmed_plan(gate::confirmed_plan(&release.env, intent, plan.action).cloned());
     unrecorded::begin_release(&release.packages).await;

@@ -235,16 +235,6 @@ impl ReleaseRenderer<'_> {
         Ok(is_same.then_some(repeated))
     }
 
-    /// Whether these manifests are certain to be applied as the first attempt of a new revision.
-    pub(super) async fn needs_revision(&self, manifests: &Manifests) -> bool {
-        let Some(last) = self.history.last() else { return true };
-        if last.status != ReleaseStatus::Deployed || last.set_aside.is_some() {
-            return false;
-        }
-        // The plan itself reports an error.
-        self.is_upgrade_requested || self.plan_digest(manifests, last).await.is_ok_and(|it| it != last.digest)
-    }
-
     async fn plan_digest(&self, manifests: &Manifests, record: &Record) -> Result<String, Failure> {
         let mut rendered = manifests.objects.clone();
         release::revision::mark_objects(&self.release.env.id, self.identity, &mut rendered);

@@ -15,6 +15,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
 use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::adoption::pin_annotations;
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
 use barbless_domain::release::revisions::ComparedRender;
 use barbless_domain::release::rules::Actor;
@@ -73,6 +74,8 @@ pub struct Planned {
     pub(crate) is_upgrade_requested: bool,
     /// Conflict rules that apply after the user's.
     pub(crate) restoring_rules: Vec<conflict::Rule>,
+    /// What its apply adds to the objects.
+    pub(crate) prune_protection: PruneProtection,
     /// What the plan is compared with.
     pub(crate) released: Option<Released>,
     /// Whether a process ended before it superseded the previous revision.
@@ -247,7 +250,6 @@ pub(crate) async fn planned(
     let options = renderer.plan_options();
     let computed = release.packages.computed();
     let saved = (!state.suspended.is_empty()).then(|| state.clone());
-    let mut adds_data_marks = revision::lacks_data_marks(&env.id, &identity, intent);
     let mut made = match &adoption {
         // Its own check reports Secrets that would change.
         Some(adoption) => {
@@ -256,19 +258,13 @@ pub(crate) async fn planned(
             identity.pinned_annotations = pin_annotations(adoption.objects, &made.objects, &reseeded.objects);
             made
         }
-        None => {
-            let made = Box::pin(generated::render_without_loss(&renderer, state)).await?;
-            adds_data_marks = adds_data_marks && Box::pin(renderer.needs_revision(&made)).await;
-            made
-        }
+        None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
     };
     for warning in &made.warnings {
         env.progress(format!("templates: {warning}"));
     }
     let next_renewal = made.generated.next_renewal_unix_ms().map(|time| Time(time.try_into().unwrap_or_default()));
     let rendered = env.instance.offline_release().map(|_| [made.objects.clone(), made.definitions.clone()]);
-
-    identity.has_data_marks |= adds_data_marks;
 
     let source = source_of(release, &package);
     let result =
@@ -372,6 +368,7 @@ pub(crate) async fn planned(
         None => BTreeMap::new(),
     };
     Ok(Planned {
+        prune_protection: PruneProtection::of(&env.id, intent),
         replaced_passwords,
         hook_notes: journal.notes(&intent.apply_work(&package.package.digest), &plan),
         without_template: without_template.into_iter().flatten().cloned().collect(),

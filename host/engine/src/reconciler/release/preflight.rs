@@ -5,6 +5,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::release::Plan;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::forecast::{self, Foreseen};
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::scope::ObjectChanges;
 use barbless_domain::values::Patches;
 
@@ -59,6 +60,7 @@ impl Preflight<'_> {
     async fn forecast(&self) -> Result<Vec<Foreseen>, Failure> {
         let env = &self.release.env;
         let dry_runs = env.cluster.for_dry_runs().with_record_source(records::source(env, self.intent));
+        let dry_runs = dry_runs.with_prune_protection(PruneProtection::of(&env.id, self.intent));
         Box::pin(dry_runs.foresee_release(self.plan, self.rules, self.take_over)).await.map_err(cluster_failure)
     }
 }

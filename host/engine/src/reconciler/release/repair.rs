@@ -9,6 +9,7 @@ use barbless_domain::drift::{Correction, DriftReport, ObjectEdit};
 use barbless_domain::event::Answer;
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::prune_protection::PruneProtection;
 
 use super::{Release, drift, executor, lasting, rollback, stored};
 use crate::reconciler::environment::cluster_failure;
@@ -79,7 +80,7 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
         Box::pin(gate::data_at_risk(env, intent, &proposal.plan, &[], DataAtRisk::default())).await?
     };
     let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
-    if !Box::pin(recreate(release, &admitted, &missing)).await? && !intent.is_change_waiting {
+    if !Box::pin(recreate(release, intent, &admitted, &missing)).await? && !intent.is_change_waiting {
         return Ok(Correction::RenderChanged);
     }
     let rules = intent.drift_rules(admitted.plan())?;
@@ -99,13 +100,15 @@ pub(super) fn needs_no_revision(release: &Release) -> bool {
 /// Creates the missing objects. False if another object has the name of one, which only an apply can judge.
 pub(super) async fn recreate(
     release: &Release,
+    intent: &Intent,
     admitted: &AdmittedPlan,
     missing: &[ObjectRef],
 ) -> Result<bool, Answer> {
     let env = &release.env;
+    let cluster = env.cluster.with_prune_protection(PruneProtection::of(&env.id, intent));
     // In the order of the plan, which has a Namespace or a CRD before the objects that need it.
     for target in admitted.plan().objects.iter().map(|it| &it.target).filter(|it| missing.contains(it)) {
-        if Box::pin(executor::recreate(&env.cluster, admitted, target)).await.map_err(cluster_failure)? {
+        if Box::pin(executor::recreate(&cluster, admitted, target)).await.map_err(cluster_failure)? {
             env.warn(barbless_domain::drift::recreated(target)).await;
         }
     }

@@ -29,6 +29,7 @@ impl PredictedApply {
         let Some(planned) = run.planned.as_ref().filter(|_| run.applies && self.0.is_none()) else { return Ok(()) };
         let rules = planned.conflict_rules(intent)?;
         let cluster = env.cluster.with_record_source(records::source(env, intent));
+        let cluster = cluster.with_prune_protection(planned.prune_protection.clone());
         let foreseen = cluster.foresee_release(&planned.plan, &rules, intent.input.requests.take_over).await;
         self.0 = Some(writes.add_release(&foreseen.map_err(cluster_failure)?));
         Ok(())

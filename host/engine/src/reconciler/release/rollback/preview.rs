@@ -8,6 +8,7 @@ use barbless_domain::application::Intent;
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::event::Answer;
 use barbless_domain::gate::{DataAtRisk, DeletionRule, guarded_writes};
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::scope::{GuardedWrite, live_secret_changes};
 use barbless_domain::release::{Plan, ReleaseStatus, history};
 use tokio_util::sync::CancellationToken;
@@ -57,7 +58,7 @@ pub(crate) async fn foresee(
 
     let is_deployed = last.status == ReleaseStatus::Deployed && last.digest == plan.digest;
     let rules = intent.conflict_rules(&plan, &restoring_rules, is_deployed)?;
-    let dry_runs = env.cluster.for_dry_runs();
+    let dry_runs = env.cluster.for_dry_runs().with_prune_protection(PruneProtection::of(&env.id, intent));
     let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false)).await.map_err(cluster_failure)?;
     writes.extend(live_secret_changes(&foreseen));
     let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));

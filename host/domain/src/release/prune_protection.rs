@@ -1,0 +1,130 @@
+//! Internal. The annotations that keep Argo CD's label tracking from pruning the objects of a release.
+//!
+//! They are added when an object is written, and are not part of a revision. So they never cause an upgrade with its hooks, and a
+//! rollback does not remove them.
+
+use std::borrow::Cow;
+
+use serde_json::Value;
+
+use super::data_loss::{holds_data, may_own_claims};
+use crate::application::{Intent, ReconcileMode};
+use crate::gitops::{INSTANCE_LABEL, SYNC_OPTIONS};
+use crate::identity::{ApplicationId, Gvk};
+
+/// Each annotation, with the options that it gets.
+pub(crate) const ANNOTATIONS: [(&str, &str); 2] =
+    [(SYNC_OPTIONS, "Prune=false,Delete=false"), ("argocd.argoproj.io/compare-options", "IgnoreExtraneous")];
+
+/// Which of the objects with [`INSTANCE_LABEL`] get the annotations.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum PruneProtection {
+    /// Those that have them already. This is for comparisons and corrections between revisions.
+    #[default]
+    Unchanged,
+    /// None, as with Helm.
+    Off,
+    /// Those that Argo CD tracks, and those that hold or own data: the first sync prunes before it labels the Application.
+    On {
+        /// The value of that label on the Application.
+        tracking_label: Option<String>,
+    },
+}
+
+impl PruneProtection {
+    /// For a revision or a repair.
+    #[must_use]
+    pub fn of(application: &ApplicationId, intent: &Intent) -> Self {
+        if intent.mode == ReconcileMode::Once || application.is_module() {
+            return Self::Off;
+        }
+        Self::On { tracking_label: intent.input.observed.tracking_label.clone() }
+    }
+
+    /// What to apply over `live`. The chart keeps its other options, and a user's own annotation is left alone.
+    #[must_use]
+    pub fn annotated<'a>(&self, gvk: &Gvk, manifest: &'a Value, live: Option<&Value>) -> Cow<'a, Value> {
+        let mut result = Cow::Borrowed(manifest);
+        let annotations = &manifest["metadata"]["annotations"];
+        if !self.covers(gvk, manifest) || !matches!(annotations, Value::Null | Value::Object(_)) {
+            return result;
+        }
+        for (key, options) in ANNOTATIONS {
+            let current = live.and_then(|it| it["metadata"]["annotations"][key].as_str());
+            let value = match (annotations[key].as_str(), current) {
+                (Some(rendered), _) => with_options(rendered, options),
+                (None, None) => options.to_owned(),
+                (None, Some(current)) if current.ends_with(options) => current.to_owned(),
+                (None, Some(_)) => continue,
+            };
+            if *self != Self::Unchanged || current == Some(&value) {
+                result.to_mut()["metadata"]["annotations"][key] = value.into();
+            }
+        }
+        result
+    }
+
+    fn covers(&self, gvk: &Gvk, manifest: &Value) -> bool {
+        let Some(label) = manifest["metadata"]["labels"][INSTANCE_LABEL].as_str() else { return false };
+        match self {
+            Self::Unchanged => true,
+            Self::Off => false,
+            Self::On { tracking_label } => {
+                tracking_label.as_deref() == Some(label) || holds_data(gvk) || may_own_claims(gvk)
+            }
+        }
+    }
+}
+
+/// Appends options to a comma-separated list, in place of those with the same names.
+fn with_options(list: &str, options: &str) -> String {
+    let is_replaced = |old: &str| options.split(',').any(|new| new.split('=').next() == old.split('=').next());
+    let others = list.split(',').map(str::trim).filter(|it| !it.is_empty() && !is_replaced(it));
+    Vec::from_iter(others.chain([options])).join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const OURS: Option<&str> = Some("Prune=false,Delete=false");
+
+    fn options(protection: &PruneProtection, kind: &str, rendered: Option<&str>, live: Option<&str>) -> Value {
+        let object = |it| json!({"metadata": {"labels": {INSTANCE_LABEL: "web"}, "annotations": {SYNC_OPTIONS: it}}});
+        let (api_version, kind) = kind.rsplit_once('/').unwrap();
+        let gvk = Gvk::parse(api_version, kind).unwrap();
+        protection.annotated(&gvk, &object(rendered), Some(&object(live)))["metadata"]["annotations"][SYNC_OPTIONS]
+            .clone()
+    }
+
+    #[test]
+    fn data_is_protected_in_advance_and_the_rest_once_it_is_tracked() {
+        let kinds = ["v1/PersistentVolumeClaim", "apps/v1/StatefulSet", "postgresql.cnpg.io/v1/Cluster", "v1/Service"];
+        for (label, of_service) in [(None, None), (Some("other"), None), (Some("web"), OURS)] {
+            let protection = PruneProtection::On { tracking_label: label.map(str::to_owned) };
+            assert_eq!(
+                json!(kinds.map(|it| options(&protection, it, None, None))),
+                json!([OURS, OURS, OURS, of_service])
+            );
+        }
+    }
+
+    #[test]
+    fn the_options_of_charts_and_users_stay() {
+        let on = PruneProtection::On { tracking_label: None };
+        let (own, merged) = (Some("Replace=true, Prune=confirm"), Some("Replace=true,Prune=false,Delete=false"));
+        for (protection, rendered, live, expected) in [
+            (&on, own, None, merged),
+            (&on, None, own, None),
+            (&PruneProtection::Unchanged, None, None, None),
+            (&PruneProtection::Unchanged, None, OURS, OURS),
+            (&PruneProtection::Unchanged, own, own, own),
+            (&PruneProtection::Unchanged, own, merged, merged),
+            (&PruneProtection::Off, None, OURS, None),
+        ] {
+            assert_eq!(options(protection, "v1/PersistentVolumeClaim", rendered, live), json!(expected));
+        }
+    }
+}
