@@ -10,7 +10,7 @@ use barbless_domain::package::PackageSource;
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::InstallRole;
-use barbless_engine::report::Report;
+use barbless_engine::report::{Exit, Report};
 use futures::future::BoxFuture;
 use serde_json::Value;
 
@@ -53,13 +53,28 @@ pub(super) fn role(cluster: &Cluster, release: &Release) -> InstallRole {
     }
 }
 
+/// For a command that downloads no package.
+pub(super) fn refuse_login(source: &ChartSource) -> Result<(), Report> {
+    if source.username.is_none() {
+        return Ok(());
+    }
+    Err(Report::new(
+        Code::BadArguments.as_str(),
+        "--username is used only to download --package, for a release without an operator",
+    )
+    .hint("remove it; the operator uses the login in the Secret of its PackageRepository")
+    .exit(Exit::Usage))
+}
+
 /// The package of `--package`, in the installed version.
 pub(super) async fn package(
     reference: Option<&PathBuf>,
     source: &ChartSource,
     last: &Record,
 ) -> Result<Option<Resolved>, Report> {
-    let (Some(reference), (name, version)) = (reference, &last.package) else { return Ok(None) };
+    let (Some(reference), (name, version)) = (reference, &last.package) else {
+        return refuse_login(source).map(|()| None);
+    };
     let mut flags = source.clone();
     flags.version = flags.version.or_else(|| (!reference.exists()).then(|| version.clone()));
     let package = Box::pin(source::resolve(reference, &flags)).await?;

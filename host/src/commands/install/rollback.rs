@@ -38,6 +38,7 @@ pub(crate) async fn command(args: &Rollback) -> Result<Exit, Report> {
         };
         let done = match &release {
             Release::Application(live) => {
+                super::installed::refuse_login(&args.source)?;
                 let backend = operator::OperatorRollback { session: &session, args, scope: &scope, live, revision };
                 // Scripts rely on it that this never asks.
                 flow::run(&backend, Consent { is_confirmed: true, ..consent }).await?;

@@ -50,6 +50,7 @@ pub(crate) async fn command(args: &RunAction) -> Result<Exit, Report> {
         Err(report) if report.exit != Exit::Denied => return Err(report),
         Ok(Release::Application(_)) | Err(_) => {}
     }
+    super::installed::refuse_login(&args.source)?;
     if args.package.is_some() {
         return Err(Report::new(Code::BadArguments.as_str(), "the operator runs the actions of an Application")
             .hint("omit --package"));

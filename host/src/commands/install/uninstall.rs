@@ -48,6 +48,7 @@ pub(super) async fn remove(
     let reconciler = release.reconciler(args.no_operator, false)?;
     let done = match (&release.application, release.history.last()) {
         (Some(application), _) => {
+            installed::refuse_login(&args.source)?;
             flow::run(&OperatorUninstall { session, args, release, live: application, spared }, consent(args)).await
         }
         (None, Some(last)) if reconciler == Reconciler::ThisProcess => {
