@@ -334,6 +334,7 @@ impl ReleaseError {
             Self::Request(error) => error.reason(),
             Self::ObjectFailed { .. } => Code::ObjectFailed.as_str(),
             Self::HookFailed { .. } => Code::HelmHookFailed.as_str(),
+            Self::TimedOut { pending, .. } if pending.is_empty() => Code::ApiTimedOut.as_str(),
             Self::TimedOut { .. } => Code::ApplyTimedOut.as_str(),
             Self::Remaining { .. } => Code::UninstallTimedOut.as_str(),
             Self::Cancelled => "Cancelled",

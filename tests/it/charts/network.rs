@@ -10,6 +10,8 @@ use axum::response::Response;
 use serde_json::json;
 
 use super::chart;
+use super::parity::operator_flags;
+use super::standalone::run;
 use super::upgrade::{Mode, ReleaseFixture, WORKLOAD};
 use crate::support::{OperatorEnv, eventually};
 
@@ -112,4 +114,53 @@ async fn a_release_whose_state_is_unknown_is_not_undone() {
     let shown = fixture.upgrade("--atomic --timeout 25s", 1).await;
     assert!(shown.contains("unknown, so nothing was undone"), "{shown}");
     assert!(fixture.env.api.writes().iter().all(|it| it.verb != "delete"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_operator_does_not_get_a_ready_release_uninstalled() {
+    let env = OperatorEnv::new().await;
+    chart(&env.path("packages"), "web", &[WORKLOAD]);
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true}]));
+    let _server = env.serve(env.api.router()).await;
+    let silence = async |request: Request, next: Next| {
+        let uri = request.uri().to_string();
+        match uri.contains("/deployments") && uri.contains("watch=true") {
+            true => Response::new(Body::from_stream(futures::stream::pending::<std::io::Result<Bytes>>())),
+            false => next.run(request).await,
+        }
+    };
+    let operator = env.operator_on(env.api.router().layer(from_fn(silence)), &[]).await;
+    operator.leads().await;
+
+    let shown =
+        run(&env, &format!("install web packages/web --yes --atomic --timeout 30s {}", operator_flags(&env)), 0).await;
+    assert!(shown.contains("is deployed as revision"), "{shown}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_hangs_at_the_deadline_undoes_nothing() {
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[]).await;
+    let silence = async |request: Request, next: Next| {
+        let uri = request.uri().to_string();
+        let hangs = request.method() == "PATCH" && uri.contains("/configmaps") && !uri.contains("dryRun");
+        let response = next.run(request).await;
+        if hangs { std::future::pending().await } else { response }
+    };
+    let _server = fixture.env.serve(fixture.env.api.router().layer(from_fn(silence))).await;
+    let shown = fixture.upgrade("--atomic --timeout 15s", 1).await;
+    assert!(shown.contains("unknown, so nothing was undone"), "{shown}");
+    assert!(fixture.env.api.writes().iter().all(|it| it.verb != "delete"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_that_would_not_be_used_is_refused() {
+    for mode in [Mode::Operator, Mode::Standalone] {
+        let fixture = ReleaseFixture::start(mode, &[]).await;
+        fixture.upgrade("", 0).await;
+        fixture.upgrade("--set replicas=2", 0).await;
+        for command in ["rollback web 1", "uninstall web --yes", "run web backup"] {
+            let shown = run(&fixture.env, &format!("{command} --username ci --password token"), 2).await;
+            assert!(shown.contains("--username is used only"), "{shown}");
+        }
+    }
 }

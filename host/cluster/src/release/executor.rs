@@ -303,8 +303,13 @@ impl<'r> PlanExecutor<'r> {
     async fn carry_out(&mut self) -> Result<(), ReleaseError> {
         let run = self.run;
         let mut until = run.until;
+        let mut last_begun = Instant::now();
         let stop = loop {
+            let under_way = self.work.len();
             self.begin();
+            if self.work.len() > under_way {
+                last_begun = Instant::now();
+            }
             if self.execution.is_complete() {
                 return Ok(());
             }
@@ -319,13 +324,16 @@ impl<'r> PlanExecutor<'r> {
                 biased;
                 () = run.options.cancel.cancelled() => break Stop::Cancelled,
                 () = tokio::time::sleep_until(until) => {
-                    if until != run.until {
+                    let waited = last_begun.elapsed();
+                    let is_stalled = self.awaits_only_responses() && waited >= DRAIN;
+                    let have_waits_ended = Box::pin(self.read_again(self.waiter.all())).await?;
+                    if have_waits_ended || (is_stalled && until == run.until) {
+                        until = Instant::now() + LATE_FINISH;
+                    } else if is_stalled {
+                        // The connection is late, and the release may be healthy.
+                        return Err(Error::TimedOut { action: "apply", object: run.application().to_string(), waited }.into());
+                    } else {
                         break Stop::TimeUp;
-                    }
-                    match Box::pin(self.read_again(self.waiter.all())).await {
-                        Ok(true) => until = Instant::now() + LATE_FINISH,
-                        Ok(false) => break Stop::TimeUp,
-                        Err(silence) => return Err(silence.into()),
                     }
                 }
                 Some((step, ended)) = self.work.next() => self.ended(step, ended),
@@ -349,6 +357,11 @@ impl<'r> PlanExecutor<'r> {
             }
         };
         Err(self.stop(&stop).await)
+    }
+
+    /// Whether nothing but the responses to requests is waited for.
+    fn awaits_only_responses(&self) -> bool {
+        !self.work.is_empty() && self.awaits.is_empty() && self.waiter.all().is_empty()
     }
 
     /// Reads the objects of these waits, because their watch may be silent. Returns whether that has ended all of them.

@@ -220,7 +220,7 @@ async fn an_api_server_that_never_answers_ends_with_the_deadline() {
     let plan = super::plan_for(&cluster, vec![object], &[]).await;
     let (options, _events) = super::options(Duration::from_millis(200));
     let error = silent.apply_release(&plan, &options).await.expect_err("a time-out");
-    assert_eq!(error.reason(), "ApplyTimedOut");
+    assert_eq!(error.reason(), "ApiTimedOut");
     assert!(error.to_string().starts_with("the API server did not respond within"), "{error}");
 }
 

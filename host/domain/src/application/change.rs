@@ -104,6 +104,7 @@ fn ids_of(command: &CommandRequest) -> Vec<String> {
         take_over,
         on_failure: _,
         rotations: _,
+        timeout_seconds: _,
         undoes: _,
     } = command;
     let options = [

@@ -23,6 +23,9 @@ pub struct CommandRequest {
     /// `--rollback-on-failure`, if there is a revision to return to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_failure: Option<RollbackOnFailure>,
+    /// The timeout of a command with `--rollback-on-failure`, which limits an attempt.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout_seconds: Option<u64>,
     /// The items that it has added to `rotate-secrets`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rotations: Vec<String>,
@@ -39,8 +42,6 @@ pub struct RollbackOnFailure {
     pub uid: String,
     /// The last revision that had succeeded.
     pub revision: u32,
-    /// The timeout of the command, which limits an attempt.
-    pub timeout_seconds: u64,
 }
 
 impl CommandRequest {

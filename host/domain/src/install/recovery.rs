@@ -165,8 +165,7 @@ mod tests {
 
     #[test]
     fn the_operator_undoes_only_a_lasting_failure_of_the_newest_request() {
-        let request =
-            r#"{"id":"a","generation":2,"rotations":["db@2"],"onFailure":{"uid":"u","revision":7,"timeoutSeconds":9}}"#;
+        let request = r#"{"id":"a","generation":2,"rotations":["db@2"],"onFailure":{"uid":"u","revision":7}}"#;
         let live = serde_json::json!({
             "metadata": {"uid": "u", "generation": 2, "annotations": {COMMAND: request, ROTATE_SECRETS: "tls@1, db@2"}},
             "status": {

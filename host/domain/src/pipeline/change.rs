@@ -7,7 +7,7 @@ use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 
 use super::rollout::TRANSIENT;
 use super::{App, DeletionStep, RemoveAt, RollbackAt, RunAt, Task};
-use crate::application::RollbackOnFailure;
+use crate::application::CommandRequest;
 use crate::application::change::format_time;
 use crate::application::{ApplicationInput, AttemptProgress, ChangeLog};
 use crate::approval::APPROVAL_REQUIRED;
@@ -149,25 +149,31 @@ impl App {
         })
     }
 
-    /// The `--rollback-on-failure` of the unfinished change.
-    fn rollback_on_failure(&self) -> Option<&RollbackOnFailure> {
+    /// The request of the unfinished change.
+    fn command(&self) -> Option<&CommandRequest> {
         let id = self.changes().unfinished()?.command.as_ref()?;
-        self.input()?.requests.command.as_ref().filter(|it| it.id == *id)?.on_failure.as_ref()
+        self.input()?.requests.command.as_ref().filter(|it| it.id == *id)
+    }
+
+    /// How long an apply or a hook may wait.
+    pub(super) fn change_timeout(&self) -> Duration {
+        let of_spec = self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE);
+        self.command().and_then(|it| it.timeout_seconds).map_or(of_spec, |it| Duration::from_secs(it).min(of_spec))
     }
 
     /// Internal. Whether an upgrade with `--rollback-on-failure` has failed, and nobody has requested the rollback yet.
     #[doc(hidden)]
     #[must_use]
     pub fn awaits_undo(&self) -> bool {
-        self.rollback_on_failure().is_some()
+        self.command().is_some_and(|it| it.on_failure.is_some())
             && self.changes().unfinished().is_some_and(|it| it.phase == ChangePhase::Retrying)
     }
 
     /// An apply or a rollback starts, or has stopped waiting for an earlier change.
     pub(super) fn begin_attempt(&mut self, now: Time) {
-        let timeout = self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE);
-        let of_command = self.rollback_on_failure().map(|it| Duration::from_secs(it.timeout_seconds).min(timeout));
-        self.change.time_left = self.change.log.begin_attempt(of_command.unwrap_or(timeout), now).or(of_command);
+        let timeout = self.change_timeout();
+        let of_command = self.command().and_then(|it| it.timeout_seconds).map(|_| timeout);
+        self.change.time_left = self.change.log.begin_attempt(timeout, now).or(of_command);
     }
 
     pub(super) fn attempt_progressed(&mut self, progress: AttemptProgress, now: Time) {

@@ -7,7 +7,6 @@ use super::task::Task;
 use crate::application::ReconcileMode;
 use crate::effect::Effect;
 use crate::event::Failure;
-use crate::limits::APPLY_DEADLINE;
 use crate::queue::{Entry, Time};
 use crate::reason::Code;
 
@@ -31,7 +30,7 @@ impl App {
             self.next_drift.get_or_insert(now);
         }
         let since = self.facts.waiting.as_ref().filter(|it| it.hook == hook).map_or(now, |it| it.since);
-        let timeout = self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE);
+        let timeout = self.change_timeout();
         let deadline = since.after(timeout);
         if now >= deadline {
             *failure = Code::HookWaitTimedOut

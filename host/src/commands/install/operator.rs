@@ -146,7 +146,7 @@ impl<'a> Backend for OperatorApply<'a> {
         terminal::section("WARNING", release.git_warning(ApplicationWrite::Upgrade))?;
         let recovery = Box::pin(recovery::announce(session, request, release, preview.as_ref())).await?;
         let on_failure = match recovery {
-            Some(_) => Box::pin(recovery::for_operator(session, request, release)).await?,
+            Some(_) => Box::pin(recovery::for_operator(session, release)).await?,
             None => None,
         };
         if request.args.dry_run {
@@ -177,7 +177,11 @@ impl<'a> Backend for OperatorApply<'a> {
             confirmed_deletion: preview.and_then(|it| it.data_loss.as_ref()).map(|it| it.objects.as_slice()),
             ..Submitted::new(&release.id, &written)
         };
-        let live = match Box::pin(submitted.wait(session, request.timeout())).await {
+        let result = match plan.recovery {
+            Some(_) => Box::pin(recovery::wait_for_result(session, request, release, &submitted)).await,
+            None => Box::pin(submitted.wait(session, request.timeout())).await,
+        };
+        let live = match result {
             Ok(live) => live,
             Err(failure) => {
                 let attempt = recovery::Attempt {

@@ -1,6 +1,7 @@
 //! `--rollback-on-failure`: undoes an install or an upgrade that has failed, with the code of `rollback` and `uninstall`.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use barbless_cluster::Record;
 use barbless_domain::application::{RollbackOnFailure, UndoExtent};
@@ -8,7 +9,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::recovery::{
     PriorState, Recovery, has_applied_spec, last_success, rollback_target, undo_request,
 };
-use barbless_domain::outage::is_silence;
+use barbless_domain::outage::{is_inconclusive, is_silence};
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::data_loss::may_own_claims;
@@ -28,6 +29,9 @@ use super::{Request, ask, standalone, terminal, uninstall};
 use crate::cli::Uninstall;
 use crate::commands::debug::Session;
 use crate::output;
+
+/// Enough for the operator to replace a dead connection or a dead leader.
+const RECONNECTION: Duration = Duration::from_secs(60);
 
 /// A request that the operator has not carried out.
 pub(super) struct Attempt<'a> {
@@ -76,11 +80,7 @@ async fn earlier_objects(
 }
 
 /// What lets the operator undo the upgrade without the command. Fails if the user cannot find the revision to go back to.
-pub(super) async fn for_operator(
-    session: &Session,
-    request: &Request<'_>,
-    release: &Release,
-) -> Result<Option<RollbackOnFailure>, Report> {
+pub(super) async fn for_operator(session: &Session, release: &Release) -> Result<Option<RollbackOnFailure>, Report> {
     let Some(live) = &release.application else { return Ok(None) };
     let statuses = match release.unreadable {
         None => release.history.iter().map(|it| (it.revision, it.status)).collect(),
@@ -89,11 +89,7 @@ pub(super) async fn for_operator(
         })?,
     };
     let uid = text_of(&live["metadata"]["uid"]).to_owned();
-    Ok(last_success(&statuses).map(|revision| RollbackOnFailure {
-        uid,
-        revision,
-        timeout_seconds: request.timeout().as_secs().max(1),
-    }))
+    Ok(last_success(&statuses).map(|revision| RollbackOnFailure { uid, revision }))
 }
 
 async fn statuses(session: &Session, release: &Release) -> Result<Vec<(u32, ReleaseStatus)>, Report> {
@@ -112,7 +108,7 @@ pub(super) async fn in_this_process(
     failure: Report,
 ) -> Report {
     let Some(recovery) = recovery else { return failure };
-    if is_silence(&failure.code) {
+    if is_inconclusive(&failure.code) {
         return with_outcome(failure, Ok(STATE_UNKNOWN.to_owned()));
     }
     let undo = async {
@@ -146,6 +142,31 @@ pub(super) async fn in_this_process(
     with_outcome(failure, outcome)
 }
 
+/// Waits for a request that is undone if it fails. Once it has made a revision, the operator decides whether that is late. Its
+/// deadline is as long as that of the command, but starts with the apply.
+pub(super) async fn wait_for_result(
+    session: &Session,
+    request: &Request<'_>,
+    release: &Release,
+    submitted: &Submitted<'_>,
+) -> Result<Value, Report> {
+    let result = Box::pin(submitted.wait(session, request.timeout())).await;
+    if !result.as_ref().is_err_and(|it| it.code == Code::TimedOut) {
+        return result;
+    }
+    let current = Box::pin(Release::find(session, release.id.namespace(), &release.name, false)).await;
+    if current.is_ok_and(|it| !may_have_new_revision(release, &it)) {
+        return result;
+    }
+    output::tell("the time is up; waiting for the operator to check the objects");
+    Box::pin(submitted.wait(session, request.timeout().saturating_add(RECONNECTION))).await
+}
+
+fn may_have_new_revision(earlier: &Release, current: &Release) -> bool {
+    let last = |release: &Release| release.history.last().map(|it| it.revision);
+    current.unreadable.is_some() || last(current) > last(earlier)
+}
+
 /// Returns the failure, with what was done about it.
 pub(super) async fn through_operator(
     session: &Session,
@@ -160,8 +181,12 @@ pub(super) async fn through_operator(
     // Undoing it would overrule the newer request.
     let is_replaced = failure.code == Code::UpgradeRolledBack;
     let Some(recovery) = recovery.filter(|_| !is_waiting && !is_replaced) else { return failure };
+    let unknown = match recovery {
+        Recovery::Uninstall(_) => STATE_UNKNOWN.to_owned(),
+        Recovery::RollBack => format!("{STATE_UNKNOWN}. The operator can still roll it back"),
+    };
     if is_silence(&failure.code) {
-        return with_outcome(failure, Ok(STATE_UNKNOWN.to_owned()));
+        return with_outcome(failure, Ok(unknown));
     }
     let undo = async {
         let find = || Box::pin(Release::find(session, release.id.namespace(), &release.name, false));
@@ -173,6 +198,9 @@ pub(super) async fn through_operator(
         else {
             return Ok("somebody else has changed the Application, so nothing was undone".to_owned());
         };
+        if is_inconclusive(&failure.code) && may_have_new_revision(release, &current) {
+            return Ok(unknown);
+        }
         match &recovery {
             Recovery::Uninstall(earlier) => Box::pin(remove(session, request, &current, earlier)).await,
             Recovery::RollBack => Box::pin(restore(session, request, release, live, base)).await,

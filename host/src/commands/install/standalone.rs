@@ -157,12 +157,14 @@ impl Backend for LocalApply<'_> {
         let base = preview.scope.base.as_ref().map_or(0, |it| it.number);
         let instance = Instance::launch(role, release.id.clone(), bundles, grants.clone()).within(preview.scope);
         let input = draft.seen()?.input();
+        // Only a failure of the reconciler is undone, and hooks can wait for one timeout before its deadline starts.
+        let timeout = request.timeout().saturating_mul(if recovery.is_some() { 2 } else { 1 });
         let applied = reconcile(
             session,
             instance,
             draft.object,
             input,
-            request.timeout(),
+            timeout,
             Arc::clone(&preview.secrets),
             &preview.review.document.notes,
         );

@@ -56,6 +56,7 @@ pub(super) async fn write(
             .unwrap_or_default();
         let command = CommandRequest {
             on_failure: on_failure.clone(),
+            timeout_seconds: request.args.rollback_on_failure.then(|| request.timeout().as_secs().max(1)),
             rotations: Vec::from_iter(&draft.seen()?.input().requests.rotations - &earlier),
             force_conflicts: request.args.force_conflicts,
             take_over: request.args.take_ownership,

@@ -307,7 +307,8 @@ impl<'a> Player<'a> {
         let (revision, _) = now.revisions().into_iter().rfind(|(_, status)| *status == "deployed").unwrap();
         let uid = metadata["uid"].as_str().unwrap().to_owned();
         let command = CommandRequest {
-            on_failure: Some(RollbackOnFailure { uid, revision, timeout_seconds: 30 }),
+            on_failure: Some(RollbackOnFailure { uid, revision }),
+            timeout_seconds: Some(30),
             ..CommandRequest::new(metadata["generation"].as_i64().unwrap() + 1, jiff::Timestamp::now())
         };
         self.spec.word = package::BROKEN_WORD;
