@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use barbless_cluster::{Error, SeenApplication, crd};
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::catalogue::usage::Kind;
-use barbless_domain::gitops::GitOwner;
+use barbless_domain::gitops::{GitOwner, INSTANCE_LABEL};
 use barbless_domain::grant::approval::Approval;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::install::label_tracking::check_label_tracking;
@@ -77,12 +77,13 @@ impl<'a> LiveCluster<'a> {
         document: &Document,
     ) -> Result<DraftPlan, Report> {
         let plan = Box::pin(self.plan_application(planner, commit, document)).await?;
-        // The objects have survived a sync if the tool has the Application already.
-        let is_taken_over = !self
-            .applications
-            .iter()
-            .any(|it| ObjectRef::of(it).ok() == ObjectRef::of(&document.object).ok() && self.is_pruned(it));
-        if let Some(owner) = self.args.prune.as_ref().filter(|it| is_taken_over && !it.contains('/')) {
+        let live = self.applications.iter().find(|it| ObjectRef::of(it).ok() == ObjectRef::of(&document.object).ok());
+        // A tool that has the Application, and has not labelled it, does not track by label.
+        let may_track_by_label = |owner: &&String| {
+            !owner.contains('/')
+                && live.is_none_or(|it| !self.is_pruned(it) || it["metadata"]["labels"][INSTANCE_LABEL] == **owner)
+        };
+        if let Some(owner) = self.args.prune.as_ref().filter(may_track_by_label) {
             check_label_tracking(owner, &Box::pin(live_objects(&self.session, &plan.review)).await?)?;
         }
         Ok(plan)
