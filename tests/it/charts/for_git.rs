@@ -39,6 +39,9 @@ async fn adopted_values_are_named_in_the_status_until_the_manifest_has_them() {
     let inherited = json!(["/db/debug", "/db/phrase", "/replicas"]);
     env.wait_for_application("web", "naming them", |it| it["status"]["inheritedValues"] == inherited).await;
 
+    let events = json!(env.list("Event", "").await).to_string();
+    assert!(!events.contains("was missing"), "{events}");
+
     let mut application = generate(env, "--secret-out secret.yaml").await;
     assert_eq!(application["spec"]["settings"], settings);
     application["spec"]["settings"] = json!({"replicas": 2});

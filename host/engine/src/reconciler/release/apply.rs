@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_cluster::{DeployError, NewRevision};
+use barbless_cluster::{Applied, Change, DeployError, NewRevision};
 use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::AdmittedPlan;
@@ -108,15 +108,18 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         identity: Some(identity),
         rules: planned.conflict_rules(intent)?,
     };
-    deploy(release, intent, &admitted, content, token).await?;
+    let expected = release.cache().lasting.clone().filter(|_| planned.follows_success).unwrap_or_default();
+    let applied = deploy(release, intent, &admitted, content, token).await?;
     if planned.resumes
         && let Err(error) = release.env.cluster.delete_suspended_release(&release.env.id).await
     {
         // Release records take precedence over it, and it is garbage collected with the Application.
         tracing::warn!(application = %release.env.id, error = error.chain(), "cannot delete the Secret of the suspension");
     }
-    for target in planned.missing.iter().filter(|it| planned.plan.objects.iter().any(|object| object.target == **it)) {
-        release.env.warn(barbless_domain::drift::recreated(target)).await;
+    for (target, change) in &applied.objects {
+        if *change == Change::Created && expected.iter().any(|it| it.target == *target) {
+            release.env.warn(barbless_domain::drift::recreated(target)).await;
+        }
     }
     release.packages.data().applied.clone_from(&planned.computed);
     if planned.has_earlier_values {
@@ -138,7 +141,7 @@ pub(super) async fn deploy(
     admitted: &AdmittedPlan,
     content: RevisionContent<'_>,
     token: &CancellationToken,
-) -> Result<(), Answer> {
+) -> Result<Applied, Answer> {
     let plan = admitted.plan();
     release.packages.data().next_revision = None;
     let preflight = Preflight { release, intent, plan, rules: &content.rules, take_over: content.take_over };
@@ -203,7 +206,7 @@ pub(super) async fn deploy(
     if release.gate.fence.as_ref().is_some_and(|it| it.is_overtaken()) {
         return Err(scope::overtaken().into());
     }
-    result.map_err(deploy_failure)?;
+    let applied = result.map_err(deploy_failure)?;
     release.env.set_release_access(ReleaseAccess::Own);
     Box::pin(unrecorded::note_recorded(&release.packages, content.patches)).await;
     release.cache().lasting = Some(lasting(plan.inventory()));
@@ -211,7 +214,7 @@ pub(super) async fn deploy(
     release.publish(plan, settings, content.outputs).await;
     health::watch_applied(&release.health, intent, &plan.digest, &plan.objects).await;
     release.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);
-    Ok(())
+    Ok(applied)
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]

@@ -1,7 +1,8 @@
 //! The only place where the engine writes or deletes the objects of a release. Each function takes what the gate has admitted.
 
 use barbless_cluster::{
-    AfterRemoval, Cluster, DeployError, Error, NewRevision, Record, ReleaseError, ReleaseOptions, SelectivePurge,
+    AfterRemoval, Applied, Cluster, DeployError, Error, NewRevision, Record, ReleaseError, ReleaseOptions,
+    SelectivePurge,
 };
 use barbless_domain::drift::ObjectEdit;
 use barbless_domain::event::Failure;
@@ -27,12 +28,9 @@ pub(super) async fn deploy(
     revision: NewRevision<'_>,
     identity: Option<&ReleaseIdentity>,
     options: ReleaseOptions,
-) -> Result<(), DeployError> {
+) -> Result<Applied, DeployError> {
     let plan = admitted.plan();
-    cluster
-        .deploy_with_identity(&plan.application, NewRevision { plan, ..revision }, identity, &options)
-        .await
-        .map(drop)
+    cluster.deploy_with_identity(&plan.application, NewRevision { plan, ..revision }, identity, &options).await
 }
 
 /// Applies the plan without a release record.

@@ -49,8 +49,10 @@ pub struct Planned {
     pub(crate) pruned_revisions: Vec<u32>,
     /// The digest of the package's files.
     pub package_digest: String,
-    /// Objects of the last revision that are gone.
+    /// Objects of the last revision that are gone. Empty if other manifests replace it, whose apply reads them anyway.
     pub missing: Vec<ObjectRef>,
+    /// Whether the last revision is deployed, so that its objects should exist.
+    pub(super) follows_success: bool,
     /// What the package says to its user.
     pub(crate) notes: String,
     /// What every revision of the release is rendered with, except `chart_values`.
@@ -324,26 +326,17 @@ pub(crate) async fn planned(
     let deployed_objects = deployed.map_or(&[][..], |it| &it.objects);
     release::check_release_name(&plan, &identity.name, deployed_objects, lineage != Lineage::New)?;
     Box::pin(adoption::check_plan(env, intent, &plan, adoption, take_over && deployed.is_none())).await?;
-    let missing = match last {
-        // The forecast of a new revision reads all its objects anyway.
-        Some(record)
-            if env.instance.is_preview()
-                && record.digest != plan.digest
-                && record.set_aside.is_none()
-                && !maintenance =>
-        {
-            Vec::new()
-        }
-        Some(record) if record.status == ReleaseStatus::Deployed && !is_rename => {
-            env.cluster.missing_items(&env.id, &lasting(previous)).await.map_err(cluster_failure)?
-        }
-        _ => Vec::new(),
-    };
     let is_frozen = intent.input.restored().is_none() && hold::held(intent, &history).is_some();
     let render =
         ComparedRender { identity: &identity, digest: &plan.digest, unlabelled: &unlabelled, maintenance, is_frozen };
     let stored = Vec::from_iter(history.iter().map(|it| render.compared(it.stored(), || it.identity())));
     let mut released = revisions::released(&stored, &plan, &unlabelled, maintenance);
+    let follows_success = last.is_some_and(|it| it.status == ReleaseStatus::Deployed) && !is_rename;
+    let may_stay = released.as_ref().is_some_and(|it| it.digest == plan.digest || it.holds_against(&plan.digest));
+    let missing = match follows_success && (may_stay || maintenance) {
+        true => env.cluster.missing_items(&env.id, &lasting(previous)).await.map_err(cluster_failure)?,
+        false => Vec::new(),
+    };
     if is_rename {
         released = released.map(release::rename::compared);
     }
@@ -384,6 +377,7 @@ pub(crate) async fn planned(
         pruned_revisions,
         package_digest: package.package.digest.clone(),
         missing,
+        follows_success,
         notes: made.notes,
         identity,
         next_renewal,
