@@ -5,11 +5,6 @@
 //! Any validation error means that nothing is applied. A run that fails applies only what it had marked
 //! `on_failure`, and that passes the same checks.
 
-use std::borrow::Cow;
-use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-
 use barbless_domain::action::ActionProgress;
 use barbless_domain::approval::PendingDecision;
 use barbless_domain::event::{Answer, Failure};
@@ -27,6 +22,9 @@ use barbless_domain::values::Computed;
 use barbless_domain::values::derived::Derived;
 use barbless_domain::values::unfinished::UnfinishedRun;
 use serde_json::json;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use tokio::time::Instant;
 
 use self::data_loss::OperationRules;
@@ -211,9 +209,7 @@ pub(crate) async fn run(
     };
     let is_outage = match &verdict {
         // A hook with operations for its failure has given up.
-        Err(Refusal::Run(_)) => {
-            !end.is_not_yet() && results.is_empty() && responder.is_read_unanswered.load(Ordering::Relaxed)
-        }
+        Err(Refusal::Run(_)) => !end.is_not_yet() && results.is_empty() && responder.has_met_outage(&end),
         verdict => verdict.as_ref().is_err_and(Refusal::is_outage),
     };
     let record = record(runner, kept, (&input, exchanges), outline, end, outcome, results);

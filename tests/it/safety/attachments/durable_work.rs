@@ -176,6 +176,32 @@ async fn a_request_outlasts_an_outage_of_its_reads_and_of_its_last_write() {
     assert_eq!(marks(&env).await, [id]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_outlasts_a_run_that_a_slow_read_has_left_too_little_time() {
+    let hook = r#"hook("h", { actions: [{ name: "copy" }] }, async (ctx) => {
+      if (!get({ apiVersion: "v1", kind: "ConfigMap", name: "go" })) await new Promise((done) => setTimeout(done, 20000));
+      mark(ctx, ctx.task().id);
+    });"#;
+    let (env, operator) = installed(hook).await;
+    operator.stop().await;
+    let delay = async |request: Request, next: Next| {
+        let is_of_hook = request.uri().path().ends_with("/configmaps/go");
+        let response = next.run(request).await;
+        if is_of_hook && response.status() == StatusCode::NOT_FOUND {
+            tokio::time::sleep(std::time::Duration::from_secs(16)).await;
+        }
+        response
+    };
+    let operator = env.operator_on(env.api.router().layer(from_fn(delay)), &[]).await;
+    env.change("web", json!({"settings": {"text": "restarted"}})).await;
+    env.shows("web", "word", json!("restarted")).await;
+    let id = request(&env, &operator).await;
+
+    says(&env, "the API server is unavailable").await;
+    let_finish(&env).await;
+    warns(&env, "ActionSucceeded", &id).await;
+}
+
 /// Stops the operator during an action, and then requests a rollback to 1.0.0.
 async fn interrupted_rollback() -> (OperatorEnv, String) {
     let (env, operator) = installed(ACTION).await;

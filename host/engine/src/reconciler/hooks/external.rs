@@ -1,16 +1,19 @@
 //! Answers the `cluster` and `http` requests of a hook, within its grant.
 
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Instant;
 
 use barbless_domain::external::http::{Destination, HttpGrant, MissingGrant, check_request, requested_hosts};
 use barbless_domain::external::{Collection, HttpRequest, Request, Response};
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Interface, Scope};
 use barbless_domain::outage::is_outage;
+use barbless_domain::run::{Clock, RunEnd};
 use barbless_sandbox::{PendingResponse, Responder};
 
 use self::cluster::{ReadError, parse, read};
+use crate::reconciler::environment::clock::elapsed_ms;
 use crate::reconciler::environment::instance::Grants;
 use crate::reconciler::environment::{Environment, locked};
 use crate::reconciler::gate::permissions;
@@ -25,6 +28,11 @@ pub use cluster::read_cluster;
 /// Denied reads that are remembered of one run.
 const DENIED_READS_MAX: usize = 100;
 
+/// Whether a run has timed out after one read took half of its time.
+fn is_delayed_by_read(end: &RunEnd, read_ms: u64) -> bool {
+    matches!(end, RunEnd::TimedOut { clock: Clock::Wall, limit_ms } if read_ms >= limit_ms / 2)
+}
+
 /// Checks each request, and passes it on.
 pub(crate) struct Granted<'a> {
     pub(crate) env: &'a Environment,
@@ -36,6 +44,7 @@ pub(crate) struct Granted<'a> {
     pub(crate) denied_reads: Mutex<Vec<MissingPermission>>,
     /// Whether its last read is still pending, or has met an outage of the API server.
     pub(crate) is_read_unanswered: AtomicBool,
+    pub(crate) longest_read_ms: AtomicU64,
 }
 
 impl<'a> Granted<'a> {
@@ -47,7 +56,15 @@ impl<'a> Granted<'a> {
             test_case: None,
             denied_reads: Mutex::default(),
             is_read_unanswered: AtomicBool::default(),
+            longest_read_ms: AtomicU64::default(),
         }
+    }
+
+    /// Whether the API server is the likely cause of a failed run. A read on a dead connection is repeated and succeeds, but can
+    /// leave the hook too little time.
+    pub(crate) fn has_met_outage(&self, end: &RunEnd) -> bool {
+        self.is_read_unanswered.load(Ordering::Relaxed)
+            || is_delayed_by_read(end, self.longest_read_ms.load(Ordering::Relaxed))
     }
 
     async fn ask(&self, request: &Request) -> Response {
@@ -55,7 +72,9 @@ impl<'a> Granted<'a> {
             return responder.respond(request).await;
         }
         self.is_read_unanswered.store(true, Ordering::Relaxed);
+        let begun = Instant::now();
         let response = read(&self.env.cluster, request).await;
+        self.longest_read_ms.fetch_max(elapsed_ms(begun), Ordering::Relaxed);
         let has_met_outage = matches!(&response, Err(ReadError::Api(error)) if is_outage(error.reason()));
         self.is_read_unanswered.store(has_met_outage, Ordering::Relaxed);
         response.unwrap_or_else(Response::from)
