@@ -26,22 +26,16 @@ pub struct RecordSnapshot {
 }
 
 impl RecordSnapshot {
-    /// For a release whose Secrets were just listed, without finding a record or a saved state.
+    /// For a release whose Secrets were just listed, without finding a record.
     #[must_use]
     pub fn without_secrets() -> Self {
-        Self { secrets: OnceCell::from(Vec::new()), saved_state: OnceCell::from(None), ..Self::default() }
+        Self { secrets: OnceCell::from(Vec::new()), ..Self::default() }
     }
 
     /// Whether the Secrets were listed, and none is a record under the release name.
     #[must_use]
     pub fn has_no_secrets(&self) -> bool {
         self.secrets.get().is_some_and(Vec::is_empty)
-    }
-
-    /// Whether the Secret of a suspension was looked for, and does not exist.
-    #[must_use]
-    pub fn has_no_saved_state(&self) -> bool {
-        self.saved_state.get().is_some_and(Option::is_none)
     }
 
     /// Whether Secrets and ConfigMaps were listed, and none is a record under the release name.

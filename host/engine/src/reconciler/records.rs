@@ -161,12 +161,11 @@ pub(crate) async fn suspended_on(
 
 /// The same, but only if there is no revision at all.
 pub(crate) async fn suspended_without_records(
-    cluster: &Cluster,
     env: &Environment,
     intent: &Intent,
     history: &[Record],
 ) -> Result<Option<SuspendedRelease>, Failure> {
-    if history.is_empty() { suspended_on(cluster, env, intent, history).await } else { Ok(None) }
+    if history.is_empty() { suspended(env, intent, history).await } else { Ok(None) }
 }
 
 /// The values that the release has from Helm and from its hooks.

@@ -63,8 +63,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     {
         return Err(restored);
     }
-    let mut suspended =
-        records::suspended_without_records(&cluster, &packages.env, intent, &history).await.map_err(transient)?;
+    let mut suspended = records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?;
     let name = &loaded.package.manifest.name;
     let foreign = suspended.take_if(|it| it.is_left_behind && it.package.as_ref().is_some_and(|it| it != name));
     if let Some(other) = foreign.and_then(|it| it.package).filter(|_| !intent.is_uninstalling()) {
@@ -156,8 +155,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     data.helm_values = if intent.input.requests.resets_values { Map::new() } else { helm_values };
     data.recorded = hook_values;
     data.transition = transition;
-    let has_nothing_stored = snapshot.has_no_secrets() && snapshot.has_no_saved_state();
-    data.found_no_records_at = (has_nothing_stored && facts.hooks.is_empty()).then_some(read_at);
+    data.found_no_records_at = (snapshot.has_no_secrets() && facts.hooks.is_empty()).then_some(read_at);
     data.candidate = Some(loaded);
     Ok(facts)
 }

@@ -36,9 +36,7 @@ pub(crate) async fn configure(packages: &Packages, intent: &Intent, settings: Va
         Box::pin(renamed::restore_state(packages, &history)).await.map_err(transient)?;
         (helm_values, _) = records::values(
             &history,
-            records::suspended_without_records(&packages.env.cluster, &packages.env, intent, &history)
-                .await
-                .map_err(transient)?,
+            records::suspended_without_records(&packages.env, intent, &history).await.map_err(transient)?,
         );
     }
     if intent.input.requests.resets_values {
