@@ -105,8 +105,8 @@ async fn an_installation_and_an_upgrade_read_each_thing_once() {
     env.change("web", json!({"settings": {"word": "new"}})).await;
     env.shows("web", "word", json!("new")).await;
     env.ready("web").await;
-    reads.has_listed("list deployments", 2).await;
-    reads.has_listed("list services", 2).await;
+    reads.has_listed("list deployments", 1).await;
+    reads.has_listed("list services", 1).await;
     assert_at_most(
         &reads.take(),
         &[
@@ -114,10 +114,9 @@ async fn an_installation_and_an_upgrade_read_each_thing_once() {
             ("list secrets", 3),
             ("list pods", 1),
             ("list replicasets", 1),
-            // Missing objects, and health.
-            ("list configmaps", 1),
-            ("list deployments", 2),
-            ("list services", 2),
+            // Health.
+            ("list deployments", 1),
+            ("list services", 1),
             ("get configmaps/web-config", 1),
             ("get deployments/web", 1),
             ("get services/web", 1),
