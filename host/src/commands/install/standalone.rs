@@ -197,16 +197,21 @@ pub(super) async fn reconcile(
     let mut ended = std::pin::pin!(handle.wait_for(|app| outcome(app).is_some()));
     let mut stopped = std::pin::pin!(interrupted());
     let mut late = std::pin::pin!(tokio::time::sleep(timeout.saturating_add(GRACE)));
+    let mut show = |notice| match notice {
+        // The failure that counts is reported at the end.
+        Notice::Failed { .. } => {}
+        Notice::Progress { text } if shown_notes.contains(&known.mask_text(&text)) => {}
+        notice => ui.notice(&notice),
+    };
     let (result, app) = loop {
         tokio::select! {
             biased;
             () = &mut stopped => break (Err(Report::new(Code::Interrupted.as_str(), "stopped by the user")), None),
-            notice = notices.recv() => match notice {
-                // The failure that counts is reported at the end.
-                Ok((_, Notice::Failed { .. })) | Err(_) => {}
-                Ok((_, Notice::Progress { text })) if shown_notes.contains(&known.mask_text(&text)) => {}
-                Ok((_, notice)) => ui.notice(&notice),
-            },
+            notice = notices.recv() => {
+                if let Ok((_, notice)) = notice {
+                    show(notice);
+                }
+            }
             app = &mut ended => {
                 let app = app.unwrap_or_else(|| handle.state());
                 let result = outcome(&app).unwrap_or_else(|| Err(Code::InternalError.failure("the reconciler has stopped")));
@@ -218,6 +223,8 @@ pub(super) async fn reconcile(
             }
         }
     };
+    // The last step can send its notices and end between the polls of two branches.
+    crate::hook_output::received(&mut notices).for_each(show);
     ui.finish();
     handle.stop();
     // An attempt that is cut off marks its revision as failed.
