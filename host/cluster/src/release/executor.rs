@@ -331,7 +331,8 @@ impl<'r> PlanExecutor<'r> {
                         until = Instant::now() + LATE_FINISH;
                     } else if is_stalled {
                         // The connection is late, and the release may be healthy.
-                        return Err(Error::TimedOut { action: "apply", object: run.application().to_string(), waited }.into());
+                        let object = run.application().to_string();
+                        return Err(Error::TimedOut { action: "apply", object, waited }.into());
                     } else {
                         break Stop::TimeUp;
                     }
