@@ -8,6 +8,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict;
+use barbless_domain::release::prune_protection::PATCH_MANAGER;
 
 /// A request that failed.
 #[derive(Debug, thiserror::Error)]
@@ -128,10 +129,11 @@ pub struct ConflictingField {
 }
 
 impl FieldConflict {
-    /// The rules by which a release takes fields from the platform, and back from its own hooks.
+    /// The rules by which a release takes fields from the platform, and back from its own hooks and patches.
     pub(crate) fn release_rules(&self, application: &ApplicationId) -> Vec<conflict::Rule> {
         let manager = hook_manager(application);
-        let is_shared = |field: &str| self.fields.iter().any(|it| it.field == field && it.manager != manager);
+        let is_own = |name: &str| name == manager || name == PATCH_MANAGER;
+        let is_shared = |field: &str| self.fields.iter().any(|it| it.field == field && !is_own(&it.manager));
         let of_hooks = self
             .fields
             .iter()

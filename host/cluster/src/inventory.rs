@@ -22,6 +22,16 @@ use crate::record::{Record, helm_marks, hook_identity};
 use crate::release::{foreign_owner, other_release};
 use crate::request::{Target, annotation, answered, metadata};
 
+/// Internal. The objects of an inventory that need a repair.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct InventoryCheck {
+    /// Those that do not exist.
+    pub missing: Vec<ObjectRef>,
+    /// Those that lack the annotations of [`Cluster::with_prune_protection`].
+    pub prunable: Vec<ObjectRef>,
+}
+
 /// What became of the orphans of an application.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PurgeReport {
@@ -228,28 +238,40 @@ impl Cluster {
         application: &ApplicationId,
         references: &[ObjectRef],
     ) -> Result<Vec<ObjectRef>, Error> {
-        let mut by_kind: BTreeMap<(&Gvk, &str), Vec<&ObjectRef>> = BTreeMap::new();
-        for reference in references {
-            by_kind.entry((&reference.gvk, &reference.namespace)).or_default().push(reference);
-        }
-        let labels = format!("{INSTANCE_LABEL}={}", application.label());
+        Ok(self.check_labelled(application, references).await?.missing)
+    }
+
+    /// Makes one list of metadata for each kind and namespace. The result has the order of `references`.
+    async fn check_labelled(
+        &self,
+        application: &ApplicationId,
+        references: &[ObjectRef],
+    ) -> Result<InventoryCheck, Error> {
+        let collections = BTreeSet::from_iter(references.iter().map(|it| (&it.gvk, it.namespace.as_str())));
+        let labels = &format!("{INSTANCE_LABEL}={}", application.label());
         // Collected before they are polled: the compiler cannot prove that a stream of borrowing closures is `Send`.
-        let lists: Vec<BoxFuture<'_, Result<Vec<ObjectRef>, Error>>> = by_kind
-            .into_iter()
-            .map(|((gvk, namespace), wanted)| {
-                let labels = &labels;
-                async move {
-                    let names = self.names_of(gvk, (!namespace.is_empty()).then_some(namespace), labels).await?;
-                    Ok(wanted.into_iter().filter(|it| !names.contains(&it.name)).cloned().collect())
-                }
-                .boxed()
+        let lists: Vec<BoxFuture<'_, Result<Vec<Value>, Error>>> = collections
+            .iter()
+            .map(|&(gvk, namespace)| {
+                self.labelled_metadata(gvk, (!namespace.is_empty()).then_some(namespace), labels).boxed()
             })
             .collect();
-        let missing: Vec<Vec<ObjectRef>> =
-            futures::stream::iter(lists).buffer_unordered(PARALLEL).try_collect().await?;
-        let missing: BTreeSet<ObjectRef> = missing.into_iter().flatten().collect();
-        // In the order of the question.
-        Ok(references.iter().filter(|reference| missing.contains(reference)).cloned().collect())
+        let lists: Vec<Vec<Value>> = futures::stream::iter(lists).buffered(PARALLEL).try_collect().await?;
+        let mut found = BTreeMap::new();
+        for ((gvk, namespace), list) in collections.into_iter().zip(&lists) {
+            found.extend(list.iter().map(|it| ((gvk, namespace, metadata(it, "name")), it)));
+        }
+        let mut check = InventoryCheck::default();
+        for target in references {
+            match found.get(&(&target.gvk, target.namespace.as_str(), Some(target.name.as_str()))) {
+                None => check.missing.push(target.clone()),
+                Some(live) if self.protection_patch(application, target, live).is_some() => {
+                    check.prunable.push(target.clone())
+                }
+                Some(_) => {}
+            }
+        }
+        Ok(check)
     }
 
     /// As [`Self::missing`], but an object with `werf.io/ownership: anyone` needs no label: somebody else may have created it.
@@ -261,15 +283,29 @@ impl Cluster {
         application: &ApplicationId,
         items: &[InventoryItem],
     ) -> Result<Vec<ObjectRef>, Error> {
+        Ok(self.check_inventory(application, items).await?.missing)
+    }
+
+    /// Internal. As [`Self::missing_items`], with the same requests.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn check_inventory(
+        &self,
+        application: &ApplicationId,
+        items: &[InventoryItem],
+    ) -> Result<InventoryCheck, Error> {
         let targets: Vec<ObjectRef> = items.iter().map(|item| item.target.clone()).collect();
         let shared: BTreeSet<&ObjectRef> = items.iter().filter(|item| item.shared).map(|item| &item.target).collect();
+        let labelled = self.check_labelled(application, &targets).await?;
         let mut missing = Vec::new();
-        for target in self.missing(application, &targets).await? {
+        for target in labelled.missing {
             if !shared.contains(&target) || !self.exists_in_any_version(&target).await? {
                 missing.push(target);
             }
         }
-        Ok(missing)
+        Ok(InventoryCheck { missing, prunable: labelled.prunable })
     }
 
     async fn exists_in_any_version(&self, object: &ObjectRef) -> Result<bool, Error> {
@@ -280,8 +316,8 @@ impl Cluster {
         }
     }
 
-    /// The names of the objects of a kind that have labels; none if it is not served.
-    async fn names_of(&self, gvk: &Gvk, namespace: Option<&str>, labels: &str) -> Result<BTreeSet<String>, Error> {
+    /// The metadata of the objects of a kind that have labels; none if it is not served.
+    async fn labelled_metadata(&self, gvk: &Gvk, namespace: Option<&str>, labels: &str) -> Result<Vec<Value>, Error> {
         let mut resolved = self.resolve_any(gvk).await;
         // A list is only not found if the version that was served is so no longer.
         for is_last in [false, true] {
@@ -292,10 +328,10 @@ impl Cluster {
             };
             match self.list_in(&resource, namespace, labels, true).await {
                 Err(error) if error.is_not_found() && !is_last => resolved = self.resolve_anew(gvk).await,
-                listed => return Ok(listed?.iter().filter_map(|it| metadata(it, "name")).map(str::to_owned).collect()),
+                listed => return listed,
             }
         }
-        Ok(BTreeSet::new())
+        Ok(Vec::new())
     }
 
     /// Deletes what a deleted application may have left: objects of these kinds, given as `(kind, version)`, in its

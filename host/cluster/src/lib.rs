@@ -78,7 +78,7 @@ pub use gate::Fence;
 #[doc(hidden)]
 pub use hook_writer::HookWriter;
 #[doc(hidden)]
-pub use inventory::SelectivePurge;
+pub use inventory::{InventoryCheck, SelectivePurge};
 pub use inventory::{PurgeLevel, PurgeLine, PurgeReport};
 pub use lease::{Claim, Lease, PROCESS_ANNOTATION};
 pub use module::{MODULE, MODULE_CONFIG, SeenModule};

@@ -36,6 +36,7 @@ mod output;
 mod ownership;
 mod pods;
 mod precondition;
+mod protect;
 mod recreate;
 mod remove;
 mod resize;

@@ -91,6 +91,8 @@ pub struct DriftReport {
     pub missing: u32,
     /// Whether they are recreated from the release record. Otherwise a reconciliation follows.
     pub is_repairable: bool,
+    /// Whether an object lacks the annotations against Argo CD's pruning.
+    pub is_prunable: bool,
     /// The objects that differ from the release.
     pub edits: Vec<ObjectEdit>,
 }

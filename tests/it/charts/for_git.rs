@@ -125,3 +125,31 @@ async fn tracking_makes_no_revision_and_its_protection_outlasts_drift_and_a_roll
         .await;
     is_protected().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn existing_objects_are_protected_without_a_revision_and_keep_their_edits() {
+    let labelled = "{apiVersion: v1, kind: ConfigMap, data: {a: b}, metadata: {name: data, labels: {app.kubernetes.io/instance: web}, \
+                    annotations: {argocd.argoproj.io/sync-options: '{{ .Values.option }}=true'}}}";
+    let fixture = ReleaseFixture::start(Mode::Operator, &[("templates/data.yaml", labelled)]).await;
+    let env = &fixture.env;
+    let options = async || env.config_map("data").await["metadata"]["annotations"][OPTIONS].take();
+    fixture.upgrade("--set option=Replace", 0).await;
+    let edit = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "data"}, "data": {"a": "edited"}});
+    env.cluster.apply_object("kubectl", env.api.namespace(), &edit).await.unwrap();
+
+    let metadata = json!({"name": "web", "labels": {INSTANCE_LABEL: "web"}});
+    let tracked = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": metadata});
+    env.cluster.apply_object("argocd-controller", env.api.namespace(), &tracked).await.unwrap();
+    eventually("the annotations", async || {
+        let found = options().await;
+        (found == "Replace=true,Prune=false,Delete=false").then_some(()).ok_or_else(|| found.to_string())
+    })
+    .await;
+    assert_eq!(env.config_map("data").await["data"]["a"], "edited");
+    assert_eq!(fixture.deployed_revision().await, 1);
+
+    let undone = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "data"}, "data": {"a": "b"}});
+    env.cluster.apply_object("kubectl", env.api.namespace(), &undone).await.unwrap();
+    fixture.upgrade("--set option=Validate", 0).await;
+    assert_eq!(options().await, "Validate=true,Prune=false,Delete=false");
+}

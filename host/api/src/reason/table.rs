@@ -590,7 +590,7 @@ reasons! {
             "An object of the release already exists and does not belong to this application.")
             .fix("Remove or rename it, or label it as this application's to adopt it."),
         ObjectsPrunable(Failed, "Argo CD's label tracking would delete the objects of an existing release in its first sync.")
-            .fix("Run the `kubectl annotate` command of the hint."),
+            .fix("Run the `kubectl annotate` command of the hint. For an Event, fix the cause that it names."),
         OrphansNotPurged(Failed,
             "Some objects of the kinds in `orphanResources` could not be listed or deleted."),
         ReleaseExists(Failed, "An install was attempted, but a revision is already deployed."),

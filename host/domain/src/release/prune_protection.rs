@@ -1,16 +1,20 @@
 //! Internal. The annotations that keep Argo CD's label tracking from pruning the objects of a release.
 //!
-//! They are added when an object is written, and are not part of a revision. So they never cause an upgrade with its hooks, and a
-//! rollback does not remove them.
+//! They are added when an object is written, or by the drift check that finds it without them. They are not part of a revision, so
+//! they never cause an upgrade with its hooks, and a rollback does not remove them.
 
 use std::borrow::Cow;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::data_loss::{holds_data, may_own_claims};
+use super::{Directives, ResourcePolicy};
 use crate::application::{Intent, ReconcileMode};
 use crate::gitops::{INSTANCE_LABEL, SYNC_OPTIONS};
 use crate::identity::{ApplicationId, Gvk};
+
+/// The field manager of [`PruneProtection::patch`]. A revision takes its fields without a conflict.
+pub const PATCH_MANAGER: &str = "barbless-prune-protection";
 
 /// Each annotation, with the options that it gets.
 pub(crate) const ANNOTATIONS: [(&str, &str); 2] =
@@ -64,6 +68,23 @@ impl PruneProtection {
         result
     }
 
+    /// The merge patch that protects an existing object, unless it has a `Prune` option. It needs only the live metadata.
+    #[must_use]
+    pub fn patch(&self, gvk: &Gvk, live: &Value) -> Option<Value> {
+        let metadata = &live["metadata"];
+        let current = |key: &str| metadata["annotations"][key].as_str().unwrap_or_default();
+        let is_exposed = matches!(self, Self::On { .. })
+            && self.covers(gvk, live)
+            && !current(SYNC_OPTIONS).split(',').any(|it| it.trim().starts_with("Prune="))
+            && metadata["deletionTimestamp"].is_null()
+            && !Directives::of(live).resource_policies.contains(&ResourcePolicy::SkipUpdate);
+        is_exposed.then(|| {
+            let annotations =
+                Value::from_iter(ANNOTATIONS.map(|(key, options)| (key, with_options(current(key), options))));
+            json!({"metadata": {"resourceVersion": metadata["resourceVersion"], "annotations": annotations}})
+        })
+    }
+
     fn covers(&self, gvk: &Gvk, manifest: &Value) -> bool {
         let Some(label) = manifest["metadata"]["labels"][INSTANCE_LABEL].as_str() else { return false };
         match self {
@@ -85,8 +106,6 @@ fn with_options(list: &str, options: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     const OURS: Option<&str> = Some("Prune=false,Delete=false");
@@ -112,9 +131,28 @@ mod tests {
     }
 
     #[test]
+    fn an_existing_object_is_patched_unless_it_has_a_prune_option() {
+        let on = PruneProtection::On { tracking_label: None };
+        let gvk = Gvk::parse("v1", "PersistentVolumeClaim").unwrap();
+        for (protection, live, expected) in [
+            (&on, None, OURS),
+            (&on, Some("PruneLast=true"), Some("PruneLast=true,Prune=false,Delete=false")),
+            (&on, Some("Replace=true, Prune=confirm"), None),
+            (&on, OURS, None),
+            (&PruneProtection::Unchanged, None, None),
+            (&PruneProtection::Off, None, None),
+        ] {
+            let live = json!({"metadata": {"labels": {INSTANCE_LABEL: "web"}, "annotations": {SYNC_OPTIONS: live}}});
+            let patch = protection.patch(&gvk, &live).unwrap_or_default();
+            assert_eq!(patch["metadata"]["annotations"][SYNC_OPTIONS].as_str(), expected);
+        }
+    }
+
+    #[test]
     fn the_options_of_charts_and_users_stay() {
         let on = PruneProtection::On { tracking_label: None };
-        let (own, merged) = (Some("Replace=true, Prune=confirm"), Some("Replace=true,Prune=false,Delete=false"));
+        let own = Some("Replace=true, Prune=confirm");
+        let merged = Some("Replace=true,Prune=false,Delete=false");
         for (protection, rendered, live, expected) in [
             (&on, own, None, merged),
             (&on, None, own, None),

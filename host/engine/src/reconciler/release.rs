@@ -4,14 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use barbless_cluster::InventoryCheck;
+use barbless_domain::application::Intent;
 use barbless_domain::application::status::Publication;
 use barbless_domain::endpoint::endpoints;
-use barbless_domain::event::Event;
+use barbless_domain::event::{Event, Failure};
 use barbless_domain::queue::Time;
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::{InventoryItem, Plan};
 
 use self::planning::Planned;
-use super::environment::{Environment, locked};
+use super::environment::{Environment, cluster_failure, locked};
 use super::gate::Gate;
 use super::health::HealthMonitor;
 use super::hooks::HookRunner;
@@ -90,6 +93,11 @@ impl Release {
             Publication { endpoints: endpoints(plan.objects().map(|it| &it.object)), outputs, ..settings };
         // A dry run has no inbox.
         let _ = self.env.events.send(Event::Published(Box::new(publication))).await;
+    }
+
+    async fn check_inventory(&self, intent: &Intent, items: &[InventoryItem]) -> Result<InventoryCheck, Failure> {
+        let cluster = self.env.cluster.with_prune_protection(PruneProtection::of(&self.env.id, intent));
+        Box::pin(cluster.check_inventory(&self.env.id, items)).await.map_err(cluster_failure)
     }
 
     pub(crate) fn cache(&self) -> MutexGuard<'_, ReleaseCache> {

@@ -55,7 +55,19 @@ fn find_edit(world: &mut World) {
     world.send(Event::Tick);
     let fields = vec![".data.a".to_owned()];
     let edit = ObjectEdit { target: target("Secret"), fields, fingerprint: 1, state: EditState::Correctable };
-    reply(world, Answer::Drifted(DriftReport { is_repairable: false, missing: 0, edits: vec![edit] }));
+    reply(world, Answer::Drifted(DriftReport { edits: vec![edit], ..DriftReport::default() }));
+}
+
+#[test]
+fn a_failed_protection_from_pruning_is_only_a_warning() {
+    let mut world = correcting();
+    world.now = world.app.next_drift_check().unwrap();
+    world.send(Event::Tick);
+    reply(&mut world, Answer::Drifted(DriftReport { is_prunable: true, ..DriftReport::default() }));
+    assert!(world.app.intent().is_protecting);
+    reply(&mut world, Answer::Failed(Failure::new("Forbidden", "no")));
+    assert_eq!(world.take_log(), ["CheckDrift", "CorrectDrift", "warn ObjectsPrunable"]);
+    assert!(world.flying.is_empty() && world.app.next_drift_check().is_some());
 }
 
 #[test]

@@ -9,9 +9,7 @@ fn run(world: &mut World, waiting: &str, missing: u32) -> Vec<String> {
     while let Some((ticket, effect)) = world.flying.pop_first() {
         let answer = match &effect {
             _ if word(&effect) == waiting => Answer::Failed(Code::HookNotYet.failure("later")),
-            Effect::CheckDrift { .. } => {
-                Answer::Drifted(DriftReport { is_repairable: false, missing, edits: Vec::new() })
-            }
+            Effect::CheckDrift { .. } => Answer::Drifted(DriftReport { missing, ..DriftReport::default() }),
             Effect::CorrectDrift { .. } => {
                 assert!(world.app.intent().is_change_waiting);
                 Answer::Corrected(Correction::Applied(Vec::new()))

@@ -112,6 +112,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::CheckDrift { .. } if intent.is_change_waiting => {
             Box::pin(repair::check(release, intent).map_ok_or_else(identity, Answer::Drifted))
         }
+        Effect::CorrectDrift { .. } if intent.is_protecting => Box::pin(repair::protect(release, intent).map(done)),
         Effect::CorrectDrift { edits, .. } if intent.is_change_waiting || intent.is_repair => {
             Box::pin(
                 async move { repair::correct(release, intent, &edits).await.map_or_else(identity, Answer::Corrected) },

@@ -10,6 +10,7 @@ use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
 use barbless_domain::release::access::ReleaseAccess;
+use barbless_domain::release::data_loss::holds_data;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::rules::Actor;
 use barbless_domain::release::spec::ReleaseSpec;
@@ -117,7 +118,11 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         tracing::warn!(application = %release.env.id, error = error.chain(), "cannot delete the Secret of the suspension");
     }
     for (target, change) in &applied.objects {
-        if *change == Change::Created && expected.iter().any(|it| it.target == *target) {
+        // A hook may delete an object in order to replace it. The loss of a PVC is reported even then.
+        let is_intended = !holds_data(&target.gvk)
+            && (repair::is_written_by_hook(release, target)
+                || planned.plan.hooks.values().flatten().any(|it| it.target == *target));
+        if *change == Change::Created && !is_intended && expected.iter().any(|it| it.target == *target) {
             release.env.warn(barbless_domain::drift::recreated(target)).await;
         }
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use barbless_cluster::InventoryCheck;
 use barbless_domain::application::Intent;
 use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use barbless_domain::event::{Answer, Failure};
@@ -16,12 +17,14 @@ use crate::reconciler::health;
 
 /// Compares the cluster with the release. It writes nothing.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Failure> {
-    let absent = missing(release).await?;
+    let InventoryCheck { missing, prunable } = check_last_revision(release, intent).await?;
+    let absent = u32::try_from(missing.len()).unwrap_or(u32::MAX);
     // A certificate that is due for renewal needs a render, as a missing object of a package does.
     let is_renewal_due = release.cache().next_renewal.is_some_and(|due| due <= release.env.instance.now());
     let mut report = DriftReport {
         missing: absent.saturating_add(is_renewal_due.into()),
         is_repairable: absent > 0 && super::repair::needs_no_revision(release),
+        is_prunable: !prunable.is_empty(),
         edits: Vec::new(),
     };
     let planned = release.cache().planned.clone().filter(|_| intent.input.detects_drift());
@@ -88,8 +91,7 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
     Ok(Correction::Applied(corrected))
 }
 
-/// How many objects of the release are not in the cluster.
-async fn missing(release: &Release) -> Result<u32, Failure> {
+async fn check_last_revision(release: &Release, intent: &Intent) -> Result<InventoryCheck, Failure> {
     let cluster = &release.env.cluster;
     let known = release.cache().lasting.clone();
     let targets = match known {
@@ -99,7 +101,5 @@ async fn missing(release: &Release) -> Result<u32, Failure> {
             lasting(record.map(|record| record.inventory()).unwrap_or_default())
         }
     };
-    let missing = cluster.missing_items(&release.env.id, &targets).await.map_err(cluster_failure)?;
-
-    Ok(u32::try_from(missing.len()).unwrap_or(u32::MAX))
+    release.check_inventory(intent, &targets).await
 }

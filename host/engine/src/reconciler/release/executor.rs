@@ -65,6 +65,15 @@ pub(super) async fn recreate(cluster: &Cluster, admitted: &AdmittedPlan, target:
     }
 }
 
+/// Adds the annotations against pruning to one object.
+pub(super) async fn protect(cluster: &Cluster, admitted: &AdmittedPlan, target: &ObjectRef) -> Result<(), Error> {
+    let plan = admitted.plan();
+    match plan.objects.iter().any(|it| it.target == *target) {
+        true => cluster.protect_object(&plan.application, target).await,
+        false => Ok(()),
+    }
+}
+
 /// Removes the objects and then the records.
 pub(super) async fn remove(
     cluster: &Cluster,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_cluster::Record;
+use barbless_cluster::{InventoryCheck, Record};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::approval::APPROVAL_REQUIRED;
 use barbless_domain::attachment::draft::{Change, edits_of, with_edits};
@@ -51,6 +51,8 @@ pub struct Planned {
     pub package_digest: String,
     /// Objects of the last revision that are gone. Empty if other manifests replace it, whose apply reads them anyway.
     pub missing: Vec<ObjectRef>,
+    /// Those that get the annotations against pruning even if nothing is applied.
+    pub(crate) prunable: Vec<ObjectRef>,
     /// Whether the last revision is deployed, so that its objects should exist.
     pub(super) follows_success: bool,
     /// What the package says to its user.
@@ -333,9 +335,9 @@ pub(crate) async fn planned(
     let mut released = revisions::released(&stored, &plan, &unlabelled, maintenance);
     let follows_success = last.is_some_and(|it| it.status == ReleaseStatus::Deployed) && !is_rename;
     let may_stay = released.as_ref().is_some_and(|it| it.digest == plan.digest || it.holds_against(&plan.digest));
-    let missing = match follows_success && (may_stay || maintenance) {
-        true => env.cluster.missing_items(&env.id, &lasting(previous)).await.map_err(cluster_failure)?,
-        false => Vec::new(),
+    let InventoryCheck { missing, prunable } = match follows_success && (may_stay || maintenance) {
+        true => release.check_inventory(intent, &lasting(previous)).await?,
+        false => InventoryCheck::default(),
     };
     if is_rename {
         released = released.map(release::rename::compared);
@@ -377,6 +379,7 @@ pub(crate) async fn planned(
         pruned_revisions,
         package_digest: package.package.digest.clone(),
         missing,
+        prunable: if maintenance { Vec::new() } else { prunable },
         follows_success,
         notes: made.notes,
         identity,

@@ -37,6 +37,7 @@ const SUITE: Suite = Suite {
         "kill",
         "abandoned upgrade",
         "action during a step",
+        "label tracking",
     ],
     required_features: features::LAW_HISTORIES,
 };
@@ -140,5 +141,22 @@ fn a_restore_changes_no_object_and_starts_no_job() {
             // The broken version has a second Job for its rollback.
             assert_eq!(outcome.jobs.len(), if matches!(last, Action::Version(_)) { 4 } else { 3 }, "{lines}");
         }
+    }
+}
+
+#[test]
+fn a_stalled_write_changes_nothing() {
+    let packages = package::publish();
+    let life = [Action::Install(Default::default()), Action::Version(2), Action::AbandonedUpgrade, Action::Track];
+    let run = |noise| {
+        let mut log = Log::default();
+        let outcome = play(&Script::of(Flavor::Chart, &life, noise), packages.path(), &mut log);
+        let lines = log.lines.join("\n");
+        (outcome.unwrap_or_else(|it| panic!("{it:?}\n{lines}")), lines)
+    };
+    let (expected, _) = run(Noise::None);
+    for write in 0..16 {
+        let (outcome, lines) = run(Noise::Stall(write));
+        assert_eq!(outcome, expected, "{lines}");
     }
 }

@@ -132,6 +132,10 @@ impl Writer {
         let plan = planned.map(|planned| &*planned.plan).filter(|_| applies);
         let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
         notes.extend(planned.into_iter().flat_map(|it| &it.plan.notes).map(|note| self.secrets.mask_text(note)));
+        let prunable = planned.filter(|_| !applies).into_iter().flat_map(|it| &it.prunable);
+        notes.extend(
+            prunable.map(|it| self.secrets.mask_text(&format!("{it} gets the annotations against Argo CD's pruning"))),
+        );
         let hook_notes = planned.filter(|_| applies).into_iter().flat_map(|it| &it.hook_notes);
         notes.extend(hook_notes.map(|note| self.secrets.mask_text(note)));
         notes.extend(dry_run.if_failed.iter().map(|run| {

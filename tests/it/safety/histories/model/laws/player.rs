@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use barbless_devcluster::{Effect, Fault, Scope};
 use barbless_domain::application::{CommandRequest, RollbackOnFailure};
+use barbless_domain::gitops::INSTANCE_LABEL;
 use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -22,6 +23,7 @@ use super::steps::{Action, AutoRollback, Inputs, Noise, Script, Step};
 use super::{ENDS, NO_TRACE, TRUE_SUCCESS};
 use crate::support::condition;
 
+const SYNC_OPTIONS: &str = "argocd.argoproj.io/sync-options";
 const POLL: Duration = Duration::from_secs(1);
 const TIMEOUT: &str = "40s";
 /// Several attempts, an automatic rollback, and the backoff between them.
@@ -114,6 +116,9 @@ impl<'a> Player<'a> {
             Noise::KillAtWrite(passed) => Some(Fault::killed_after(Scope::Writes, passed, true)),
             Noise::LostResponse(passed) => {
                 Some(Fault { scope: Scope::Writes, passed, times: Some(1), effect: Effect::Drop, performed: true })
+            }
+            Noise::Stall(passed) => {
+                Some(Fault { scope: Scope::Writes, passed, times: Some(1), effect: Effect::Hang, performed: true })
             }
             Noise::None | Noise::Restart | Noise::UnusedValue => None,
         });
@@ -215,10 +220,13 @@ impl<'a> Player<'a> {
         };
         let is_requested = application["metadata"]["annotations"][ROLLBACK_TO].is_string();
         let is_expected = state == format!("{} {} {}", expected.version, expected.word, expected.tenant);
+        let claim = self.get(&collection("PersistentVolumeClaim"), "data").await;
         Ok(if !has_result || is_requested || self.migrations.is_running() || !self.backups.are_done() {
             Some(Violation::new(ENDS, application["status"].to_string()))
         } else if !is_expected || password.is_null() {
             Some(Violation::new(NO_TRACE, format!("{state:?} runs instead of {expected:?}, or lacks its Secret")))
+        } else if claim["metadata"]["annotations"][SYNC_OPTIONS] != "Prune=false,Delete=false" {
+            Some(Violation::new(NO_TRACE, "Argo CD can prune the PVC"))
         } else {
             None
         })
@@ -243,6 +251,7 @@ impl<'a> Player<'a> {
             }
             Action::AbandonedUpgrade => self.abandon_upgrade().await,
             Action::Restore => self.restore().await,
+            Action::Track => self.track().await,
             Action::DeleteSecret => {
                 self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;
             }
@@ -283,6 +292,13 @@ impl<'a> Player<'a> {
         self.log.coverage.extend((self.outcome.expected != spec).then_some("automatic rollback"));
         let settings = json!({"word": spec.word.to_string()});
         self.patch(json!({"spec": {"packageVersion": version_name(spec.version), "settings": settings}})).await;
+    }
+
+    async fn track(&mut self) {
+        self.log.coverage.push("label tracking");
+        let removal = json!({"metadata": {"annotations": {SYNC_OPTIONS: null}}});
+        self.cluster.send("PATCH", &format!("{}/data", collection("PersistentVolumeClaim")), &removal).await;
+        self.patch(json!({"metadata": {"labels": {INSTANCE_LABEL: "web"}}})).await;
     }
 
     async fn restore(&mut self) {

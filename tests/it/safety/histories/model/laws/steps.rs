@@ -40,6 +40,8 @@ pub(super) enum Action {
     /// The request of an `upgrade --rollback-on-failure` with a broken setting, whose command is killed at once.
     AbandonedUpgrade,
     DeleteSecret,
+    /// Argo CD labels the Application, and the PVC lacks its annotations against pruning, as one of 0.1.3 does.
+    Track,
     /// The Application comes back from a backup without its status, and before one of its objects.
     Restore,
     Uninstall,
@@ -53,6 +55,8 @@ pub(super) enum Noise {
     /// The operator is killed once this write of the step has taken effect.
     KillAtWrite(u64),
     LostResponse(u64),
+    /// The write takes effect, and its connection goes silent.
+    Stall(u64),
     /// A hook changes a value that no template reads.
     UnusedValue,
 }
@@ -122,6 +126,9 @@ impl Script {
         }
         for step in script.steps.iter_mut().skip(1) {
             step.has_backup = flavor == Flavor::WithHooks && rng.bool();
+        }
+        if version != BROKEN_VERSION && rng.bool() {
+            script.steps.push(Step::new(Action::Track, noise(disturbances)));
         }
         script
     }
