@@ -242,7 +242,7 @@ impl Cluster {
     }
 
     /// Makes one list of metadata for each kind and namespace. The result has the order of `references`.
-    async fn check_labelled(
+    pub(crate) async fn check_labelled(
         &self,
         application: &ApplicationId,
         references: &[ObjectRef],

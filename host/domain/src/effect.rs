@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::drift::ObjectEdit;
 use crate::event::{Answer, Failure};
+use crate::gate::AdmittedProtection;
 use crate::hook::Trigger;
 use crate::pipeline::DeletionStep;
 use crate::queue::Ticket;
@@ -173,6 +174,9 @@ pub enum Effect {
     /// Internal. Log a warning and write an Event. Not answered.
     #[doc(hidden)]
     Warn(Failure),
+    /// Internal. Add the annotations against Argo CD's pruning to the objects that lack them.
+    #[doc(hidden)]
+    ProtectObjects(AdmittedProtection),
     /// Delete the objects of the release and wait until they are observed gone.
     Uninstall {
         /// To be given back.
@@ -291,7 +295,9 @@ impl Effect {
             | Self::EnsureCrds { ticket }
             | Self::SetWebhooks { ticket, .. }
             | Self::RemoveFinalizer { ticket } => Some(*ticket),
-            Self::Signal(_) | Self::Warn(_) | Self::Cancel { .. } | Self::WriteStatus(_) => None,
+            Self::Signal(_) | Self::Warn(_) | Self::ProtectObjects(_) | Self::Cancel { .. } | Self::WriteStatus(_) => {
+                None
+            }
         }
     }
 }

@@ -113,6 +113,9 @@ pub enum Event {
     HealthOutdated,
     /// A watch has seen that an object of the release was deleted or changed.
     ObjectsTouched,
+    /// Internal. [`crate::effect::Effect::ProtectObjects`] has failed.
+    #[doc(hidden)]
+    ProtectionFailed(Failure),
     /// The objects that differ from the release, one line each.
     Edited(Vec<String>),
     /// How far the apply, the rollback or the removal is that is under way. The last of these comes before the answer.

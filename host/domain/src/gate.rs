@@ -18,6 +18,7 @@ use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
 use crate::grant::{self, Grant};
 use crate::identity::{ApplicationId, ObjectRef};
 use crate::reason::Code;
+use crate::release::prune_protection::PruneProtection;
 use crate::release::rename::Rename;
 use crate::release::scope::{self, GuardedWrite, PlanScope};
 use crate::release::{HookEvent, Plan, ReleaseAction};
@@ -238,6 +239,26 @@ pub fn admit_purge(
         None => (orphan.kind, orphan.version),
     });
     Ok(Some(AdmittedPurge(kinds.collect())))
+}
+
+/// The permission to add the annotations against pruning to the existing objects of an application.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AdmittedProtection(PruneProtection);
+
+impl AdmittedProtection {
+    /// Which objects get them.
+    #[must_use]
+    pub fn protection(&self) -> &PruneProtection {
+        &self.0
+    }
+}
+
+/// The annotations are the host's own, so they need no permission or approval of the package.
+pub(crate) fn admit_protection(application: &ApplicationId, intent: &Intent) -> Option<AdmittedProtection> {
+    let protection = PruneProtection::of(application, intent);
+    let input = &intent.input;
+    let is_managed = !input.is_in_maintenance() && !input.observed.is_deleting && !input.observed.is_for_action;
+    (is_managed && protection != PruneProtection::Off).then_some(AdmittedProtection(protection))
 }
 
 /// The part of [`admit`] that does not depend on live data. A render uses it to fail early.

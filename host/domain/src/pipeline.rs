@@ -49,6 +49,7 @@ pub mod inspect;
 mod not_yet;
 mod operations;
 mod postponed_hook;
+mod prune_protection;
 mod reaction;
 mod readiness;
 mod rebinding;
@@ -171,6 +172,7 @@ pub struct App {
     missed: BTreeSet<String>,
     next_ticket: u64,
     next_drift: Option<Time>,
+    next_protection: Option<Time>,
     drift_alerts: drift::Alerts,
     corrections: drift_correction::Corrections,
     postponement: postponed_hook::Postponement,
@@ -249,6 +251,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         }
         Event::HealthOutdated => app.facts.is_health_outdated = true,
         Event::ObjectsTouched => app.objects_touched(now, &mut out),
+        Event::ProtectionFailed(failure) => app.protection_failed(&failure, now, &mut out),
         Event::Edited(objects) => app.facts.edited = objects,
         Event::Tracking(tracking) => app.tracked(tracking),
         Event::Paused(paused) => {
@@ -275,6 +278,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     app.queue_actions(now);
     app.pump(now, &mut out);
     app.repair_during_action(now);
+    app.protect_if_due(now, &mut out);
 
     app.follow_availability(now);
     app.follow_change();
@@ -336,6 +340,7 @@ impl App {
             missed: BTreeSet::new(),
             next_ticket: 0,
             next_drift: None,
+            next_protection: None,
             drift_alerts: drift::Alerts::default(),
             corrections: drift_correction::Corrections::default(),
             postponement: postponed_hook::Postponement::default(),
@@ -433,8 +438,7 @@ impl App {
                     || self.input().is_some_and(|it| it.observed.deletion_step.is_some())),
             retention: self.retention,
             is_change_waiting: is_checking_drift && self.corrections.is_change_waiting(),
-            is_repair: is_checking_drift && (self.corrections.recreates() || self.corrections.protects()),
-            is_protecting: is_checking_drift && self.corrections.protects(),
+            is_repair: is_checking_drift && self.corrections.recreates(),
             change: self.changes().current.as_ref().map(|it| it.id.clone()).unwrap_or_default(),
             is_follow_up: self.changes().current.as_ref().is_some_and(|it| it.phase.is_result()),
             is_first_try: self.changes().unfinished().is_some_and(|it| it.failures == 0),
@@ -476,6 +480,7 @@ impl App {
             .into_iter()
             .chain(lifecycle)
             .chain(drift)
+            .chain(self.next_protection)
             .chain(self.budget_wake())
             .chain(self.actions_wake())
             .chain(self.postponed_hook_wake())

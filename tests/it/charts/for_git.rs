@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::standalone::run;
 use super::upgrade::{Mode, ReleaseFixture};
-use super::write;
+use super::{chart, write};
 use crate::support::{OperatorEnv, eventually, isolated_command, skip_without, text};
 
 const OPTIONS: &str = "argocd.argoproj.io/sync-options";
@@ -152,4 +152,42 @@ async fn existing_objects_are_protected_without_a_revision_and_keep_their_edits(
     env.cluster.apply_object("kubectl", env.api.namespace(), &undone).await.unwrap();
     fixture.upgrade("--set option=Validate", 0).await;
     assert_eq!(options().await, "Validate=true,Prune=false,Delete=false");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_operator_protects_the_claims_of_stalled_releases() {
+    let claim = "{{ if .Values.broken }}{{ fail \"broken\" }}{{ else if not .Values.dropped }}\
+                 {apiVersion: v1, kind: PersistentVolumeClaim, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}, \
+                 metadata: {name: '{{ .Release.Name }}', labels: {app.kubernetes.io/instance: web}, \
+                 annotations: {werf.io/track-termination-mode: NonBlocking}}}{{ end }}";
+    let env = OperatorEnv::new().await;
+    chart(&env.path("packages"), "web", &[("templates/data.yaml", claim)]);
+    let names = ["broken", "dropped"];
+    let is_protected = async |name| {
+        let found = json!(env.list("PersistentVolumeClaim", "").await.iter().find(|it| it["metadata"]["name"] == name));
+        let has_options = found["metadata"]["annotations"][OPTIONS] == "Prune=false,Delete=false";
+        has_options.then_some(()).ok_or_else(|| found.to_string())
+    };
+    let operator = env.operator(&[]).await;
+    for name in names {
+        env.install(name, "web", json!({})).await;
+        eventually("the installation", async || {
+            let application = env.object("deckhouse.io/v1alpha1", "Application", name).await;
+            application["status"]["currentVersion"].is_object().then_some(()).ok_or_else(|| application.to_string())
+        })
+        .await;
+    }
+    operator.stop().await;
+    for name in names {
+        env.change(name, json!({"settings": {name: true}})).await;
+        let metadata = json!({"name": name, "annotations": {OPTIONS: ""}});
+        let edit = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata});
+        env.cluster.apply_object("kubectl", env.api.namespace(), &edit).await.unwrap();
+        is_protected(name).await.unwrap_err();
+    }
+
+    let _operator = env.operator(&[]).await;
+    for name in names {
+        eventually("the annotations", async || is_protected(name).await).await;
+    }
 }

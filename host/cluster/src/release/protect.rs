@@ -1,4 +1,6 @@
-//! Adds the annotations against Argo CD's pruning to an existing object, without a new revision.
+//! Adds the annotations against Argo CD's pruning to existing objects, without a new revision.
+
+use std::collections::BTreeSet;
 
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
@@ -6,10 +8,12 @@ use barbless_domain::release::prune_protection::PATCH_MANAGER;
 use serde_json::Value;
 
 use super::other_release;
-use crate::Cluster;
+use super::resize::core_kind;
+use crate::application::MANAGER;
 use crate::error::Error;
 use crate::limits::CONFLICT_RETRIES;
-use crate::request::{Target, label};
+use crate::request::{Target, annotation, label, metadata};
+use crate::{Cluster, Record};
 
 impl Cluster {
     /// `None` if the object needs none, or is no longer the application's.
@@ -25,12 +29,61 @@ impl Cluster {
         is_ours.then_some(patch)
     }
 
-    /// Internal. Patches only the annotations, because an apply would also undo edits.
+    /// Internal. Protects the objects of all stored revisions, and the PVCs that were kept. One refusal does not stop the others.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
     #[doc(hidden)]
-    pub async fn protect_object(&self, application: &ApplicationId, target: &ObjectRef) -> Result<(), Error> {
+    pub async fn protect_objects(&self, application: &ApplicationId) -> Result<(), Error> {
+        let history = self.release_history(application).await?;
+        if Record::awaiting_adoption(&history).is_some() {
+            return Ok(());
+        }
+        let recorded = history.into_iter().filter(|it| !it.is_forged()).flat_map(|it| it.objects);
+        let covered = recorded.filter(|it| self.prune_protection.patch(&it.target.gvk, &it.object).is_some());
+        let covered = Vec::from_iter(BTreeSet::from_iter(covered.map(|it| it.target)));
+        let mut result = Ok(());
+        for found in [
+            self.prunable_claims(application).await,
+            self.check_labelled(application, &covered).await.map(|it| it.prunable),
+        ] {
+            for target in found.iter().flatten() {
+                result = result.and(self.protect_object(application, target).await);
+            }
+            result = result.and(found.map(drop));
+        }
+        result
+    }
+
+    /// The PVCs that a revision has applied. They can outlast its record, for example in a suspension.
+    async fn prunable_claims(&self, application: &ApplicationId) -> Result<Vec<ObjectRef>, Error> {
+        let gvk = core_kind("PersistentVolumeClaim");
+        let namespace = application.namespace();
+        let listed = match self.list(&gvk, Some(namespace), &format!("{INSTANCE_LABEL}={}", application.label())).await
+        {
+            // Such an operator cannot apply PVCs either.
+            Err(error) if error.code() == Some(403) => Vec::new(),
+            listed => listed?,
+        };
+        let is_applied = |live: Value| {
+            let mut managers = live["metadata"]["managedFields"].as_array().into_iter().flatten();
+            annotation(&live, "helm.sh/hook").is_none() && managers.any(|it| it["manager"] == MANAGER)
+        };
+        let mut claims = Vec::new();
+        for live in &listed {
+            let name = metadata(live, "name").unwrap_or_default().to_owned();
+            let target = ObjectRef { gvk: gvk.clone(), namespace: namespace.to_owned(), name };
+            if self.protection_patch(application, &target, live).is_some()
+                && self.get(&target).await?.is_some_and(is_applied)
+            {
+                claims.push(target);
+            }
+        }
+        Ok(claims)
+    }
+
+    /// Patches only the annotations, because an apply would also undo edits.
+    async fn protect_object(&self, application: &ApplicationId, target: &ObjectRef) -> Result<(), Error> {
         let at = Target { resource: &self.resolve_any(&target.gvk).await?, object: target };
         for _ in 0..CONFLICT_RETRIES {
             let live = self.get_in(&at).await?;

@@ -43,7 +43,7 @@ struct GrowingClaim {
     after: Value,
 }
 
-fn core_kind(kind: &str) -> Gvk {
+pub(super) fn core_kind(kind: &str) -> Gvk {
     Gvk { group: String::new(), version: "v1".to_owned(), kind: kind.to_owned() }
 }
 

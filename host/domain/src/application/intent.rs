@@ -43,8 +43,6 @@ pub struct Intent {
     pub is_change_waiting: bool,
     /// Whether the correction of a drift recreates missing objects from the deployed revision.
     pub is_repair: bool,
-    /// Whether that repair only adds the annotations against pruning.
-    pub is_protecting: bool,
     /// The ID of the newest change. Empty for a module.
     pub change: String,
     /// Whether that change has ended, so that nobody has asked for what happens now.

@@ -37,7 +37,7 @@ pub fn check_label_tracking(name: &str, objects: &[Value]) -> Result<(), Failure
         format!("kubectl annotate {kinds}{flag} -l {INSTANCE_LABEL}={name} --overwrite {annotations}")
     });
     let message = format!(
-        "with label tracking, an Argo CD application named {name} deletes the unprotected objects of this release, even PVCs"
+        "with label tracking, an Argo CD application named {name} deletes the unprotected objects of this release, including any such PVC"
     );
     Err(Code::ObjectsPrunable
         .failure(message)

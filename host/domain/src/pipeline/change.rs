@@ -69,6 +69,7 @@ impl App {
 
     /// Takes a new input. The scheduler drives a module, and a released program that calls `step` stores no change.
     pub(super) fn receive(&mut self, mut input: ApplicationInput, now: Time, out: &mut Vec<Effect>) {
+        self.plan_protection(&input, now);
         let stored = std::mem::take(&mut input.observed.changes);
         let actions = std::mem::take(&mut input.observed.actions);
         let schedules = std::mem::take(&mut input.observed.schedules);

@@ -28,8 +28,6 @@ pub(super) struct Corrections {
     is_change_waiting: bool,
     /// The correction that is due or running also recreates missing objects.
     recreates: bool,
-    /// The correction that is due or running only adds the annotations against pruning.
-    protects: bool,
 }
 
 impl Corrections {
@@ -45,7 +43,6 @@ impl Corrections {
     pub(super) fn begin_check(&mut self, is_change_waiting: bool) {
         self.pending.clear();
         self.recreates = false;
-        self.protects = false;
         self.is_change_waiting = is_change_waiting;
     }
 
@@ -55,10 +52,6 @@ impl Corrections {
 
     pub(super) fn recreates(&self) -> bool {
         self.recreates
-    }
-
-    pub(super) fn protects(&self) -> bool {
-        self.protects
     }
 
     /// Allows corrections again after a user's change or retry.
@@ -73,9 +66,7 @@ impl App {
         let ticket = self.ticket();
         let is_due = |edit: &&ObjectEdit| self.corrects_drift() && self.corrections.is_due(edit);
         match Vec::from_iter(self.corrections.pending.iter().filter(is_due).cloned()) {
-            edits if edits.is_empty() && !self.corrections.recreates && !self.corrections.protects => {
-                Effect::CheckDrift { ticket }
-            }
+            edits if edits.is_empty() && !self.corrections.recreates => Effect::CheckDrift { ticket },
             edits => Effect::CorrectDrift { ticket, edits },
         }
     }
@@ -84,18 +75,12 @@ impl App {
     pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
         let pending = std::mem::take(&mut self.corrections.pending);
         let was_recreating = std::mem::take(&mut self.corrections.recreates);
-        let was_protecting = std::mem::take(&mut self.corrections.protects);
         let reconciles = match answer {
-            // A reconciliation would only ask for this check again.
-            answer if was_protecting => {
-                if let Some(failure) = answer.failure() {
-                    let message = format!("cannot protect objects from Argo CD's pruning: {}", failure.message);
-                    out.push(Effect::Warn(Code::ObjectsPrunable.failure(message)));
-                }
-                false
-            }
             Answer::Missing(count) => count > 0,
             Answer::Drifted(DriftReport { missing, is_repairable, is_prunable, edits }) => {
+                if is_prunable {
+                    self.next_protection.get_or_insert(now);
+                }
                 // A contested object stays so for as long as it is edited.
                 let contested = Vec::from_iter(edits.iter().filter(|it| self.corrections.is_contested(it)));
                 self.corrections.recent.retain(|target, times| {
@@ -108,16 +93,9 @@ impl App {
                 let corrects = self.corrects_drift() && edits.iter().any(|it| self.corrections.is_due(it));
                 if self.corrections.recreates || (missing == 0 && corrects) {
                     self.corrections.pending = edits;
-                    if is_prunable && missing == 0 {
-                        self.objects_touched(now, out);
-                    }
                     return;
                 }
                 self.report_edits(&edits, None, out);
-                if missing == 0 && is_prunable {
-                    self.corrections.protects = true;
-                    return;
-                }
                 missing > 0
             }
             Answer::Corrected(correction) => {

@@ -53,6 +53,7 @@ struct World {
     flying: BTreeMap<Ticket, Effect>,
     seen: BTreeSet<Ticket>,
     log: Vec<String>,
+    protections: u32,
     released: Option<Released>,
     status: Option<Status>,
     digest: String,
@@ -67,6 +68,7 @@ impl World {
             flying: BTreeMap::new(),
             seen: BTreeSet::new(),
             log: vec![],
+            protections: 0,
             released: None,
             status: None,
             digest: "d1".into(),
@@ -81,6 +83,7 @@ impl World {
             match &effect {
                 Effect::WriteStatus(status) => self.status = Some((**status).clone()),
                 Effect::Warn(warning) => self.log.push(format!("warn {}", warning.reason)),
+                Effect::ProtectObjects(_) => self.protections += 1,
                 Effect::Cancel { ticket, cause } => {
                     assert!(self.flying.contains_key(ticket), "only what is under way can be cancelled");
                     self.log.push(format!("cancel {}", cause.as_str()));

@@ -153,7 +153,9 @@ fn draft<'a>(
 /// The input of the draft, with the version that an update or an automatic rollback has selected.
 fn input(draft: &SeenApplication, live: Option<&SeenApplication>) -> ApplicationInput {
     let mut input = draft.input();
-    input.observed.tracking_label = live.and_then(|it| it.input().observed.tracking_label);
+    if input.observed.tracking_label.is_none() {
+        input.observed.tracking_label = live.and_then(|it| it.input().observed.tracking_label);
+    }
     let stored = live.and_then(|it| it.application.status.as_ref()?.update.as_deref());
     if let Some(status) = stored.and_then(|it| UpdateStatus::deserialize(it).ok()) {
         status.select(&UpdateSpec::from(&draft.application.spec), &mut input);

@@ -59,15 +59,17 @@ fn find_edit(world: &mut World) {
 }
 
 #[test]
-fn a_failed_protection_from_pruning_is_only_a_warning() {
+fn a_failed_protection_from_pruning_is_reported_and_retried() {
     let mut world = correcting();
     world.now = world.app.next_drift_check().unwrap();
     world.send(Event::Tick);
     reply(&mut world, Answer::Drifted(DriftReport { is_prunable: true, ..DriftReport::default() }));
-    assert!(world.app.intent().is_protecting);
-    reply(&mut world, Answer::Failed(Failure::new("Forbidden", "no")));
-    assert_eq!(world.take_log(), ["CheckDrift", "CorrectDrift", "warn ObjectsPrunable"]);
-    assert!(world.flying.is_empty() && world.app.next_drift_check().is_some());
+    assert_eq!(world.protections, 1);
+    world.send(Event::ProtectionFailed(Failure::new("Forbidden", "no")));
+    assert_eq!(world.take_log(), ["CheckDrift", "warn ObjectsPrunable"]);
+    world.now = world.now.after(Duration::from_secs(60));
+    world.send(Event::Tick);
+    assert_eq!(world.protections, 2);
 }
 
 #[test]

@@ -372,6 +372,7 @@ impl DryRunPerformer {
             | Effect::SettleRollback { .. }
             | Effect::Signal(_)
             | Effect::Warn(_)
+            | Effect::ProtectObjects(_)
             | Effect::Cancel { .. }
             | Effect::WriteStatus(_) => {
                 Code::InternalError.failure(format!("a dry run cannot {}", words(&effect))).into()

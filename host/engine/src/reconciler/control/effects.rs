@@ -112,7 +112,6 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::CheckDrift { .. } if intent.is_change_waiting => {
             Box::pin(repair::check(release, intent).map_ok_or_else(identity, Answer::Drifted))
         }
-        Effect::CorrectDrift { .. } if intent.is_protecting => Box::pin(repair::protect(release, intent).map(done)),
         Effect::CorrectDrift { edits, .. } if intent.is_change_waiting || intent.is_repair => {
             Box::pin(
                 async move { repair::correct(release, intent, &edits).await.map_or_else(identity, Answer::Corrected) },
@@ -177,6 +176,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         // The performers do these themselves.
         Effect::CheckRequirements { .. }
         | Effect::Warn(_)
+        | Effect::ProtectObjects(_)
         | Effect::Signal(_)
         | Effect::Cancel { .. }
         | Effect::WriteStatus(_) => Box::pin(ready(Answer::Done)),
@@ -203,6 +203,7 @@ pub(super) fn words(effect: &Effect) -> String {
         Effect::CheckDrift { .. } => "check for missing objects".to_owned(),
         Effect::CorrectDrift { .. } => "correct edited objects".to_owned(),
         Effect::ClearApproval { .. } => "clear the used approval".to_owned(),
+        Effect::ProtectObjects(_) => "protect objects from pruning".to_owned(),
         Effect::Warn(_) => "write a warning".to_owned(),
         Effect::PinRollback { .. } => "look up the revision to roll back to".to_owned(),
         Effect::Rollback { revision, .. } => format!("roll back to revision {revision}"),

@@ -7,6 +7,7 @@ use std::time::Instant;
 use barbless_domain::application::Intent;
 use barbless_domain::effect::Effect;
 use barbless_domain::event::{Answer, Event, Failure};
+use barbless_domain::gate::AdmittedProtection;
 use barbless_domain::hook::Trigger;
 use barbless_domain::pipeline::App;
 use barbless_domain::queue::{Ticket, Time};
@@ -30,6 +31,7 @@ use crate::reconciler::health;
 use crate::reconciler::package::Packages;
 use crate::reconciler::package::requirements::check_requirements;
 use crate::reconciler::package::unrecorded;
+use crate::reconciler::release::repair;
 use crate::state::{Changes, State};
 
 pub(super) struct LivePerformer {
@@ -90,6 +92,14 @@ impl LivePerformer {
         });
     }
 
+    /// It does not delay a shutdown, because the next process repeats it.
+    fn protect(&self, admitted: AdmittedProtection) {
+        let parts = Arc::clone(&self.parts);
+        let work = async move { repair::protect(&parts.release, &admitted).await };
+        let work = self.drain.clone().run_until_cancelled_owned(Box::pin(work));
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(work));
+    }
+
     fn start(&mut self, effect: Effect, state: &Changes) {
         let env = &self.parts.env;
         match effect {
@@ -103,6 +113,7 @@ impl LivePerformer {
                 }
             }
             Effect::Warn(warning) => self.warn(warning),
+            Effect::ProtectObjects(admitted) => self.protect(admitted),
             Effect::WriteStatus(status) => {
                 env.notice(Notice::Status(status.clone()));
                 self.status.send_replace(Some(*status));

@@ -143,6 +143,7 @@ fn name(effect: &Effect) -> &'static str {
         | Effect::RemoveFinalizer { .. }
         | Effect::ClearApproval { .. }
         | Effect::Warn(_)
+        | Effect::ProtectObjects(_)
         | Effect::Signal(_)
         | Effect::Cancel { .. }
         | Effect::WriteStatus(_) => "application.update",

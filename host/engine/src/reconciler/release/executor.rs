@@ -6,7 +6,7 @@ use barbless_cluster::{
 };
 use barbless_domain::drift::ObjectEdit;
 use barbless_domain::event::Failure;
-use barbless_domain::gate::{AdmittedPlan, AdmittedPurge};
+use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, AdmittedPurge};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::conflict::Rule;
@@ -65,13 +65,13 @@ pub(super) async fn recreate(cluster: &Cluster, admitted: &AdmittedPlan, target:
     }
 }
 
-/// Adds the annotations against pruning to one object.
-pub(super) async fn protect(cluster: &Cluster, admitted: &AdmittedPlan, target: &ObjectRef) -> Result<(), Error> {
-    let plan = admitted.plan();
-    match plan.objects.iter().any(|it| it.target == *target) {
-        true => cluster.protect_object(&plan.application, target).await,
-        false => Ok(()),
-    }
+/// Adds the annotations against pruning to the objects that lack them.
+pub(super) async fn protect(
+    cluster: &Cluster,
+    application: &ApplicationId,
+    admitted: &AdmittedProtection,
+) -> Result<(), Error> {
+    cluster.with_prune_protection(admitted.protection().clone()).protect_objects(application).await
 }
 
 /// Removes the objects and then the records.

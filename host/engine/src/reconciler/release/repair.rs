@@ -3,13 +3,12 @@
 //! That is how a plain chart gets its missing objects back, and any release while a change waits or fails: the active package
 //! and settings are then those of the change.
 
-use barbless_cluster::{InventoryCheck, Record};
+use barbless_cluster::Record;
 use barbless_domain::application::Intent;
 use barbless_domain::drift::{Correction, DriftReport, ObjectEdit};
-use barbless_domain::event::Answer;
-use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule};
+use barbless_domain::event::{Answer, Event};
+use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::reason::Code;
 use barbless_domain::release::prune_protection::PruneProtection;
 
 use super::{Release, drift, executor, lasting, rollback, stored};
@@ -21,7 +20,6 @@ use crate::reconciler::{health, records};
 struct DeployedRevision {
     proposal: Proposal,
     missing: Vec<ObjectRef>,
-    prunable: Vec<ObjectRef>,
     /// Whether a failed revision has other objects, so that a difference need not be an edit.
     is_being_replaced: bool,
 }
@@ -44,11 +42,11 @@ async fn deployed_revision(release: &Release, intent: &Intent) -> Result<Option<
         return Ok(None);
     }
     health::watch(&release.health, intent, &deployed.digest, &deployed.objects);
-    let InventoryCheck { missing, prunable } = release.check_inventory(intent, &lasting(items)).await?;
+    let missing = env.cluster.missing_items(&env.id, &lasting(items)).await.map_err(cluster_failure)?;
     let missing =
         missing.into_iter().filter(|it| !(intent.is_change_waiting && is_written_by_hook(release, it))).collect();
     let proposal = Box::pin(rollback::proposal_of(release, intent, &history, deployed.revision)).await?;
-    Ok(Some(DeployedRevision { proposal, missing, prunable, is_being_replaced: !journals.is_empty() }))
+    Ok(Some(DeployedRevision { proposal, missing, is_being_replaced: !journals.is_empty() }))
 }
 
 /// A hook may prepare the change by deleting or scaling down an object, and wait for the result.
@@ -61,7 +59,6 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     let mut report = DriftReport { is_repairable: true, ..DriftReport::default() };
     let Some(deployed) = deployed_revision(release, intent).await? else { return Ok(report) };
     report.missing = u32::try_from(deployed.missing.len()).unwrap_or(u32::MAX);
-    report.is_prunable = !deployed.prunable.is_empty();
     if intent.input.detects_drift() && !deployed.is_being_replaced {
         report.edits = drift::edits(release, intent, &deployed.proposal.plan).await?;
         report.edits.retain(|it| !is_written_by_hook(release, &it.target));
@@ -95,25 +92,12 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
     Ok(Correction::Applied(corrected))
 }
 
-/// Adds the annotations against Argo CD's pruning to the objects that lack them. One refusal does not stop the others.
-pub(crate) async fn protect(release: &Release, intent: &Intent) -> Result<(), Answer> {
+/// Adds the annotations against Argo CD's pruning. Only a failure has an answer.
+pub(crate) async fn protect(release: &Release, admitted: &AdmittedProtection) {
     let env = &release.env;
-    let deployed = deployed_revision(release, intent).await?;
-    let planned = release.cache().planned.clone().filter(|it| it.is_deployed());
-    let (proposal, prunable) = match (&deployed, &planned) {
-        (Some(it), _) => (&it.proposal, &it.prunable),
-        // The record is not signed, but the last render has the same objects.
-        (None, Some(it)) => (&it.proposal, &it.prunable),
-        (None, None) => return Err(Code::ObjectsPrunable.failure("no signed revision is deployed").into()),
-    };
-    let data = (DeletionRule::NeedsApproval(intent.input.observed.generation), DataAtRisk::default());
-    let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
-    let cluster = env.cluster.with_prune_protection(PruneProtection::of(&env.id, intent));
-    let mut result = Ok(());
-    for target in prunable {
-        result = result.and(Box::pin(executor::protect(&cluster, &admitted, target)).await);
+    if let Err(error) = executor::protect(&env.cluster, &env.id, admitted).await {
+        let _ = env.events.send(Event::ProtectionFailed(cluster_failure(error))).await;
     }
-    Ok(result.map_err(cluster_failure)?)
 }
 
 /// Whether missing objects are only recreated. Deckhouse's packages expect an upgrade, with their hooks.

@@ -127,7 +127,7 @@ impl Script {
         for step in script.steps.iter_mut().skip(1) {
             step.has_backup = flavor == Flavor::WithHooks && rng.bool();
         }
-        if version != BROKEN_VERSION && rng.bool() {
+        if rng.bool() {
             script.steps.push(Step::new(Action::Track, noise(disturbances)));
         }
         script

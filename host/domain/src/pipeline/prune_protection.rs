@@ -1,0 +1,40 @@
+//! When existing objects get the annotations against Argo CD's pruning. That is no task of the lifecycle queue, because the data
+//! of a release needs them even while a change fails or awaits approval.
+
+use std::time::Duration;
+
+use super::App;
+use crate::application::ApplicationInput;
+use crate::effect::Effect;
+use crate::event::Failure;
+use crate::gate::admit_protection;
+use crate::queue::Time;
+use crate::reason::Code;
+
+const RETRY: Duration = Duration::from_secs(60);
+
+impl App {
+    /// It is due if an earlier process may have applied objects, and when Argo CD labels the Application.
+    pub(super) fn plan_protection(&mut self, new: &ApplicationInput, now: Time) {
+        let new = &new.observed;
+        let is_due = match self.input() {
+            None => new.recorded.generation > 0 || new.recorded.has_begun(),
+            Some(old) => new.tracking_label.is_some() && new.tracking_label != old.observed.tracking_label,
+        };
+        if is_due && !new.is_partial {
+            self.next_protection = Some(now);
+        }
+    }
+
+    pub(super) fn protect_if_due(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if self.next_protection.take_if(|at| *at <= now).is_some() {
+            out.extend(admit_protection(&self.id, &self.intent()).map(Effect::ProtectObjects));
+        }
+    }
+
+    pub(super) fn protection_failed(&mut self, failure: &Failure, now: Time, out: &mut Vec<Effect>) {
+        let message = format!("cannot protect objects from Argo CD's pruning: {}", failure.message);
+        out.push(Effect::Warn(Code::ObjectsPrunable.failure(message)));
+        self.next_protection = Some(now.after(RETRY));
+    }
+}
