@@ -156,7 +156,7 @@ reasons! {
             "The release or an input has changed since the plan was shown, or a write that it did not show was due.")
             .fix("Make and review a new plan."),
         RequestChanged(Failed,
-            "The pending request is not the one being approved, or the status is out of date.")
+            "Somebody else has changed the Application, the pending request is not the one being approved, or the status is out of date.")
             .fix("Check it again with `barbless why`."),
         ReviewFailed(Failed, "The operator could not check the caller with the API server.")
             .fix("See its log. It needs the roles `system:auth-delegator` and \

@@ -196,7 +196,13 @@ pub(super) async fn through_operator(
             |live: &&Value| ["uid", "generation"].iter().all(|it| live["metadata"][it] == written["metadata"][it]);
         let Some(live) = current.application.as_ref().filter(is_own).filter(|_| failure.code != Code::RequestChanged)
         else {
-            return Ok("somebody else has changed the Application, so nothing was undone".to_owned());
+            let outlook = match recovery {
+                Recovery::Uninstall(_) => "",
+                Recovery::RollBack => {
+                    ". Unless that edit has replaced this change, the operator can still roll it back"
+                }
+            };
+            return Ok(format!("somebody else has changed the Application, so nothing was undone{outlook}"));
         };
         if is_inconclusive(&failure.code) && may_have_new_revision(release, &current) {
             return Ok(unknown);
