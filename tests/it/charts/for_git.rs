@@ -130,7 +130,7 @@ async fn tracking_makes_no_revision_and_its_protection_outlasts_drift_and_a_roll
 async fn existing_objects_are_protected_without_a_revision_and_keep_their_edits() {
     let labelled = "{apiVersion: v1, kind: ConfigMap, data: {a: b}, metadata: {name: data, labels: {app.kubernetes.io/instance: web}, \
                     annotations: {argocd.argoproj.io/sync-options: '{{ .Values.option }}=true'}}}";
-    let fixture = ReleaseFixture::start(Mode::Operator, &[("templates/data.yaml", labelled)]).await;
+    let fixture = ReleaseFixture::with_inspect_api(Mode::Operator, &[("templates/data.yaml", labelled)]).await;
     let env = &fixture.env;
     let options = async || env.config_map("data").await["metadata"]["annotations"][OPTIONS].take();
     fixture.upgrade("--set option=Replace", 0).await;
@@ -139,6 +139,17 @@ async fn existing_objects_are_protected_without_a_revision_and_keep_their_edits(
 
     let metadata = json!({"name": "web", "labels": {INSTANCE_LABEL: "web"}});
     let tracked = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": metadata});
+    // On a real control plane, the kubeconfig has no credentials for the operator.
+    if !env.api.is_real() {
+        let mut manifest = tracked.clone();
+        manifest["spec"] = env.object("deckhouse.io/v1alpha1", "Application", "web").await["spec"].take();
+        write(&env.path("web.json"), manifest.to_string().as_bytes());
+        let mut program = env.program();
+        program.env("BARBLESS_OPERATOR_NAMESPACE", env.api.namespace()).args(["plan", "--manifests"]);
+        let plan = program.arg(env.path("web.json")).output().await.unwrap();
+        assert!(text(&plan.stdout).contains("/data gets the annotations"), "{plan:?}");
+    }
+
     env.cluster.apply_object("argocd-controller", env.api.namespace(), &tracked).await.unwrap();
     eventually("the annotations", async || {
         let found = options().await;

@@ -145,6 +145,7 @@ impl<'a> LiveCluster<'a> {
             annotations: object["metadata"]["annotations"].as_object().cloned().unwrap_or_default(),
             repository_spec: changed.remove(text_of(&object["spec"]["packageRepositoryName"])),
             sources: sources.objects.clone(),
+            tracking_label: application.input().observed.tracking_label,
             assume_approval: true,
             warn_of_data_loss: true,
             show_secrets: self.args.show_secrets,
@@ -211,7 +212,11 @@ impl<'a> LiveCluster<'a> {
                 return cluster.apply_object(owner.manager, "", manifest).await;
             }
             let annotations = BTreeMap::deserialize(&manifest["metadata"]["annotations"]).unwrap_or_default();
-            cluster.replace_spec(live, &manifest["spec"], &annotations).await
+            let mut object = cluster.replace_spec(live, &manifest["spec"], &annotations).await?;
+            if let Some(label) = manifest["metadata"]["labels"].get(INSTANCE_LABEL) {
+                object["metadata"]["labels"][INSTANCE_LABEL] = label.clone();
+            }
+            Ok(object)
         };
         // The namespace may be new, and the user may be allowed only to read.
         let is_untried = |error: &Error| matches!(error.code(), Some(403 | 404));
