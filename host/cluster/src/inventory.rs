@@ -266,7 +266,7 @@ impl Cluster {
             match found.get(&(&target.gvk, target.namespace.as_str(), Some(target.name.as_str()))) {
                 None => check.missing.push(target.clone()),
                 Some(live) if self.protection_patch(application, target, live).is_some() => {
-                    check.prunable.push(target.clone())
+                    check.prunable.push(target.clone());
                 }
                 Some(_) => {}
             }

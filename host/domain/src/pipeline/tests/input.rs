@@ -67,7 +67,7 @@ fn a_failed_protection_from_pruning_is_reported_and_retried() {
     assert_eq!(world.protections, 1);
     world.send(Event::ProtectionFailed(Failure::new("Forbidden", "no")));
     assert_eq!(world.take_log(), ["CheckDrift", "warn ObjectsPrunable"]);
-    world.now = world.now.after(Duration::from_secs(60));
+    world.now = world.now.after(std::time::Duration::from_secs(60));
     world.send(Event::Tick);
     assert_eq!(world.protections, 2);
 }
