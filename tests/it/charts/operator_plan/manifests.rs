@@ -124,16 +124,19 @@ async fn a_release_must_be_protected_before_label_tracking_takes_it_over() {
     fixture.run("plan --manifests git --prune other", 0).await;
     let refusal = fixture.run("plan --manifests git --prune web -o json", 1).await.stdout;
     assert!(refusal.contains(&format!("kubectl annotate configmap -n {}", env.api.namespace())), "{refusal}");
-    // As after a sync without pruning.
+    let annotate = async |options: &str| {
+        let metadata = json!({"name": "data", "annotations": {"argocd.argoproj.io/sync-options": options}});
+        let mark = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+        env.cluster.apply_object("kubectl", env.api.namespace(), &mark).await.unwrap();
+    };
+    // As after a sync without pruning. The operator would protect an object without an option of its own.
+    annotate("Prune=true").await;
     let labels = json!({"app.kubernetes.io/instance": "web"});
     let tracked = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "web", "labels": labels}});
     env.cluster.apply_object("argocd-controller", env.api.namespace(), &tracked).await.unwrap();
     assert!(fixture.run("plan --manifests git --prune web -o json", 1).await.stdout.contains("ObjectsPrunable"));
 
-    let annotations = json!({"argocd.argoproj.io/sync-options": "Prune=false,Delete=false"});
-    let mark =
-        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "data", "annotations": annotations}});
-    env.cluster.apply_object("kubectl", env.api.namespace(), &mark).await.unwrap();
+    annotate("Prune=false,Delete=false").await;
     fixture.run("plan --manifests git --prune web", 0).await;
 }
 
