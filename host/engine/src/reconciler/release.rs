@@ -11,7 +11,7 @@ use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Event, Failure};
 use barbless_domain::queue::Time;
 use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::{InventoryItem, Plan};
+use barbless_domain::release::{InventoryItem, ReleaseObject};
 
 use self::planning::Planned;
 use super::environment::{Environment, cluster_failure, locked};
@@ -87,10 +87,10 @@ impl Release {
         }
     }
 
-    /// Tells the loop what the status shows of a plan whose objects are in the cluster.
-    async fn publish(&self, plan: &Plan, settings: Publication, outputs: BTreeMap<String, String>) {
+    /// Tells the loop what the status shows of a revision whose objects are in the cluster.
+    async fn publish(&self, objects: &[ReleaseObject], settings: Publication, outputs: BTreeMap<String, String>) {
         let publication =
-            Publication { endpoints: endpoints(plan.objects().map(|it| &it.object)), outputs, ..settings };
+            Publication { endpoints: endpoints(objects.iter().map(|it| &it.object)), outputs, ..settings };
         // A dry run has no inbox.
         let _ = self.env.events.send(Event::Published(Box::new(publication))).await;
     }

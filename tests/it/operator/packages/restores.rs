@@ -2,6 +2,7 @@
 
 use barbless_domain::catalogue::PIN_ANNOTATION;
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::request::ROLLBACK_TO;
 
 use super::updates::runs;
 use super::*;
@@ -21,7 +22,11 @@ async fn lose(env: &OperatorEnv, path: &str) -> Value {
 
 async fn lose_application(env: &OperatorEnv) -> Value {
     env.send("DELETE", "api/v1", "configmaps/a-config", &json!({})).await.unwrap();
-    lose(env, &format!("/apis/{API}/namespaces/{}/applications/a", env.api.namespace())).await
+    lose(env, &application_path(env)).await
+}
+
+fn application_path(env: &OperatorEnv) -> String {
+    format!("/apis/{API}/namespaces/{}/applications/a", env.api.namespace())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -61,7 +66,9 @@ async fn a_moved_tag_is_never_installed() {
     env.shows("a", "word", json!("pinned")).await;
     wait_for_catalog_object(&env, Kind::Version, &version, |it| it["status"]["bundle"] == pinned["status"]["bundle"])
         .await;
+    env.ready("a").await;
     env.delete("a").await;
+    assert!(env.config_map("a-config").await.is_null());
     let live = env.cluster.get(&ObjectRef::of(&repository).unwrap()).await.unwrap().unwrap();
     env.cluster.delete_for_user(&live).await.unwrap();
     wait_for_catalog_object(&env, Kind::Repository, &name, Value::is_null).await;
@@ -105,5 +112,47 @@ async fn the_running_version_stays_and_no_migration_runs() {
         assert_eq!(revision().await, before);
     }
     env.delete("a").await;
+    operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_application_shows_its_settings_and_uninstalls_its_release() {
+    let env = OperatorEnv::new().await;
+    let mut operator = env.operator(&[]).await;
+    for (package, is_frozen, loses_object) in
+        [("intact", false, false), ("repaired", false, true), ("frozen", true, false), ("both", true, true)]
+    {
+        for version in ["1.0.0", "2.0.0"] {
+            env.publish(&plain(package, version, ""));
+        }
+        env.install("a", package, json!({"word": "first"})).await;
+        env.ready("a").await;
+        if is_frozen {
+            let first = env.cluster.latest_release(&env.id("a")).await.unwrap().unwrap().revision.to_string();
+            env.change("a", json!({"packageVersion": "2.0.0", "settings": {"word": "second"}})).await;
+            runs(&env, "2.0.0").await;
+            std::fs::remove_dir_all(env.path("packages").join(package).join("1.0.0")).unwrap();
+            env.cluster.annotate_application(&env.id("a"), ROLLBACK_TO, Some(&first)).await.unwrap();
+            env.wait_for_application("a", "rolled back", |it| {
+                condition(it, "Stalled") == "True/RolledBack" && it["metadata"]["annotations"][ROLLBACK_TO].is_null()
+            })
+            .await;
+        }
+        operator.stop().await;
+        let application = match loses_object {
+            true => lose_application(&env).await,
+            false => lose(&env, &application_path(&env)).await,
+        };
+        // The records must be older than the Application, and creation times have whole seconds.
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+
+        operator = env.operator(&[]).await;
+        env.cluster.create_for_user(&application).await.unwrap();
+        env.shows("a", "word", json!("first")).await;
+        env.wait_for_application("a", package, |it| it["status"]["lastAppliedConfiguration"]["word"] == "first").await;
+        env.delete("a").await;
+        assert!(env.config_map("a-config").await.is_null(), "{package}");
+        assert!(env.cluster.latest_release(&env.id("a")).await.unwrap().is_none(), "{package}");
+    }
     operator.stop().await;
 }

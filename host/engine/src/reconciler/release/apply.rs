@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use super::planning::Planned;
 use super::preflight::Preflight;
 use super::progress::{MANAGER, reporting_options};
-use super::{Release, attempt, executor, lasting, repair, revision_hooks};
+use super::{Release, attempt, comparison, executor, lasting, repair, revision_hooks};
 use crate::reconciler::package::{transition, unrecorded};
 use crate::reconciler::{gate, health, records};
 use crate::redaction::sources::copied_secrets;
@@ -86,6 +86,8 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
         && Box::pin(repair::recreate(release, intent, &admitted, &planned.missing)).await?
     {
         health::watch(&release.health, intent, &planned.plan.digest, &planned.plan.objects);
+        comparison::count_as_applied(release, intent, &planned, planned.computed.clone()).await;
+
         return Ok(());
     }
     let settings = release.packages.documents().settings;
@@ -216,7 +218,7 @@ pub(super) async fn deploy(
     Box::pin(unrecorded::note_recorded(&release.packages, content.patches)).await;
     release.cache().lasting = Some(lasting(plan.inventory()));
     release.packages.data().transition.record(state, is_rollback, holds);
-    release.publish(plan, settings, content.outputs).await;
+    release.publish(&plan.objects, settings, content.outputs).await;
     health::watch_applied(&release.health, intent, &plan.digest, &plan.objects).await;
     release.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);
     Ok(applied)

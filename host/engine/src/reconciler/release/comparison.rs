@@ -8,10 +8,11 @@ use barbless_domain::event::{Failure, Rendered};
 use barbless_domain::reason::Code;
 use barbless_domain::release::revision::{self, Standing};
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
+use barbless_domain::values::Computed;
 use jiff::Timestamp;
 
 use super::planning::{Planned, planned};
-use super::{Release, lasting};
+use super::{Release, lasting, rollback};
 use crate::reconciler::health;
 use crate::reconciler::package::unrecorded;
 
@@ -58,7 +59,9 @@ pub(crate) async fn render(
         keep_state(release, last, identity.as_ref()).await;
     }
     if standing == Standing::Unchanged {
-        count_as_applied(release, intent, &planned).await;
+        count_as_applied(release, intent, &planned, release.packages.computed()).await;
+    } else if standing == Standing::HeldBack && intent.is_restore() {
+        Box::pin(rollback::publish_frozen(release, intent)).await?;
     }
     let is_held = rendered.released.as_ref().is_some_and(|last| last.holds_against(&rendered.digest));
     if is_held
@@ -82,9 +85,14 @@ pub(crate) async fn render(
     Ok(rendered)
 }
 
-/// The current settings and values give exactly the objects that are in the cluster.
-async fn count_as_applied(release: &Release, intent: &Intent, planned: &Planned) {
-    let Some(computed) = release.packages.computed() else { return };
+/// These settings and values give exactly the objects that are in the cluster.
+pub(super) async fn count_as_applied(
+    release: &Release,
+    intent: &Intent,
+    planned: &Planned,
+    computed: Option<Computed>,
+) {
+    let Some(computed) = computed else { return };
     let settings = {
         let mut data = release.packages.data();
         let settings = data.public_settings(intent, &computed.settings, Some(&planned.identity));
@@ -92,7 +100,7 @@ async fn count_as_applied(release: &Release, intent: &Intent, planned: &Planned)
         settings
     };
     let outputs = release.packages.patches().outputs();
-    release.publish(&planned.plan, settings, outputs).await;
+    release.publish(&planned.plan.objects, settings, outputs).await;
 }
 
 /// Brings what the last release record says about the values up to date. Where nothing is applied there will be no newer

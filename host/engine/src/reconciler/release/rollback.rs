@@ -1,5 +1,6 @@
 //! Rolls a release back to an earlier revision.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
@@ -336,11 +337,7 @@ async fn apply_rollback(
             identity.render.iter_mut().for_each(|it| it.output = None);
         }
     }
-    // The record of a rollback has the hooks' values of its own time.
-    let earlier = |it: &&Record| {
-        history.iter().find(|other| Some(other.revision) == it.rollback_of && other.revision < it.revision)
-    };
-    let outputs = std::iter::successors(Some(target), earlier).last().unwrap_or(target).patches.outputs();
+
     let content = RevisionContent {
         action: history::Action::Rollback,
         package_version: &target.package.1,
@@ -354,7 +351,8 @@ async fn apply_rollback(
         // They are those of now, as the plan is that was set aside.
         patches: &patches,
         take_over: false,
-        outputs,
+        outputs: outputs_of(history, target),
+
         identity,
         rules,
     };
@@ -364,4 +362,23 @@ async fn apply_rollback(
         return Ok(Answer::Done);
     }
     Ok(Box::pin(done(release, intent, &records::history(&release.env, intent).await?)).await)
+}
+
+/// The outputs that belong to the objects of a revision. The record of a rollback has the hooks' values of its own time.
+fn outputs_of(history: &[Record], revision: &Record) -> BTreeMap<String, String> {
+    let earlier = |it: &&Record| {
+        history.iter().find(|other| Some(other.revision) == it.rollback_of && other.revision < it.revision)
+    };
+    std::iter::successors(Some(revision), earlier).last().unwrap_or(revision).patches.outputs()
+}
+
+/// Shows a frozen rollback in the status of a restored Application. No render describes its objects.
+pub(super) async fn publish_frozen(release: &Release, intent: &Intent) -> Result<(), Failure> {
+    let history = records::history(&release.env, intent).await?;
+    if let Some(deployed) = stored::deployed(&history) {
+        let settings =
+            release.packages.data().public_settings(intent, &deployed.settings, deployed.identity().as_ref());
+        release.publish(&deployed.objects, settings, outputs_of(&history, deployed)).await;
+    }
+    Ok(())
 }

@@ -204,6 +204,10 @@ impl<'a> Player<'a> {
             return Err(Violation::new("generated values", "the password has changed"));
         }
         if action == Action::Uninstall {
+            if application.is_null() && !self.get(&collection("ConfigMap"), "config").await.is_null() {
+                return Err(Violation::new(TRUE_SUCCESS, "the Application is gone, and its objects stay"));
+            }
+
             return Ok((!application.is_null()).then(|| Violation::new(ENDS, "the Application still exists")));
         }
 
@@ -221,10 +225,13 @@ impl<'a> Player<'a> {
         let is_requested = application["metadata"]["annotations"][ROLLBACK_TO].is_string();
         let is_expected = state == format!("{} {} {}", expected.version, expected.word, expected.tenant);
         let claim = self.get(&collection("PersistentVolumeClaim"), "data").await;
+        let applied_word = application["status"]["lastAppliedConfiguration"]["word"].as_str();
         Ok(if !has_result || is_requested || self.migrations.is_running() || !self.backups.are_done() {
             Some(Violation::new(ENDS, application["status"].to_string()))
         } else if !is_expected || password.is_null() {
             Some(Violation::new(NO_TRACE, format!("{state:?} runs instead of {expected:?}, or lacks its Secret")))
+        } else if !expected.is_broken() && applied_word != Some(&expected.word.to_string()) {
+            Some(Violation::new(NO_TRACE, format!("the status shows the setting {applied_word:?} for {expected:?}")))
         } else if claim["metadata"]["annotations"][SYNC_OPTIONS] != "Prune=false,Delete=false" {
             Some(Violation::new(NO_TRACE, "Argo CD can prune the PVC"))
         } else {
