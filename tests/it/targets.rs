@@ -355,7 +355,18 @@ impl Pass {
     /// Every selected test must have passed: an ignored one has not.
     fn problems(&self) -> Vec<String> {
         let is_good = self.exited_well && self.passed() == self.tests.len();
-        if is_good { Vec::new() } else { vec![format!("a pass failed: {}", self.summary())] }
+        if is_good {
+            return Vec::new();
+        }
+        [format!("a pass failed: {}", self.summary())].into_iter().chain(self.panics()).collect()
+    }
+
+    /// The beginning of each panic message, for a log of which only the end is kept.
+    fn panics(&self) -> Vec<String> {
+        let lines = Vec::from_iter(self.output.lines());
+        let starts = (0..lines.len()).filter(|&at| lines[at].contains(" panicked at "));
+        let excerpts = starts.flat_map(|at| lines[at..].iter().take(4));
+        excerpts.map(|line| line.chars().take(500).collect()).collect()
     }
 
     fn without_target(&self) -> Vec<String> {
@@ -400,6 +411,13 @@ fn a_pass_fails_unless_every_test_passed() {
         let pass = Pass { tests: vec!["a".into(), "b".into()], output: output.into(), exited_well, ..Pass::default() };
         assert_eq!(pass.problems().is_empty(), is_good, "{output}");
     }
+}
+
+#[test]
+fn a_failed_pass_repeats_its_panics() {
+    let output = "a line of the log\nthread 'a' panicked at a.rs:1:1:\ntimed out".to_owned();
+    let pass = Pass { output, ..Pass::default() };
+    assert_eq!(pass.problems()[1..], ["thread 'a' panicked at a.rs:1:1:", "timed out"]);
 }
 
 #[test]
