@@ -92,6 +92,7 @@ async fn the_status_follows_a_script_and_its_failure_blocks_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_component_of_the_package_judges_its_custom_resource() {
     let env = OperatorEnv::new().await;
+    env.api.alone().await;
     let group = format!("{}.health.example.com", env.api.namespace());
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
     let definition = json!({

@@ -15,6 +15,8 @@ const DEFINITION: &str = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomReso
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_lists_no_crds_and_an_uninstall_makes_five_lists() {
     let (env, flags) = new_env().await;
+    env.api.alone().await;
+
     let lists = Arc::new(Mutex::new(Vec::new()));
     let recorded = Arc::clone(&lists);
     let record = move |request: Request| {

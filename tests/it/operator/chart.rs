@@ -252,6 +252,7 @@ async fn a_cluster_add_on_needs_the_value_that_its_tip_names() {
     let env =
         OperatorEnv::on(TestCluster::start(barbless_devcluster::Config { rbac: true, ..Default::default() }).await)
             .await;
+    env.api.alone().await;
     let (namespace, rbac) = (env.api.namespace(), "rbac.authorization.k8s.io");
     let (name, group) = (format!("{namespace}-add-on"), format!("{namespace}.example.com"));
     let role = json!({"apiVersion": format!("{rbac}/v1"), "kind": "ClusterRole", "metadata": {"name": name},

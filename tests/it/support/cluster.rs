@@ -44,6 +44,9 @@ pub(crate) struct TestCluster {
     scenario: Arc<Scenario>,
 }
 
+/// Filled by [`TestCluster::alone`].
+type AloneSlot = Arc<Mutex<Option<Alone>>>;
+
 enum Front {
     Dev(DevCluster),
     Real(Relay),
@@ -55,14 +58,16 @@ impl TestCluster {
         let name = std::thread::current().name().unwrap_or("?").to_owned();
         end_with_the_runner();
         super::diagnostics::capture_log();
+        let alone = AloneSlot::default();
+
         if std::env::var(TARGET).is_ok_and(|it| it == "real") {
             let plane = envtest::control_plane().await;
             let namespace = plane.make_namespace().await;
-            let front = Front::Real(relay(&plane.config()));
-            return Self { scenario: Scenario::begin(name, front, namespace, Some(plane)) };
+            let front = Front::Real(relay(&plane.config(), Arc::clone(&alone)));
+            return Self { scenario: Scenario::begin(name, front, namespace, Some(plane), alone) };
         }
         let front = Front::Dev(DevCluster::start(config).await.unwrap());
-        Self { scenario: Scenario::begin(name, front, "default".to_owned(), None) }
+        Self { scenario: Scenario::begin(name, front, "default".to_owned(), None, alone) }
     }
 
     /// Whether this is a real control plane.
@@ -172,16 +177,38 @@ pub(super) fn clients_of_this_test() -> Vec<(kube::Client, Option<String>)> {
     })
 }
 
+/// Whether a request may create an object that the end of another test would delete.
+fn writes_swept_object(request: &axum::http::request::Parts, body: &[u8]) -> bool {
+    if request.uri.query().is_some_and(|it| it.contains("dryRun")) {
+        return false;
+    }
+    let path = request.uri.path();
+    match request.method.as_str() {
+        "PATCH" => path.rsplit_once('/').is_some_and(|(collection, name)| envtest::is_swept(collection, name)),
+        "POST" => {
+            let object: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
+            envtest::is_swept(path, object["metadata"]["name"].as_str().unwrap_or_default())
+        }
+        _ => false,
+    }
+}
+
 /// The way to a server, for the runtime that this is called in.
-fn relay(config: &kube::Config) -> Relay {
+fn relay(config: &kube::Config, alone: AloneSlot) -> Relay {
     let client = barbless_engine::setup::client(config).unwrap();
     Relay::new(move |request| {
         let client = client.clone();
+        let is_alone = alone.lock().unwrap().is_some();
+
         Box::pin(async move {
             let (parts, body) = request.into_parts();
             let Ok(bytes) = axum::body::to_bytes(body, BODY_BYTES_MAX).await else {
                 return StatusCode::PAYLOAD_TOO_LARGE.into_response();
             };
+            if !is_alone && writes_swept_object(&parts, &bytes) {
+                let message = "another test can delete this object: call TestCluster::alone first";
+                return (StatusCode::BAD_REQUEST, message).into_response();
+            }
             let request = axum::http::Request::from_parts(parts, kube::client::Body::from(bytes));
             match client.send(request).await {
                 Ok(mut response) => {
@@ -201,7 +228,7 @@ struct Scenario {
     front: Front,
     namespace: String,
     plane: Option<&'static ControlPlane>,
-    alone: Mutex<Option<Alone>>,
+    alone: AloneSlot,
     injector: Option<FaultInjector>,
 }
 
@@ -215,14 +242,20 @@ fn append(log: &Path, line: &str) {
 }
 
 impl Scenario {
-    fn begin(name: String, front: Front, namespace: String, plane: Option<&'static ControlPlane>) -> Arc<Self> {
+    fn begin(
+        name: String,
+        front: Front,
+        namespace: String,
+        plane: Option<&'static ControlPlane>,
+        alone: AloneSlot,
+    ) -> Arc<Self> {
         if let Some(log) = log() {
             append(&log, &format!("{BEGAN}{name}"));
         }
         let is_chosen = std::env::var_os(TARGET).is_some();
         let injector =
             seed().filter(|_| is_chosen).map(|seed| FaultInjector::new(seed ^ number_of(&name), FaultRates::default()));
-        let scenario = Arc::new(Self { name, front, namespace, plane, alone: Mutex::default(), injector });
+        let scenario = Arc::new(Self { name, front, namespace, plane, alone, injector });
         SCENARIOS.with_borrow_mut(|all| all.push(Arc::downgrade(&scenario)));
         scenario
     }
@@ -249,7 +282,7 @@ impl Drop for Scenario {
             append(&log, &format!("{ENDED}{}", self.name));
         }
         if let Some(plane) = self.plane {
-            let alone = self.alone.get_mut().unwrap_or_else(std::sync::PoisonError::into_inner).take();
+            let alone = self.alone.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take();
             plane.drop_namespace(self.namespace.clone(), alone);
         }
     }

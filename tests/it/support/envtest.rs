@@ -147,29 +147,34 @@ pub(crate) struct Alone {
     _guard: tokio::sync::OwnedMutexGuard<()>,
 }
 
+const SWEPT_COLLECTIONS: [&str; 8] = [
+    "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations",
+    "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations",
+    "/apis/apiregistration.k8s.io/v1/apiservices",
+    "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+    "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
+    "/apis/rbac.authorization.k8s.io/v1/clusterroles",
+    "/apis/scheduling.k8s.io/v1/priorityclasses",
+    "/apis/storage.k8s.io/v1/storageclasses",
+];
+
+/// Whether this object is deleted at the end of every test that was [alone](ControlPlane::alone).
+pub(crate) fn is_swept(collection: &str, name: &str) -> bool {
+    let is_of_a_test =
+        name == "w" || name.starts_with("x-") || name.ends_with(".example.com") || name.ends_with(".example.org");
+    is_of_a_test && SWEPT_COLLECTIONS.contains(&collection)
+}
+
 /// Deletes what tests have made that is in no namespace, and waits until it is gone.
 async fn sweep(client: &kube::Client) {
-    const COLLECTIONS: [&str; 8] = [
-        "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations",
-        "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations",
-        "/apis/apiregistration.k8s.io/v1/apiservices",
-        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
-        "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
-        "/apis/rbac.authorization.k8s.io/v1/clusterroles",
-        "/apis/scheduling.k8s.io/v1/priorityclasses",
-        "/apis/storage.k8s.io/v1/storageclasses",
-    ];
-    let of_tests = |name: &str| {
-        name == "w" || name.starts_with("x-") || name.ends_with(".example.com") || name.ends_with(".example.org")
-    };
     let begun = Instant::now();
     loop {
         let mut left = 0;
-        for collection in COLLECTIONS {
+        for collection in SWEPT_COLLECTIONS {
             let listed = send(client, "GET", collection, &Value::Null).await.unwrap_or_default();
             let names =
                 listed["items"].as_array().into_iter().flatten().filter_map(|it| it["metadata"]["name"].as_str());
-            for name in names.filter(|name| of_tests(name)) {
+            for name in names.filter(|name| is_swept(collection, name)) {
                 left += 1;
                 send(client, "DELETE", &format!("{collection}/{name}"), &Value::Null).await.ok();
             }

@@ -6,6 +6,7 @@ use crate::charts::standalone::run;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crd_is_edited_behind_the_data_check_and_dropping_it_deletes_nothing() {
     let env = OperatorEnv::new().await;
+    env.api.alone().await;
     let _server = env.serve(env.api.router()).await;
     let group = format!("{}.example.com", env.api.namespace());
     let write = |path: &str, text: String| std::fs::write(env.path(path), text).unwrap();
