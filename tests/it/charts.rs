@@ -20,6 +20,7 @@ mod requests;
 mod rollback;
 mod sources;
 pub(crate) mod standalone;
+mod tracked_claims;
 mod upgrade;
 mod whole_plans;
 

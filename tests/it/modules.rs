@@ -9,6 +9,7 @@ mod life;
 mod model;
 mod orphans;
 mod plan;
+mod pruning;
 mod queues;
 mod reach;
 mod safety;

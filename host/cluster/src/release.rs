@@ -37,6 +37,7 @@ mod ownership;
 mod pods;
 mod precondition;
 mod protect;
+mod protect_claims;
 mod recreate;
 mod remove;
 mod resize;

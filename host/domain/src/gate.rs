@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::application::Intent;
+use crate::application::{Intent, ReconcileMode};
 use crate::approval::{DeletionRequest, PendingDecision};
 use crate::catalogue::signature::is_unverified;
 use crate::event::{Answer, Failure};
@@ -254,11 +254,11 @@ impl AdmittedProtection {
 }
 
 /// The annotations are the host's own, so they need no permission or approval of the package.
-pub(crate) fn admit_protection(application: &ApplicationId, intent: &Intent) -> Option<AdmittedProtection> {
-    let protection = PruneProtection::of(application, intent);
-    let input = &intent.input;
-    let is_managed = !input.is_in_maintenance() && !input.observed.is_deleting && !input.observed.is_for_action;
-    (is_managed && protection != PruneProtection::Off).then_some(AdmittedProtection(protection))
+/// Maintenance mode allows them, since they undo no edit. A command adds them only with its revision.
+pub(crate) fn admit_protection(intent: &Intent) -> Option<AdmittedProtection> {
+    let observed = &intent.input.observed;
+    let is_managed = intent.mode == ReconcileMode::Continuous && !observed.is_deleting && !observed.is_for_action;
+    is_managed.then(|| AdmittedProtection(PruneProtection::of(intent)))
 }
 
 /// The part of [`admit`] that does not depend on live data. A render uses it to fail early.

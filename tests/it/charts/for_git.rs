@@ -1,6 +1,7 @@
 //! What `-o json` prints for Git, and what Flux and Argo CD must leave alone. See `docs/guides/gitops.md`.
 
 use barbless_domain::gitops::{INSTANCE_LABEL, SUBSTITUTE};
+use barbless_domain::release::ReleaseStatus;
 use barbless_domain::request::ROLLBACK_TO;
 use serde_json::{Value, json};
 
@@ -76,16 +77,16 @@ async fn scripts_opt_out_of_substitution_and_labelled_objects_out_of_pruning() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_claims_of_an_application_opt_out_of_pruning_before_the_first_sync() {
+async fn the_claims_of_a_release_opt_out_of_pruning_before_the_first_sync() {
     let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, labels: {app.kubernetes.io/instance: web}}, \
                  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
-    for (mode, expected) in [(Mode::Standalone, None), (Mode::Operator, Some("Prune=false,Delete=false"))] {
+    for mode in [Mode::Standalone, Mode::Operator] {
         let fixture = ReleaseFixture::start(mode, &[("templates/data.yaml", claim)]).await;
         let env = &fixture.env;
         let options =
             async || env.object("v1", "PersistentVolumeClaim", "data").await["metadata"]["annotations"][OPTIONS].take();
         fixture.upgrade("--wait=false", 0).await;
-        assert_eq!(options().await.as_str(), expected);
+        assert_eq!(options().await, "Prune=false,Delete=false");
 
         let metadata = json!({"name": "data", "annotations": {OPTIONS: "Prune=confirm"}});
         let edit = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata});
@@ -173,7 +174,7 @@ async fn a_new_operator_protects_the_claims_of_stalled_releases() {
                  annotations: {werf.io/track-termination-mode: NonBlocking}}}{{ end }}";
     let env = OperatorEnv::new().await;
     chart(&env.path("packages"), "web", &[("templates/data.yaml", claim)]);
-    let names = ["broken", "dropped"];
+    let names = ["broken", "dropped", "maintained"];
     let is_protected = async |name| {
         let found = json!(env.list("PersistentVolumeClaim", "").await.iter().find(|it| it["metadata"]["name"] == name));
         let has_options = found["metadata"]["annotations"][OPTIONS] == "Prune=false,Delete=false";
@@ -188,6 +189,12 @@ async fn a_new_operator_protects_the_claims_of_stalled_releases() {
         })
         .await;
     }
+    env.change("maintained", json!({"maintenance": "NoResourceReconciliation"})).await;
+    eventually("maintenance mode", async || {
+        let last = env.cluster.latest_release(&env.id("maintained")).await.unwrap().unwrap();
+        (last.maintenance && last.status == ReleaseStatus::Deployed).then_some(()).ok_or_else(String::new)
+    })
+    .await;
     operator.stop().await;
     for name in names {
         env.change(name, json!({"settings": {name: true}})).await;

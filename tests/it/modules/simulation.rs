@@ -337,7 +337,7 @@ impl SchedulerSimulation {
                     let (version, installed) = (status.current_version, status.conditions[0].status == "True");
                     member.recorded = Recorded { generation: 1, version, installed, ..member.recorded };
                 }
-                Effect::Warn(_) => {}
+                Effect::Warn(_) | Effect::ProtectObjects(_) => {}
                 effect => member.flying.push(effect),
             }
         }

@@ -9,7 +9,7 @@ use barbless_domain::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::release::{
     APPLICATION_ANNOTATION, Directives, HERITAGE, HERITAGE_LABEL, MAINTENANCE_LABEL, Ownership, ReleaseStatus,
-    helm_marks,
+    helm_marks, prune_protection,
 };
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -59,7 +59,8 @@ fn patch_for_helm(application: &ApplicationId, live: &Value, is_hook: bool) -> O
             changes[member][key] = value.into();
         }
     }
-    if let Some(entries) = moved_fields(live, &[MANAGER], HELM) {
+    if let Some(mut entries) = moved_fields(live, &[MANAGER], HELM) {
+        entries.extend(prune_protection::retaining_entry(live));
         changes["managedFields"] = entries.into();
     }
     changes.as_object_mut()?.insert("resourceVersion".to_owned(), live["metadata"]["resourceVersion"].clone());

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::release::prune_protection::PATCH_MANAGER;
+use barbless_domain::release::volumes::is_stateful_set;
 use serde_json::Value;
 
 use super::other_release;
@@ -29,7 +30,8 @@ impl Cluster {
         is_ours.then_some(patch)
     }
 
-    /// Internal. Protects the objects of all stored revisions, and the PVCs that were kept. One refusal does not stop the others.
+    /// Internal. Protects the objects of all stored revisions, the PVCs that were kept, and those of tracked StatefulSets.
+    /// One refusal does not stop the others.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -39,16 +41,25 @@ impl Cluster {
         if Record::awaiting_adoption(&history).is_some() {
             return Ok(());
         }
-        let recorded = history.into_iter().filter(|it| !it.is_forged()).flat_map(|it| it.objects);
-        let covered = recorded.filter(|it| self.prune_protection.patch(&it.target.gvk, &it.object).is_some());
-        let covered = Vec::from_iter(BTreeSet::from_iter(covered.map(|it| it.target)));
-        let mut result = Ok(());
+        let mut covered = BTreeSet::new();
+        let mut sets = Vec::new();
+        for recorded in history.into_iter().filter(|it| !it.is_forged()).flat_map(|it| it.objects) {
+            if self.prune_protection.patch(&recorded.target.gvk, &recorded.object).is_some() {
+                covered.insert(recorded.target.clone());
+            }
+            if is_stateful_set(&recorded.target.gvk) {
+                sets.push(recorded);
+            }
+        }
+        let covered = Vec::from_iter(covered);
+        let mut result = self.protect_tracked_claims(application, &sets).await;
         for found in [
             self.prunable_claims(application).await,
             self.check_labelled(application, &covered).await.map(|it| it.prunable),
         ] {
             for target in found.iter().flatten() {
-                result = result.and(self.protect_object(application, target).await);
+                let patch = |live: &Value| self.protection_patch(application, target, live);
+                result = result.and(self.protect_object(target, patch).await);
             }
             result = result.and(found.map(drop));
         }
@@ -83,11 +94,15 @@ impl Cluster {
     }
 
     /// Patches only the annotations, because an apply would also undo edits.
-    async fn protect_object(&self, application: &ApplicationId, target: &ObjectRef) -> Result<(), Error> {
+    pub(super) async fn protect_object(
+        &self,
+        target: &ObjectRef,
+        patch_of: impl Fn(&Value) -> Option<Value> + Send + Sync,
+    ) -> Result<(), Error> {
         let at = Target { resource: &self.resolve_any(&target.gvk).await?, object: target };
         for _ in 0..CONFLICT_RETRIES {
             let live = self.get_in(&at).await?;
-            let Some(patch) = live.and_then(|it| self.protection_patch(application, target, &it)) else {
+            let Some(patch) = live.as_ref().and_then(&patch_of) else {
                 return Ok(());
             };
             match self.merge_in(&at, PATCH_MANAGER, &patch).await {

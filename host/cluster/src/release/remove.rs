@@ -21,6 +21,10 @@ impl Run<'_> {
             None => None,
         };
         let ended = self.delete_if(target, propagation, left).await?;
+        // Somebody else has deleted it.
+        if matches!(ended.outcome, Outcome::Done) {
+            Box::pin(self.protect_claims_of(target)).await?;
+        }
         if matches!(ended.outcome, Outcome::Done | Outcome::Deleted) && is_stateful_set(&target.gvk) {
             Box::pin(self.abandon_resize(target, propagation)).await?;
         }
@@ -47,6 +51,7 @@ impl Run<'_> {
         };
         let resource = self.cluster.resolve_any(&target.gvk).await?;
         let at = Target { resource: &resource, object: target };
+        Box::pin(self.protect_claims_of(target)).await?;
         match self.cluster.delete_in(&at, propagation, Some(&uid)).await {
             Ok(true) => Ok(Ended { deleted: Some(uid), ..Ended::of(Outcome::Deleted) }),
             Ok(false) => Ok(Ended::of(Outcome::Done)),
@@ -91,6 +96,7 @@ impl Run<'_> {
                 return Ok(Ended::left(why));
             }
             let uid = metadata(&live, "uid").unwrap_or_default().to_owned();
+            Box::pin(self.protect_claims_of(target)).await?;
             match self.cluster.delete_with_result(&at, propagation, Some(&uid)).await {
                 Ok(Deletion::Finished) => return Ok(Ended::of(Outcome::Deleted)),
                 Ok(Deletion::Begun) => return Ok(Ended { deleted: Some(uid), ..Ended::of(Outcome::Deleted) }),

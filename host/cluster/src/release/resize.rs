@@ -345,6 +345,7 @@ impl Run<'_> {
 
     async fn delete_without_pods(&self, target: &ObjectRef, checked: &Value) -> Result<ReplacedSet, ReleaseError> {
         let at = Target { resource: &self.served(target).await?, object: target };
+        Box::pin(self.protect_claims_of(target)).await?;
         // It may have been scaled since the operation began.
         let live = self.cluster.get_in(&at).await?.filter(|it| uid(Some(it)) == uid(Some(checked)));
         let live = live.ok_or_else(|| failed(target, "it was deleted concurrently".to_owned()))?;

@@ -21,6 +21,9 @@ impl App {
         self.running_in_lifecycle = None;
         if answer != Answer::ApprovalCleared {
             self.learn(&task, &answer);
+            if matches!(task, Task::Run { at: RunAt::Apply, .. } | Task::Rollback(RollbackAt::Apply(_))) {
+                self.protect_new_claims(now);
+            }
             self.attempt_answered(&task, &answer, cancelled);
         }
         if cancelled {

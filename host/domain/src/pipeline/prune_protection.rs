@@ -14,21 +14,33 @@ use crate::reason::Code;
 const RETRY: Duration = Duration::from_secs(60);
 
 impl App {
-    /// It is due if an earlier process may have applied objects, and when Argo CD labels the Application.
+    /// It is due if an earlier process may have applied objects, when Argo CD labels the Application, and when
+    /// maintenance mode ends the drift checks.
     pub(super) fn plan_protection(&mut self, new: &ApplicationInput, now: Time) {
+        let enters_maintenance = new.is_in_maintenance() && !self.maintenance();
         let new = &new.observed;
         let is_due = match self.input() {
             None => new.recorded.generation > 0 || new.recorded.has_begun(),
-            Some(old) => new.tracking_label.is_some() && new.tracking_label != old.observed.tracking_label,
+            Some(old) => {
+                new.tracking_label.is_some()
+                    && (enters_maintenance || new.tracking_label != old.observed.tracking_label)
+            }
         };
         if is_due && !new.is_partial {
             self.next_protection = Some(now);
         }
     }
 
+    /// The StatefulSets of a revision may have created PVCs.
+    pub(super) fn protect_new_claims(&mut self, now: Time) {
+        if self.input().is_some_and(|it| it.observed.tracking_label.is_some()) {
+            self.next_protection.get_or_insert(now);
+        }
+    }
+
     pub(super) fn protect_if_due(&mut self, now: Time, out: &mut Vec<Effect>) {
         if self.next_protection.take_if(|at| *at <= now).is_some() {
-            out.extend(admit_protection(&self.id, &self.intent()).map(Effect::ProtectObjects));
+            out.extend(admit_protection(&self.intent()).map(Effect::ProtectObjects));
         }
     }
 

@@ -32,6 +32,15 @@ pub fn has_ordinal(name: &str) -> bool {
     name.rsplit_once('-').is_some_and(|(_, ordinal)| ordinal.parse::<u64>().is_ok())
 }
 
+/// Whether a PVC can be one of a deleted StatefulSet of this application, whose claim templates are unknown.
+#[must_use]
+pub fn may_be_of_deleted_set(application: &ApplicationId, set_name: &str, claim: &Value) -> bool {
+    let name = claim["metadata"]["name"].as_str().unwrap_or_default();
+    has_ordinal(name)
+        && name.rsplit_once('-').is_some_and(|(prefix, _)| prefix.ends_with(&format!("-{set_name}")))
+        && other_release(application, claim).is_none()
+}
+
 /// Whether a PVC belongs to a StatefulSet of this application. `neighbours` are the StatefulSets of the namespace: the template
 /// `data-a` of `b` gives the same names as `data` of `a-b`.
 #[must_use]

@@ -4,14 +4,15 @@
 //! they never cause an upgrade with its hooks, and a rollback does not remove them.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::data_loss::{holds_data, may_own_claims};
 use super::{Directives, ResourcePolicy};
-use crate::application::{Intent, ReconcileMode};
+use crate::application::Intent;
 use crate::gitops::{INSTANCE_LABEL, SYNC_OPTIONS};
-use crate::identity::{ApplicationId, Gvk};
+use crate::identity::Gvk;
 
 /// The field manager of [`PruneProtection::patch`]. A revision takes its fields without a conflict.
 pub const PATCH_MANAGER: &str = "barbless-prune-protection";
@@ -26,7 +27,7 @@ pub enum PruneProtection {
     /// Those that have them already. This is for comparisons and corrections between revisions.
     #[default]
     Unchanged,
-    /// None, as with Helm.
+    /// None. This is for Helm hooks and the contents of `crds/`.
     Off,
     /// Those that Argo CD tracks, and those that hold or own data: the first sync prunes before it labels the Application.
     On {
@@ -38,10 +39,7 @@ pub enum PruneProtection {
 impl PruneProtection {
     /// For a revision or a repair.
     #[must_use]
-    pub fn of(application: &ApplicationId, intent: &Intent) -> Self {
-        if intent.mode == ReconcileMode::Once || application.is_module() {
-            return Self::Off;
-        }
+    pub fn of(intent: &Intent) -> Self {
         Self::On { tracking_label: intent.input.observed.tracking_label.clone() }
     }
 
@@ -85,16 +83,53 @@ impl PruneProtection {
         })
     }
 
+    /// Whether Argo CD is known to track the objects with this value of [`INSTANCE_LABEL`].
+    #[must_use]
+    pub fn tracks(&self, label: &str) -> bool {
+        matches!(self, Self::On { tracking_label: Some(tracked) } if tracked == label)
+    }
+
+    /// Whether Argo CD is known to track the PVCs that a StatefulSet creates.
+    #[must_use]
+    pub fn tracks_claims_of(&self, set: &Value) -> bool {
+        claim_labels(set).into_iter().any(|it| self.tracks(it))
+    }
+
     fn covers(&self, gvk: &Gvk, manifest: &Value) -> bool {
         let Some(label) = manifest["metadata"]["labels"][INSTANCE_LABEL].as_str() else { return false };
         match self {
             Self::Unchanged => true,
             Self::Off => false,
-            Self::On { tracking_label } => {
-                tracking_label.as_deref() == Some(label) || holds_data(gvk) || may_own_claims(gvk)
-            }
+            Self::On { .. } => self.tracks(label) || holds_data(gvk) || may_own_claims(gvk),
         }
     }
+}
+
+/// The values of [`INSTANCE_LABEL`] on the PVCs that a StatefulSet creates. Argo CD spares those PVCs only while the StatefulSet exists.
+#[must_use]
+pub fn claim_labels(set: &Value) -> BTreeSet<&str> {
+    if set["apiVersion"] != "apps/v1" || set["kind"] != "StatefulSet" {
+        return BTreeSet::new();
+    }
+    let selected = set["spec"]["selector"]["matchLabels"][INSTANCE_LABEL].as_str();
+    let templates = set["spec"]["volumeClaimTemplates"].as_array().into_iter().flatten();
+    templates.filter_map(|it| selected.or(it["metadata"]["labels"][INSTANCE_LABEL].as_str())).collect()
+}
+
+/// The entry of `managedFields` that keeps the annotations on an object when Helm applies it without them. An annotation that has
+/// options of the chart is left out, because Helm would report a conflict.
+#[must_use]
+pub fn retaining_entry(live: &Value) -> Option<Value> {
+    let metadata = &live["metadata"];
+    let has_entry = metadata["managedFields"].as_array()?.iter().any(|it| it["manager"] == PATCH_MANAGER);
+    let own = ANNOTATIONS.into_iter().filter(|(key, options)| metadata["annotations"][key] == *options);
+    let fields = Map::from_iter(own.map(|(key, _)| (format!("f:{key}"), json!({}))));
+    (!has_entry && !fields.is_empty()).then(|| {
+        json!({
+            "manager": PATCH_MANAGER, "operation": "Update", "apiVersion": live["apiVersion"],
+            "fieldsType": "FieldsV1", "fieldsV1": {"f:metadata": {"f:annotations": fields}},
+        })
+    })
 }
 
 /// Appends options to a comma-separated list, in place of those with the same names.
@@ -145,6 +180,20 @@ mod tests {
             let live = json!({"metadata": {"labels": {INSTANCE_LABEL: "web"}, "annotations": {SYNC_OPTIONS: live}}});
             let patch = protection.patch(&gvk, &live).unwrap_or_default();
             assert_eq!(patch["metadata"]["annotations"][SYNC_OPTIONS].as_str(), expected);
+        }
+    }
+
+    #[test]
+    fn claims_get_the_label_of_the_selector_or_else_of_their_template() {
+        for (selector, template, expected) in
+            [(Some("a"), Some("b"), Some("a")), (None, Some("b"), Some("b")), (None, None, None)]
+        {
+            let spec = json!({
+                "selector": {"matchLabels": {INSTANCE_LABEL: selector}},
+                "volumeClaimTemplates": [{"metadata": {"labels": {INSTANCE_LABEL: template}}}],
+            });
+            let set = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "spec": spec});
+            assert_eq!(claim_labels(&set), BTreeSet::from_iter(expected));
         }
     }
 

@@ -96,7 +96,7 @@ impl Release {
     }
 
     async fn check_inventory(&self, intent: &Intent, items: &[InventoryItem]) -> Result<InventoryCheck, Failure> {
-        let cluster = self.env.cluster.with_prune_protection(PruneProtection::of(&self.env.id, intent));
+        let cluster = self.env.cluster.with_prune_protection(PruneProtection::of(intent));
         Box::pin(cluster.check_inventory(&self.env.id, items)).await.map_err(cluster_failure)
     }
 

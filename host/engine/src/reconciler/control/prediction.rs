@@ -26,6 +26,7 @@ use crate::review::{Review, resizes};
 use crate::run_store::shown;
 
 pub(crate) mod action;
+mod protection;
 mod recorded;
 pub(crate) mod rollback;
 pub(crate) mod uninstall;
@@ -155,6 +156,9 @@ impl Prediction {
         for rendered in run.planned.iter().flat_map(|it| &it.plan.objects) {
             let own = foreseen.iter().find(|it| it.target == rendered.target);
             notes.extend(own.and_then(|it| surviving_account(&rendered.object, it)));
+        }
+        if let Some(planned) = &run.planned {
+            notes.extend(Box::pin(protection::notes(cluster, planned, run.applies)).await?);
         }
         let writer = Writer::new(subject.show_secrets, &run, &foreseen, &redactor.secrets());
         let secrets = Arc::clone(&writer.secrets);

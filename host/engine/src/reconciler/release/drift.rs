@@ -9,6 +9,7 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::Plan;
+use barbless_domain::release::prune_protection::PruneProtection;
 
 use super::planning::{Planned, planned};
 use super::{Release, executor, lasting};
@@ -24,7 +25,7 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     let mut report = DriftReport {
         missing: absent.saturating_add(is_renewal_due.into()),
         is_repairable: absent > 0 && super::repair::needs_no_revision(release),
-        is_prunable: !prunable.is_empty(),
+        is_prunable: !prunable.is_empty() || Box::pin(has_prunable_claims(release, intent)).await,
         edits: Vec::new(),
     };
     let planned = release.cache().planned.clone().filter(|_| intent.input.detects_drift());
@@ -102,4 +103,12 @@ async fn check_last_revision(release: &Release, intent: &Intent) -> Result<Inven
         }
     };
     release.check_inventory(intent, &targets).await
+}
+
+/// A StatefulSet can create PVCs at any time. An error counts, so that the protection reports it and repairs go on.
+async fn has_prunable_claims(release: &Release, intent: &Intent) -> bool {
+    let Some(planned) = release.cache().planned.clone() else { return false };
+    let cluster = release.env.cluster.with_prune_protection(PruneProtection::of(intent));
+    let claims = cluster.tracked_claims(&release.env.id, &planned.plan.objects).await;
+    !claims.is_ok_and(|it| it.is_empty())
 }

@@ -363,7 +363,7 @@ pub(crate) async fn planned(
         None => BTreeMap::new(),
     };
     Ok(Planned {
-        prune_protection: PruneProtection::of(&env.id, intent),
+        prune_protection: PruneProtection::of(intent),
         replaced_passwords,
         hook_notes: journal.notes(&intent.apply_work(&package.package.digest), &plan),
         without_template: without_template.into_iter().flatten().cloned().collect(),
@@ -379,7 +379,7 @@ pub(crate) async fn planned(
         pruned_revisions,
         package_digest: package.package.digest.clone(),
         missing,
-        prunable: if maintenance { Vec::new() } else { prunable },
+        prunable: if intent.mode == ReconcileMode::Once { Vec::new() } else { prunable },
         follows_success,
         notes: made.notes,
         identity,

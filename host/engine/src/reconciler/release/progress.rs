@@ -63,6 +63,10 @@ async fn tell(env: Arc<Environment>, mut progress: mpsc::Receiver<Progress>) {
     // What is as it was, and what became ready without anybody waiting for it, is no news.
     let mut waiting = BTreeSet::new();
     while let Some(step) = progress.recv().await {
+        if let Some(warning) = step.warning() {
+            Box::pin(env.warn_user(warning)).await;
+            continue;
+        }
         let news = match &step {
             Progress::Applied { change, .. } => *change != Change::Unchanged,
             Progress::Waiting { target, .. } => {

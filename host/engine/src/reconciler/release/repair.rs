@@ -113,7 +113,7 @@ pub(super) async fn recreate(
     missing: &[ObjectRef],
 ) -> Result<bool, Answer> {
     let env = &release.env;
-    let cluster = env.cluster.with_prune_protection(PruneProtection::of(&env.id, intent));
+    let cluster = env.cluster.with_prune_protection(PruneProtection::of(intent));
     // In the order of the plan, which has a Namespace or a CRD before the objects that need it.
     for target in admitted.plan().objects.iter().map(|it| &it.target).filter(|it| missing.contains(it)) {
         if Box::pin(executor::recreate(&cluster, admitted, target)).await.map_err(cluster_failure)? {

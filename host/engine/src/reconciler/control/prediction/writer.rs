@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use barbless_cluster::{Foreseen, PlannedChange, Record, Role};
 use barbless_domain::event::Failure;
-use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::{Operation, OperationResult, Subresource};
 use barbless_domain::release::conflict::Settlement;
 use barbless_domain::release::forecast;
+use barbless_domain::release::prune_protection::{PruneProtection, claim_labels};
 use barbless_domain::release::scope::InputDigests;
+use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{digest, upgrade_needed};
 use serde_json::{Value, json};
 
@@ -132,10 +133,6 @@ impl Writer {
         let plan = planned.map(|planned| &*planned.plan).filter(|_| applies);
         let mut notes: Vec<String> = warnings.iter().map(|text| self.secrets.mask_text(text)).collect();
         notes.extend(planned.into_iter().flat_map(|it| &it.plan.notes).map(|note| self.secrets.mask_text(note)));
-        let prunable = planned.filter(|_| !applies).into_iter().flat_map(|it| &it.prunable);
-        notes.extend(
-            prunable.map(|it| self.secrets.mask_text(&format!("{it} gets the annotations against Argo CD's pruning"))),
-        );
         let hook_notes = planned.filter(|_| applies).into_iter().flat_map(|it| &it.hook_notes);
         notes.extend(hook_notes.map(|note| self.secrets.mask_text(note)));
         notes.extend(dry_run.if_failed.iter().map(|run| {
@@ -312,7 +309,7 @@ impl Writer {
             PlannedChange::Recreated(why) => {
                 notes.push(why.clone());
                 // The API server will not say what it makes of it: what was rendered last is compared.
-                before = last.and_then(|last| rendered_last(last, target)).map(difference::without_traces);
+                before = last.and_then(|last| applied_last(last, foreseen));
                 shown = before.is_some();
                 Change::Recreate
             }
@@ -335,8 +332,7 @@ impl Writer {
             PlannedChange::Untried(why) => {
                 notes.push(self.secrets.mask_text(&format!("untried: {why}")));
                 if before.is_some() {
-                    before =
-                        last.and_then(|last| rendered_last(last, target)).map(difference::without_traces).or(before);
+                    before = last.and_then(|last| applied_last(last, foreseen)).or(before);
                     Change::Change
                 } else {
                     Change::Create
@@ -355,6 +351,13 @@ impl Writer {
             }
             (change, _) => change,
         };
+        let protects_claims = match &foreseen.before {
+            Some(live) => !claim_labels(live).is_empty() && matches!(change, Change::Delete | Change::Recreate),
+            None => *role == Role::Dropped && is_stateful_set(&target.gvk),
+        };
+        if protects_claims {
+            notes.push("its PVCs get the annotations against Argo CD's pruning, if that is permitted".to_owned());
+        }
         let settled = |settlement: Option<Settlement>| match settlement {
             Some(Settlement::Take) => "taken",
             Some(Settlement::Yield) => "left",
@@ -389,8 +392,11 @@ impl Writer {
 }
 
 /// What the last revision rendered of an object.
-fn rendered_last<'a>(last: &'a Record, target: &ObjectRef) -> Option<&'a Value> {
-    last.objects.iter().find(|it| it.target == *target).map(|it| &it.object)
+fn applied_last(last: &Record, foreseen: &Foreseen) -> Option<Value> {
+    let rendered = last.objects.iter().find(|it| it.target == foreseen.target)?;
+    let applied =
+        PruneProtection::Unchanged.annotated(&rendered.target.gvk, &rendered.object, foreseen.before.as_ref());
+    Some(difference::without_traces(&applied))
 }
 
 /// The part of an object that an operation is about.

@@ -58,7 +58,7 @@ pub(crate) async fn foresee(
 
     let is_deployed = last.status == ReleaseStatus::Deployed && last.digest == plan.digest;
     let rules = intent.conflict_rules(&plan, &restoring_rules, is_deployed)?;
-    let dry_runs = env.cluster.for_dry_runs().with_prune_protection(PruneProtection::of(&env.id, intent));
+    let dry_runs = env.cluster.for_dry_runs().with_prune_protection(PruneProtection::of(intent));
     let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false)).await.map_err(cluster_failure)?;
     writes.extend(live_secret_changes(&foreseen));
     let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));

@@ -233,6 +233,8 @@ pub(super) fn publish() -> tempfile::TempDir {
             write("openapi/values.yaml", FIRST_VALUES_SCHEMA);
         }
         let mut database = stateful_set("db");
+        database["spec"]["volumeClaimTemplates"][0]["metadata"]["labels"] =
+            json!({"app.kubernetes.io/instance": "{{ .Release.Name }}"});
         if version == DELETING_VERSION {
             database["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenDeleted": "Delete"});
         }

@@ -209,6 +209,16 @@ impl<'a> History<'a> {
     }
 }
 
+/// Fails if a PVC exists without the annotation against Argo CD's pruning.
+fn check_protection(now: &Snapshot, name: &str) -> Result<(), Violation> {
+    match now.objects.get(name).map(|it| &it["metadata"]["annotations"]["argocd.argoproj.io/sync-options"]) {
+        Some(options) if options != "Prune=false,Delete=false" => {
+            Err(Violation::new("data", format!("Argo CD can prune the PVC {name}")))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Whether the object is a PVC of the StatefulSet.
 fn is_state_claim(name: &str) -> bool {
     name.starts_with("state-db-")

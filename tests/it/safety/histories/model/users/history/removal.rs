@@ -7,7 +7,7 @@ use super::super::super::runner::Violation;
 use super::super::chart::{self, CRD, DELETE_HOOK, Objects, SCRATCH};
 use super::super::journal::is_in_plan;
 use super::super::steps::Owner;
-use super::{History, is_state_claim};
+use super::{History, check_protection, is_state_claim};
 
 impl History<'_> {
     pub(super) async fn eject(&mut self) -> Result<(), Violation> {
@@ -49,6 +49,7 @@ impl History<'_> {
             predicted.all(|it| now.objects.contains_key(it) == kept.contains_key(it))
         };
         let now = self.env.wait_for("the removal of the objects", is_gone).await?;
+        kept.keys().filter(|it| is_state_claim(it)).try_for_each(|it| check_protection(&now, it))?;
         if deletes_scratch && now.objects.contains_key(SCRATCH) {
             return Err(Violation::new("objects follow from the spec", "the delete hook did not run"));
         }

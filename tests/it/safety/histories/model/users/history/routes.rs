@@ -120,6 +120,7 @@ impl History<'_> {
         applied?;
         // The cluster's controllers create the first PVC.
         let now = self.env.wait_for("the PVC of db", |now| now.objects.contains_key("state-db-0")).await?;
+        super::check_protection(&now, "data")?;
         for (name, claim) in now.claims() {
             let uid = &claim["metadata"]["uid"];
             if self.claims.entry(name.clone()).or_insert_with(|| uid.clone()) != uid {
