@@ -3,6 +3,7 @@
 use barbless_cluster::Cluster;
 use barbless_domain::gitops::{GitOwner, SUBSTITUTE, TRACKING_ID};
 use barbless_domain::grant::approval::ApprovalRequest;
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::install::approvals::{ApprovalAction, of_attachments};
 use barbless_domain::install::label_tracking::check_label_tracking;
 use barbless_domain::reason::Code;
@@ -51,8 +52,10 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
         Box::pin(preview.adopted.move_into(&mut draft, session, request, &preview.secrets)).await?;
         let is_in_git = release.application.as_ref().is_some_and(|it| GitOwner::of(&it["metadata"]).is_some());
         if !is_in_git
-            && let Err(risk) =
-                check_label_tracking(&args.name, &Box::pin(live_objects(session, &preview.review)).await?)
+            && let Err(risk) = check_label_tracking(
+                &args.name,
+                &Box::pin(live_objects(session, &release.id, Some(&preview.review))).await?,
+            )
         {
             output::tell(&format!("warning: {}; {}", risk.message, risk.hint.unwrap_or_default()));
         }
@@ -92,10 +95,16 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     Ok(Exit::Ok)
 }
 
-/// The objects of a plan that exist and may be read, without those of Helm hooks.
-pub(in crate::commands) async fn live_objects(session: &Session, plan: &Review) -> Result<Vec<Value>, Report> {
-    let mut objects = Vec::new();
-    for part in plan.document.objects.iter().filter(|it| !matches!(it.change, Change::Create) && it.events.is_empty()) {
+/// The objects of a plan that exist and may be read, without those of Helm hooks, and the PVCs of former StatefulSets.
+pub(in crate::commands) async fn live_objects(
+    session: &Session,
+    id: &ApplicationId,
+    plan: Option<&Review>,
+) -> Result<Vec<Value>, Report> {
+    let claims = session.cluster.detached_claims(id.namespace(), id.release_name());
+    let mut objects = ask_if_allowed(session, claims).await?.unwrap_or_default();
+    let parts = plan.map_or(&[][..], |it| &it.document.objects);
+    for part in parts.iter().filter(|it| !matches!(it.change, Change::Create) && it.events.is_empty()) {
         match ask_if_allowed(session, session.cluster.get(&part.target)).await {
             Err(report) if report.code == Code::KindNotServed => {}
             live => objects.extend(live?.flatten()),

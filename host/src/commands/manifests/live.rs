@@ -76,17 +76,24 @@ impl<'a> LiveCluster<'a> {
         commit: &Commit,
         document: &Document,
     ) -> Result<DraftPlan, Report> {
-        let plan = Box::pin(self.plan_application(planner, commit, document)).await?;
+        let plan = Box::pin(self.plan_application(planner, commit, document)).await;
         let live = self.applications.iter().find(|it| ObjectRef::of(it).ok() == ObjectRef::of(&document.object).ok());
         // A tool that has the Application, and has not labelled it, does not track by label.
         let may_track_by_label = |owner: &&String| {
             !owner.contains('/')
                 && live.is_none_or(|it| !self.is_pruned(it) || it["metadata"]["labels"][INSTANCE_LABEL] == **owner)
         };
-        if let Some(owner) = self.args.prune.as_ref().filter(may_track_by_label) {
-            check_label_tracking(owner, &Box::pin(live_objects(&self.session, &plan.review)).await?)?;
+        // Argo CD also syncs an Application that cannot be planned.
+        if let Some(owner) = self.args.prune.as_ref().filter(may_track_by_label)
+            && let Ok(application) =
+                Box::pin(planner.defaulted(&document.object)).await.and_then(|it| names::parse(&it))
+        {
+            let review = plan.as_ref().ok().map(|it| &it.review);
+            let mut objects = Box::pin(live_objects(&self.session, &application.id, review)).await?;
+            objects.retain(|it| !commit.has(it));
+            check_label_tracking(owner, &objects)?;
         }
-        Ok(plan)
+        plan
     }
 
     /// Fails if the sync deletes an object that an Application of the manifests needs.

@@ -138,6 +138,15 @@ async fn a_release_must_be_protected_before_label_tracking_takes_it_over() {
 
     annotate("Prune=false,Delete=false").await;
     fixture.run("plan --manifests git --prune web", 0).await;
+
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    let of_former_set = json!({"metadata": {"name": "data-db-0", "labels": labels}, "spec": spec});
+    env.send("POST", "api/v1", "persistentvolumeclaims", &of_former_set).await.unwrap();
+    let mut unplannable = application("web", json!({}));
+    unplannable["spec"]["packageVersion"] = "9.9.9".into();
+    write(&env.path("git/all.yaml"), stream(&[unplannable]).as_bytes());
+    let refusal = fixture.run("plan --manifests git --prune web -o json", 1).await.stdout;
+    assert!(refusal.contains("kubectl annotate persistentvolumeclaim"), "{refusal}");
 }
 
 #[test]
