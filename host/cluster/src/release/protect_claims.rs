@@ -19,7 +19,9 @@ use super::{Progress, ReleaseError, Run};
 use crate::request::{Target, metadata};
 use crate::{Cluster, Error};
 
-const UNPROTECTED: &str = "its PVCs cannot be protected from Argo CD's pruning";
+pub(super) const UNPROTECTED: &str = "its PVCs cannot be protected from Argo CD's pruning";
+pub(super) const UNPROTECTED_HINT: &str = "allow listing PVCs, and either allow get and patch or annotate them with \
+    argocd.argoproj.io/sync-options=Prune=false,Delete=false";
 
 fn claim_patch(claim: &Value) -> Option<Value> {
     PruneProtection::On { tracking_label: None }.patch(&core_kind("PersistentVolumeClaim"), claim)
@@ -129,7 +131,7 @@ impl Run<'_> {
             Err(error) if matches!(error.code(), Some(400 | 403 | 422)) => error.chain(),
             result => return Ok(result?),
         };
-        let why = format!("{UNPROTECTED}, which needs the permissions to list, get and patch them: {refusal}");
+        let why = format!("{UNPROTECTED}: {refusal}");
         if is_tracked {
             return Err(ReleaseError::ObjectFailed { target: Box::new(target.clone()), why });
         }
@@ -151,6 +153,7 @@ impl Progress {
     #[must_use]
     pub fn warning(&self) -> Option<Failure> {
         let Self::Left { target, why } = self else { return None };
-        why.starts_with(UNPROTECTED).then(|| Code::ObjectsPrunable.failure(format!("{target}: {why}")))
+        why.starts_with(UNPROTECTED)
+            .then(|| Code::ObjectsPrunable.failure(format!("{target}: {why}; {UNPROTECTED_HINT}")))
     }
 }
