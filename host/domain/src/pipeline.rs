@@ -246,6 +246,9 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
         Event::Health(health) => {
+            if health.status == "Healthy" {
+                app.protect_new_claims(now);
+            }
             app.facts.health = Some(health);
             app.facts.is_health_outdated = false;
         }

@@ -31,7 +31,7 @@ impl App {
         }
     }
 
-    /// The StatefulSets of a revision may have created PVCs.
+    /// StatefulSets may have created PVCs by the end of an apply, and by the time that they are healthy.
     pub(super) fn protect_new_claims(&mut self, now: Time) {
         if self.input().is_some_and(|it| it.observed.tracking_label.is_some()) {
             self.next_protection.get_or_insert(now);

@@ -73,6 +73,21 @@ fn a_failed_protection_from_pruning_is_reported_and_retried() {
 }
 
 #[test]
+fn tracked_claims_are_protected_after_an_apply_and_once_it_is_healthy() {
+    for (label, expected) in [(None, [0, 0]), (Some("web"), [1, 2])] {
+        let mut world = World::new();
+        world.send(input(desired("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
+        world.settle();
+        let protections = ["Progressing", "Healthy"].map(|status| {
+            let health = crate::health::ApplicationHealth { status: status.into(), ..Default::default() };
+            world.send(Event::Health(health.into()));
+            world.protections
+        });
+        assert_eq!(protections, expected);
+    }
+}
+
+#[test]
 fn correction_stops_in_a_fight_and_resumes_on_a_retry() {
     let mut world = correcting();
     for _ in 0..5 {
