@@ -12,7 +12,9 @@ async fn the_claims_of_a_module_are_protected() {
     // The second operator finds the PVC without the options.
     for _ in 0..2 {
         let operator = platform.operator(&[]).await;
-        platform.ready("db").await;
+        // A real control plane binds no PVC, so the module does not become ready.
+        let module = Gvk::parse("deckhouse.io/v1alpha1", "Module").unwrap();
+        platform.wait_for_object(module, "", "db", |it| it["status"]["currentVersion"].is_object()).await;
         let gvk = Gvk::parse("v1", "PersistentVolumeClaim").unwrap();
         let is_protected = |it: &Value| it["metadata"]["annotations"][options] == "Prune=false,Delete=false";
         platform.wait_for_object(gvk, &platform.namespace(), "data", is_protected).await;
