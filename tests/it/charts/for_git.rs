@@ -209,3 +209,36 @@ async fn a_new_operator_protects_the_claims_of_stalled_releases() {
         eventually("the annotations", async || is_protected(name).await).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn maintenance_mode_protects_every_kind_and_keeps_its_edits() {
+    let labelled = "{apiVersion: v1, kind: ConfigMap, metadata: {name: data, labels: {app.kubernetes.io/instance: web}}, data: {a: b}}";
+    let env = OperatorEnv::new().await;
+    chart(&env.path("packages"), "web", &[("templates/data.yaml", labelled)]);
+    let is_protected = async || {
+        let live = env.config_map("data").await;
+        let last = env.cluster.latest_release(&env.id("web")).await.unwrap().unwrap();
+        let has_options = live["metadata"]["annotations"][OPTIONS] == "Prune=false,Delete=false";
+        (has_options && last.status == ReleaseStatus::Deployed).then_some(()).ok_or_else(|| live.to_string())
+    };
+    let operator = env.operator(&[]).await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    is_protected().await.unwrap_err();
+    env.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
+    eventually("the last apply", is_protected).await;
+
+    operator.stop().await;
+    let edit = json!({"metadata": {"annotations": {OPTIONS: null}}, "data": {"a": "edited"}});
+    env.send("PATCH", "api/v1", "configmaps/data", &edit).await.unwrap();
+    let _operator = env.operator(&[]).await;
+    eventually("the patch", is_protected).await;
+    assert_eq!(env.config_map("data").await["data"]["a"], "edited");
+
+    env.change("web", json!({"maintenance": null})).await;
+    eventually("the rendered data", async || {
+        let live = env.config_map("data").await;
+        (live["data"]["a"] == "b").then_some(()).ok_or_else(|| live.to_string())
+    })
+    .await;
+}

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::data_loss::{holds_data, may_own_claims};
-use super::{Directives, ResourcePolicy};
+use super::{Directives, MAINTENANCE_LABEL, ResourcePolicy};
 use crate::application::Intent;
 use crate::gitops::{INSTANCE_LABEL, SYNC_OPTIONS};
 use crate::identity::Gvk;
@@ -100,7 +100,11 @@ impl PruneProtection {
         match self {
             Self::Unchanged => true,
             Self::Off => false,
-            Self::On { .. } => self.tracks(label) || holds_data(gvk) || may_own_claims(gvk),
+            Self::On { .. } => {
+                // Nothing could bring back the manual edits of maintenance mode.
+                let is_in_maintenance = manifest["metadata"]["labels"][MAINTENANCE_LABEL].is_string();
+                self.tracks(label) || holds_data(gvk) || may_own_claims(gvk) || is_in_maintenance
+            }
         }
     }
 }
