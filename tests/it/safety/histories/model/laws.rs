@@ -9,6 +9,7 @@ mod backups;
 mod migrations;
 mod package;
 mod player;
+mod pruning;
 mod steps;
 
 use std::collections::BTreeMap;
@@ -38,12 +39,19 @@ const SUITE: Suite = Suite {
         "abandoned upgrade",
         "action during a step",
         "label tracking",
+        "operator upgrade in maintenance",
     ],
     required_features: features::LAW_HISTORIES,
 };
 
 fn play(script: &Script, packages: &Path, log: &mut Log) -> Result<Outcome, Violation> {
     with_paused_clock(Player::play(script, packages, log))
+}
+
+fn play_or_panic(script: &Script, packages: &Path) -> (Outcome, Log) {
+    let mut log = Log::default();
+    let outcome = play(script, packages, &mut log);
+    (outcome.unwrap_or_else(|it| panic!("{it:?}\n{}", log.lines.join("\n"))), log)
 }
 
 fn require_equal<T: PartialEq + std::fmt::Debug>(law: &'static str, found: &T, expected: &T) -> Result<(), Violation> {
@@ -77,11 +85,7 @@ fn the_four_laws_hold_after_any_history() {
 fn a_restart_after_any_single_write_changes_nothing() {
     let packages = package::publish();
     let life = [Action::Install(Default::default()), Action::Version(2), Action::Rollback, Action::Uninstall];
-    let run = |noise| {
-        let mut log = Log::default();
-        let outcome = play(&Script::of(Flavor::Chart, &life, noise), packages.path(), &mut log);
-        (outcome.unwrap_or_else(|it| panic!("{it:?}\n{}", log.lines.join("\n"))), log)
-    };
+    let run = |noise| play_or_panic(&Script::of(Flavor::Chart, &life, noise), packages.path());
     let (expected, _) = run(Noise::None);
     assert_eq!(expected.jobs, ["1 0 0", "2 0 0", "1 0 0", "1 0 0"]);
 
@@ -158,5 +162,32 @@ fn a_stalled_write_changes_nothing() {
     for write in 0..16 {
         let (outcome, lines) = run(Noise::Stall(write));
         assert_eq!(outcome, expected, "{lines}");
+    }
+}
+
+#[test]
+fn a_kill_or_a_stall_at_any_write_leaves_nothing_for_argo_cd_to_prune() {
+    let packages = package::publish();
+    let install = Action::Install(Default::default());
+    for life in [
+        vec![install, Action::Track, Action::UpgradeOperator],
+        vec![install, Action::Maintain, Action::UpgradeOperator, Action::Uninstall],
+    ] {
+        let run = |noise| {
+            let mut script = Script::of(Flavor::Chart, &life, noise);
+            script.steps[0].noise = Noise::None;
+            play_or_panic(&script, packages.path())
+        };
+        let (expected, _) = run(Noise::None);
+        for write in 0.. {
+            let runs = [Noise::KillAtWrite(write), Noise::Stall(write)].map(run);
+            for (outcome, log) in &runs {
+                assert_eq!(*outcome, expected, "{}", log.lines.join("\n"));
+            }
+            if !runs.iter().any(|(_, log)| log.coverage.contains(&"kill")) {
+                assert!(write >= 4, "four objects need a patch, but there were only {write} writes");
+                break;
+            }
+        }
     }
 }

@@ -32,7 +32,7 @@ const TEMPLATE: &str = r#"
 {{- $run := ternary "hang" "succeed" (or (eq .Chart.Version "3.0.0") (eq .Values.word "99")) }}
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: config}
+metadata: {name: config, labels: {app.kubernetes.io/instance: app}, annotations: {author: chart}}
 data: {state: "{{ $state }}"}
 ---
 apiVersion: v1
@@ -43,8 +43,21 @@ data:
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {name: data, labels: {app.kubernetes.io/instance: web}}
+metadata: {name: data, labels: {app.kubernetes.io/instance: app}}
 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db, labels: {app.kubernetes.io/instance: app}}
+spec:
+  serviceName: db
+  selector: {matchLabels: {app.kubernetes.io/instance: app}}
+  template:
+    metadata: {labels: {app.kubernetes.io/instance: app}}
+    spec: {containers: [{name: main, image: db}]}
+  volumeClaimTemplates:
+    - metadata: {name: state}
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 ---
 apiVersion: apps/v1
 kind: Deployment

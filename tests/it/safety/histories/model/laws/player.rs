@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use barbless_devcluster::{Effect, Fault, Scope};
 use barbless_domain::application::{CommandRequest, RollbackOnFailure};
 use barbless_domain::gitops::INSTANCE_LABEL;
 use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
@@ -19,11 +18,11 @@ use super::super::runner::{Log, Violation};
 use super::backups::Backups;
 use super::migrations::Migrations;
 use super::package::{self, Flavor};
+use super::pruning::Pruning;
 use super::steps::{Action, AutoRollback, Inputs, Noise, Script, Step};
 use super::{ENDS, NO_TRACE, TRUE_SUCCESS};
 use crate::support::condition;
 
-const SYNC_OPTIONS: &str = "argocd.argoproj.io/sync-options";
 const POLL: Duration = Duration::from_secs(1);
 const TIMEOUT: &str = "40s";
 /// Several attempts, an automatic rollback, and the backoff between them.
@@ -49,6 +48,7 @@ pub(super) struct Player<'a> {
     operator: ModelOperator,
     migrations: Migrations,
     backups: Backups,
+    pruning: Pruning,
     spec: Inputs,
     last_healthy: Inputs,
     password: Option<Value>,
@@ -84,6 +84,7 @@ impl<'a> Player<'a> {
             operator: ModelOperator::new(&packages.join(script.flavor.package_name()), SANDBOX.with(Clone::clone)),
             migrations: Migrations::default(),
             backups: Backups::default(),
+            pruning: Pruning::default(),
             spec: Inputs::default(),
             last_healthy: Inputs::default(),
             password: None,
@@ -112,17 +113,8 @@ impl<'a> Player<'a> {
         if step.has_backup && Box::pin(self.backups.request(&self.operator)).await {
             self.log.coverage.push("action during a step");
         }
-        self.operator.set_fault(match step.noise {
-            Noise::KillAtWrite(passed) => Some(Fault::killed_after(Scope::Writes, passed, true)),
-            Noise::LostResponse(passed) => {
-                Some(Fault { scope: Scope::Writes, passed, times: Some(1), effect: Effect::Drop, performed: true })
-            }
-            Noise::Stall(passed) => {
-                Some(Fault { scope: Scope::Writes, passed, times: Some(1), effect: Effect::Hang, performed: true })
-            }
-            Noise::None | Noise::Restart | Noise::UnusedValue => None,
-        });
-        Box::pin(self.perform(step.action)).await;
+        self.operator.set_fault(step.noise.fault());
+        Box::pin(self.perform(step)).await;
         let waited = Box::pin(self.wait(step)).await;
         self.operator.set_fault(None);
         if matches!(step.noise, Noise::KillAtWrite(_)) {
@@ -152,6 +144,7 @@ impl<'a> Player<'a> {
         let mut noise = step.noise;
         loop {
             sleep(POLL).await;
+            Box::pin(self.pruning.check(&self.cluster)).await?;
             Box::pin(self.disturb(&mut noise, begun.elapsed())).await;
             let migrations = self.migrations.started.len();
             self.migrations.advance(&self.cluster).await?;
@@ -224,7 +217,7 @@ impl<'a> Player<'a> {
         };
         let is_requested = application["metadata"]["annotations"][ROLLBACK_TO].is_string();
         let is_expected = state == format!("{} {} {}", expected.version, expected.word, expected.tenant);
-        let claim = self.get(&collection("PersistentVolumeClaim"), "data").await;
+        let unprotected = Box::pin(self.pruning.find_unprotected(&self.cluster)).await;
         let applied_word = application["status"]["lastAppliedConfiguration"]["word"].as_str();
         Ok(if !has_result || is_requested || self.migrations.is_running() || !self.backups.are_done() {
             Some(Violation::new(ENDS, application["status"].to_string()))
@@ -232,15 +225,13 @@ impl<'a> Player<'a> {
             Some(Violation::new(NO_TRACE, format!("{state:?} runs instead of {expected:?}, or lacks its Secret")))
         } else if !expected.is_broken() && applied_word != Some(&expected.word.to_string()) {
             Some(Violation::new(NO_TRACE, format!("the status shows the setting {applied_word:?} for {expected:?}")))
-        } else if claim["metadata"]["annotations"][SYNC_OPTIONS] != "Prune=false,Delete=false" {
-            Some(Violation::new(NO_TRACE, "Argo CD can prune the PVC"))
         } else {
-            None
+            unprotected.map(|(kind, name)| Violation::new(NO_TRACE, format!("Argo CD can prune {kind}/{name}")))
         })
     }
 
-    async fn perform(&mut self, action: Action) {
-        match action {
+    async fn perform(&mut self, step: &Step) {
+        match step.action {
             Action::Install(inputs) => self.install(inputs).await,
             Action::Version(version) => self.change(Inputs { version, ..self.spec }).await,
             Action::Word(word) => self.change(Inputs { word, ..self.spec }).await,
@@ -259,6 +250,11 @@ impl<'a> Player<'a> {
             Action::AbandonedUpgrade => self.abandon_upgrade().await,
             Action::Restore => self.restore().await,
             Action::Track => self.track().await,
+            Action::Maintain => {
+                self.pruning.is_in_maintenance = true;
+                self.patch(json!({"spec": {"maintenance": "NoResourceReconciliation"}})).await;
+            }
+            Action::UpgradeOperator => self.upgrade_operator(step.noise).await,
             Action::DeleteSecret => {
                 self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;
             }
@@ -303,9 +299,20 @@ impl<'a> Player<'a> {
 
     async fn track(&mut self) {
         self.log.coverage.push("label tracking");
-        let removal = json!({"metadata": {"annotations": {SYNC_OPTIONS: null}}});
-        self.cluster.send("PATCH", &format!("{}/data", collection("PersistentVolumeClaim")), &removal).await;
-        self.patch(json!({"metadata": {"labels": {INSTANCE_LABEL: "web"}}})).await;
+        self.pruning.is_tracked = true;
+        self.pruning.remove_annotations(&self.cluster).await;
+        self.patch(json!({"metadata": {"labels": {INSTANCE_LABEL: "app"}}})).await;
+    }
+
+    async fn upgrade_operator(&mut self, noise: Noise) {
+        self.log.coverage.extend(self.pruning.is_in_maintenance.then_some("operator upgrade in maintenance"));
+        self.operator.kill(&self.cluster).await;
+        self.pruning.remove_annotations(&self.cluster).await;
+        // The fault begins once the operator has its Lease, and before its other writes.
+        let _held = self.operator.hold_writes().await;
+        self.operator.start(&self.cluster).await;
+        sleep(POLL).await;
+        self.operator.set_fault(noise.fault());
     }
 
     async fn restore(&mut self) {

@@ -1,5 +1,6 @@
 //! The steps of a history. They are drawn before it is played, so that it can be played twice.
 
+use barbless_devcluster::{Effect, Fault, Scope};
 use fastrand::Rng;
 
 use super::package::{BROKEN_VERSION, BROKEN_WORD, Flavor};
@@ -40,8 +41,12 @@ pub(super) enum Action {
     /// The request of an `upgrade --rollback-on-failure` with a broken setting, whose command is killed at once.
     AbandonedUpgrade,
     DeleteSecret,
-    /// Argo CD labels the Application, and the PVC lacks its annotations against pruning, as one of 0.1.3 does.
+    /// Argo CD labels the Application, and the objects lack their annotations against pruning, as those of 0.1.3 do.
     Track,
+    /// Enters maintenance mode.
+    Maintain,
+    /// A new operator finds the objects without those annotations.
+    UpgradeOperator,
     /// The Application comes back from a backup without its status, and before one of its objects.
     Restore,
     Uninstall,
@@ -59,6 +64,18 @@ pub(super) enum Noise {
     Stall(u64),
     /// A hook changes a value that no template reads.
     UnusedValue,
+}
+
+impl Noise {
+    pub(super) fn fault(self) -> Option<Fault> {
+        let once = |passed, effect| Fault { scope: Scope::Writes, passed, times: Some(1), effect, performed: true };
+        match self {
+            Self::KillAtWrite(passed) => Some(Fault::killed_after(Scope::Writes, passed, true)),
+            Self::LostResponse(passed) => Some(once(passed, Effect::Drop)),
+            Self::Stall(passed) => Some(once(passed, Effect::Hang)),
+            Self::None | Self::Restart | Self::UnusedValue => None,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -127,8 +144,12 @@ impl Script {
         for step in script.steps.iter_mut().skip(1) {
             step.has_backup = flavor == Flavor::WithHooks && rng.bool();
         }
-        if rng.bool() {
-            script.steps.push(Step::new(Action::Track, noise(disturbances)));
+        let mut last = [Action::Track, Action::Maintain, Action::UpgradeOperator];
+        rng.shuffle(&mut last);
+        for action in last {
+            if rng.u8(..3) > 0 {
+                script.steps.push(Step::new(action, noise(disturbances)));
+            }
         }
         script
     }
