@@ -259,6 +259,10 @@ fn schedule(seed: u64, loops: bool) {
         );
     }
     assert!(!simulation.paused, "applications starve");
+    for name in &NAMES[..count] {
+        let member = simulation.member(name);
+        assert!(!member.is_prunable || member.released.is_none(), "Argo CD can prune the objects of {name}");
+    }
 
     simulation.members.iter_mut().for_each(|(_, member)| member.fails = None);
     simulation.pass(70);

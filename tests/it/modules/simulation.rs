@@ -81,6 +81,9 @@ pub(super) struct Member {
     pub(super) registered: bool,
     /// The settings of its release.
     pub(super) released: Option<Value>,
+    /// An earlier process has left objects without the annotations against pruning. An apply does not count as adding them,
+    /// because the host skips it if nothing has changed.
+    pub(super) is_prunable: bool,
     /// Its enabled component says no to the setting `off`.
     observed: Value,
     configured: Value,
@@ -149,6 +152,7 @@ impl SchedulerSimulation {
         Vec::from_iter(self.members.iter().map(|(id, _)| *id)).into_iter().for_each(|id| self.replace_loop(id));
         for (_, member) in &mut self.members {
             member.registered &= member.released.is_some() || member.recorded.provides().is_some();
+            member.is_prunable = self.loops && member.released.is_some();
         }
         let present = self.members.iter().filter(|(_, it)| it.released.is_some() || it.recorded.has_begun());
         let present = present.map(|(id, it)| (*id, it.recorded.provides().map(|it| it.parse().unwrap()))).collect();
@@ -337,7 +341,7 @@ impl SchedulerSimulation {
                     let (version, installed) = (status.current_version, status.conditions[0].status == "True");
                     member.recorded = Recorded { generation: 1, version, installed, ..member.recorded };
                 }
-                Effect::Warn(_) | Effect::ProtectObjects(_) => {}
+                Effect::Warn(_) => {}
                 effect => member.flying.push(effect),
             }
         }
@@ -366,6 +370,13 @@ impl SchedulerSimulation {
             return false;
         };
         let effect = member.flying.remove(place);
+        if matches!(effect, Effect::ProtectObjects(_)) {
+            match self.answer(index, "protect") {
+                Answer::Failed(failure) => self.members[index].1.inbox.push_back(Event::ProtectionFailed(failure)),
+                _ => self.members[index].1.is_prunable = false,
+            }
+            return true;
+        }
         let answer = match (self.answer(index, step_of(&effect).unwrap_or("other")), &effect) {
             (failed @ Answer::Failed(_), _) => failed,
             (_, Effect::CheckEnabled { platform, .. })
