@@ -34,6 +34,7 @@ const SUITE: Suite = Suite {
         "object imported",
         "adopted values replaced",
         "failed install removed",
+        "upgrade by Helm after eject",
     ],
     required_features: features::USER_HISTORIES,
 };

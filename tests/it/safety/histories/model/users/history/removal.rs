@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::super::super::cluster::Snapshot;
+use super::super::super::cluster::{Snapshot, path_of};
 use super::super::super::runner::Violation;
 use super::super::chart::{self, CRD, DELETE_HOOK, Objects, SCRATCH};
 use super::super::journal::is_in_plan;
@@ -12,7 +12,20 @@ use super::{History, check_protection, is_state_claim};
 impl History<'_> {
     pub(super) async fn eject(&mut self) -> Result<(), Violation> {
         self.env.succeed(self.env.command("eject", "--yes")).await?;
-        self.env.check_writes(&[], None)
+        self.env.check_writes(&[], None)?;
+        self.upgrade_claim_with_helm().await
+    }
+
+    /// Plays the apply of Helm 4's next upgrade, which removes the fields that Helm alone owns and does not render.
+    async fn upgrade_claim_with_helm(&mut self) -> Result<(), Violation> {
+        let claim = &self.env.cluster.snapshot().await.objects["data"];
+        let manifest = json!({
+            "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+            "metadata": {"name": "data", "labels": claim["metadata"]["labels"]}, "spec": claim["spec"],
+        });
+        self.env.cluster.send("APPLY", &format!("{}?fieldManager=helm", path_of(claim)), &manifest).await;
+        self.env.log.coverage.push("upgrade by Helm after eject");
+        check_protection(&self.env.cluster.snapshot().await, "data")
     }
 
     /// The arguments of an `uninstall` that runs the delete hooks.
