@@ -173,6 +173,7 @@ pub struct App {
     next_ticket: u64,
     next_drift: Option<Time>,
     next_protection: Option<Time>,
+    next_regular_protection: Option<Time>,
     drift_alerts: drift::Alerts,
     corrections: drift_correction::Corrections,
     postponement: postponed_hook::Postponement,
@@ -344,6 +345,7 @@ impl App {
             next_ticket: 0,
             next_drift: None,
             next_protection: None,
+            next_regular_protection: None,
             drift_alerts: drift::Alerts::default(),
             corrections: drift_correction::Corrections::default(),
             postponement: postponed_hook::Postponement::default(),
@@ -484,6 +486,7 @@ impl App {
             .chain(lifecycle)
             .chain(drift)
             .chain(self.next_protection)
+            .chain(self.next_regular_protection)
             .chain(self.budget_wake())
             .chain(self.actions_wake())
             .chain(self.postponed_hook_wake())

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::App;
-use crate::application::ApplicationInput;
+use crate::application::{ApplicationInput, ReconcileMode};
 use crate::effect::Effect;
 use crate::event::Failure;
 use crate::gate::admit_protection;
@@ -33,15 +33,31 @@ impl App {
 
     /// StatefulSets may have created PVCs by the end of an apply, and by the time that they are healthy.
     pub(super) fn protect_new_claims(&mut self, now: Time) {
-        if self.input().is_some_and(|it| it.observed.tracking_label.is_some()) {
+        if self.is_tracked() {
             self.next_protection.get_or_insert(now);
         }
     }
 
     pub(super) fn protect_if_due(&mut self, now: Time, out: &mut Vec<Effect>) {
-        if self.next_protection.take_if(|at| *at <= now).is_some() {
+        let is_requested = self.next_protection.take_if(|at| *at <= now).is_some();
+        let is_regular = self.next_regular_protection.take_if(|at| *at <= now).is_some();
+        if is_requested || is_regular {
             out.extend(admit_protection(&self.intent()).map(Effect::ProtectObjects));
         }
+        let next = self.next_regular_protection.unwrap_or(now.after(self.intervals.restoration));
+        self.next_regular_protection = self.needs_regular_protection().then_some(next);
+    }
+
+    /// The drift check finds new PVCs and removed annotations, but only in a release that is settled and not in maintenance.
+    fn needs_regular_protection(&self) -> bool {
+        let has_drift_checks = self.next_drift.is_some() && self.lifecycle.is_empty();
+        self.mode == ReconcileMode::Continuous
+            && !self.is_finished()
+            && (self.maintenance() || (self.is_tracked() && !has_drift_checks))
+    }
+
+    fn is_tracked(&self) -> bool {
+        self.input().is_some_and(|it| it.observed.tracking_label.is_some())
     }
 
     pub(super) fn protection_failed(&mut self, failure: &Failure, now: Time, out: &mut Vec<Effect>) {

@@ -34,5 +34,5 @@ fn a_change_during_a_reconciliation_is_checked_after_it_and_none_in_maintenance(
     world.send(Event::Observed(Desired { maintenance: true, ..desired("1.0.0") }));
     world.settle();
     world.send(Event::ObjectsTouched);
-    assert_eq!((world.app.wake(), condition(&world, "Drifted")), (None, None));
+    assert_eq!((world.app.next_drift_check(), condition(&world, "Drifted")), (None, None));
 }

@@ -88,6 +88,19 @@ fn tracked_claims_are_protected_after_an_apply_and_once_it_is_healthy() {
 }
 
 #[test]
+fn a_tracked_release_is_protected_regularly_while_a_change_lasts() {
+    for (label, expected) in [(None, 0), (Some("web"), 3)] {
+        let mut world = World::new();
+        world.send(input(desired("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
+        for _ in 0..6 {
+            world.now = world.now.after(world.app.intervals.restoration / 2);
+            world.send(Event::Tick);
+        }
+        assert_eq!(world.protections, expected);
+    }
+}
+
+#[test]
 fn correction_stops_in_a_fight_and_resumes_on_a_retry() {
     let mut world = correcting();
     for _ in 0..5 {

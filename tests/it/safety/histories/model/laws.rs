@@ -191,3 +191,21 @@ fn a_kill_or_a_stall_at_any_write_leaves_nothing_for_argo_cd_to_prune() {
         }
     }
 }
+
+#[test]
+fn removed_annotations_come_back_whatever_the_state_of_the_release() {
+    let packages = package::publish();
+    let mut failed = Vec::new();
+    for state in [
+        [Action::Track, Action::Word(1)],
+        [Action::Word(1), Action::Maintain],
+        [Action::Track, Action::Maintain],
+        [Action::Track, Action::Version(package::BROKEN_VERSION)],
+        [Action::Track, Action::AbandonedUpgrade],
+    ] {
+        let actions = [Action::Install(Default::default()), state[0], state[1], Action::RemoveAnnotations];
+        let script = Script::of(Flavor::Chart, &actions, Noise::None);
+        failed.extend(play(&script, packages.path(), &mut Log::default()).err().map(|it| (state, it)));
+    }
+    assert!(failed.is_empty(), "{failed:?}");
+}

@@ -254,6 +254,7 @@ impl<'a> Player<'a> {
                 self.pruning.is_in_maintenance = true;
                 self.patch(json!({"spec": {"maintenance": "NoResourceReconciliation"}})).await;
             }
+            Action::RemoveAnnotations => self.pruning.remove_annotations(&self.cluster).await,
             Action::UpgradeOperator => self.upgrade_operator(step.noise).await,
             Action::DeleteSecret => {
                 self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;

@@ -47,6 +47,8 @@ pub(super) enum Action {
     Maintain,
     /// A new operator finds the objects without those annotations.
     UpgradeOperator,
+    /// A user removes those annotations, as `kubectl replace` does.
+    RemoveAnnotations,
     /// The Application comes back from a backup without its status, and before one of its objects.
     Restore,
     Uninstall,
@@ -150,6 +152,9 @@ impl Script {
             if rng.u8(..3) > 0 {
                 script.steps.push(Step::new(action, noise(disturbances)));
             }
+        }
+        if script.steps.iter().any(|it| it.action == Action::Track) {
+            script.steps.push(Step::new(Action::RemoveAnnotations, noise(disturbances)));
         }
         script
     }
