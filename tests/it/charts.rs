@@ -15,6 +15,7 @@ mod operator;
 mod operator_confirmation;
 mod operator_plan;
 mod parity;
+mod planned_repairs;
 mod release;
 mod requests;
 mod rollback;

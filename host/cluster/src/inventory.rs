@@ -308,7 +308,12 @@ impl Cluster {
         Ok(InventoryCheck { missing, prunable: labelled.prunable })
     }
 
-    async fn exists_in_any_version(&self, object: &ObjectRef) -> Result<bool, Error> {
+    /// Internal. A kind that is not served has no objects.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    #[doc(hidden)]
+    pub async fn exists_in_any_version(&self, object: &ObjectRef) -> Result<bool, Error> {
         match self.resolve_any(&object.gvk).await {
             Ok(resource) => Ok(self.get_in(&Target { resource: &resource, object }).await?.is_some()),
             Err(Error::KindNotServed { .. }) => Ok(false),

@@ -142,13 +142,8 @@ async fn existing_objects_are_protected_without_a_revision_and_keep_their_edits(
     let tracked = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": metadata});
     // On a real control plane, the kubeconfig has no credentials for the operator.
     if !env.api.is_real() {
-        let mut manifest = tracked.clone();
-        manifest["spec"] = env.object("deckhouse.io/v1alpha1", "Application", "web").await["spec"].take();
-        write(&env.path("web.json"), manifest.to_string().as_bytes());
-        let mut program = env.program();
-        program.env("BARBLESS_OPERATOR_NAMESPACE", env.api.namespace()).args(["plan", "--manifests"]);
-        let plan = program.arg(env.path("web.json")).output().await.unwrap();
-        assert!(text(&plan.stdout).contains("/data gets the annotations"), "{plan:?}");
+        let plan = fixture.plan_manifest(|it| it["metadata"] = metadata).await;
+        assert!(plan.contains("/data gets the annotations"), "{plan}");
     }
 
     env.cluster.apply_object("argocd-controller", env.api.namespace(), &tracked).await.unwrap();

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::chart;
 use super::standalone::run;
 use super::upgrade::{Mode, ReleaseFixture, in_both_modes};
-use crate::support::{OperatorEnv, eventually, isolated_command, skip_without, text};
+use crate::support::{OperatorEnv, eventually, isolated_command, skip_without};
 
 const OPTIONS: &str = "argocd.argoproj.io/sync-options";
 const PROTECTED: &str = "Prune=false,Delete=false";
@@ -132,10 +132,10 @@ async fn a_plan_names_the_patches_and_makes_none() {
     fixture.upgrade("", 0).await;
     create_claim(env, "data-db-0").await;
     create_claim(env, "data-other-0").await;
-    assert_eq!(planned_patches(env, "other-application", json!({})).await, [""; 0]);
-    assert_eq!(planned_patches(env, "web", json!({})).await, ["data-db-0"]);
+    assert_eq!(planned_patches(&fixture, "other-application", json!({})).await, [""; 0]);
+    assert_eq!(planned_patches(&fixture, "web", json!({})).await, ["data-db-0"]);
     // A revision can create more PVCs, so its plan names the StatefulSet.
-    assert_eq!(planned_patches(env, "web", json!({"replicas": 2})).await, ["db"]);
+    assert_eq!(planned_patches(&fixture, "web", json!({"replicas": 2})).await, ["db"]);
 
     env.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
     env.wait_for_application("web", "in maintenance", |it| {
@@ -144,7 +144,7 @@ async fn a_plan_names_the_patches_and_makes_none() {
     .await;
     let removal = json!({"metadata": {"annotations": {OPTIONS: null}}});
     env.send("PATCH", "api/v1", "configmaps/notes", &removal).await.unwrap();
-    assert_eq!(planned_patches(env, "web", json!({"replicas": 2})).await, ["notes", "data-db-0"]);
+    assert_eq!(planned_patches(&fixture, "web", json!({"replicas": 2})).await, ["notes", "data-db-0"]);
     let options_of_notes = async || env.config_map("notes").await["metadata"]["annotations"][OPTIONS].take();
     assert!(options(env, "data-db-0").await.is_null() && options_of_notes().await.is_null());
 
@@ -152,20 +152,16 @@ async fn a_plan_names_the_patches_and_makes_none() {
     becomes_protected(env, "data-db-0").await;
     eventually("the ConfigMap", async || (options_of_notes().await == PROTECTED).then_some(()).ok_or_else(String::new))
         .await;
-    assert_eq!(planned_patches(env, "web", json!({})).await, [""; 0]);
+    assert_eq!(planned_patches(&fixture, "web", json!({})).await, [""; 0]);
 }
 
 /// The names of the objects in the notes of a plan that gives the Application this label and these settings.
-async fn planned_patches(env: &OperatorEnv, label: &str, settings: Value) -> Vec<String> {
-    let mut manifest = env.object("deckhouse.io/v1alpha1", "Application", "web").await;
-    manifest["metadata"] = json!({"name": "web", "labels": {INSTANCE_LABEL: label}});
-    manifest["spec"]["settings"] = settings;
-    std::fs::write(env.path("web.json"), manifest.to_string()).unwrap();
-    let mut program = env.program();
-    program.env("BARBLESS_OPERATOR_NAMESPACE", env.api.namespace()).args(["plan", "--manifests"]);
-    let output = program.arg(env.path("web.json")).output().await.unwrap();
-    assert!(matches!(output.status.code(), Some(0 | 3)), "{output:?}");
-    let plan = text(&output.stdout);
+async fn planned_patches(fixture: &ReleaseFixture, label: &str, settings: Value) -> Vec<String> {
+    let edit = |manifest: &mut Value| {
+        manifest["metadata"]["labels"] = json!({INSTANCE_LABEL: label});
+        manifest["spec"]["settings"] = settings;
+    };
+    let plan = fixture.plan_manifest(edit).await;
     let subjects = plan.lines().filter_map(|it| it.split_once(" gets the annotations"));
     subjects.map(|(subject, _)| subject.rsplit('/').next().unwrap().to_owned()).collect()
 }

@@ -86,6 +86,19 @@ impl ReleaseFixture {
         said
     }
 
+    /// The output of `plan --manifests` for the live Application with this edit.
+    pub(super) async fn plan_manifest(&self, edit: impl FnOnce(&mut Value)) -> String {
+        let mut manifest = self.env.object("deckhouse.io/v1alpha1", "Application", "web").await;
+        manifest["metadata"] = json!({"name": "web"});
+        edit(&mut manifest);
+        std::fs::write(self.env.path("web.json"), manifest.to_string()).unwrap();
+        let mut program = self.env.program();
+        program.env("BARBLESS_OPERATOR_NAMESPACE", self.env.api.namespace()).args(["plan", "--manifests"]);
+        let output = program.arg(self.env.path("web.json")).output().await.unwrap();
+        assert!(matches!(output.status.code(), Some(0 | 3)), "{output:?}");
+        text(&output.stdout)
+    }
+
     /// The values that the templates have got.
     pub(super) async fn values(&self) -> Value {
         serde_json::from_str(self.env.config_map("web-config").await["data"]["values"].as_str().unwrap()).unwrap()

@@ -38,7 +38,7 @@ use crate::reconciler::hooks::preview::{self, DryRunHook};
 use crate::reconciler::package::load;
 use crate::reconciler::package::requirements::check_requirements;
 use crate::reconciler::release::planning::{Planned, planned};
-use crate::reconciler::release::{crds, drift, revision_hooks, rollback};
+use crate::reconciler::release::{crds, drift, repair, revision_hooks, rollback};
 use crate::reconciler::webhooks;
 use crate::state::{Changes, State};
 
@@ -61,7 +61,7 @@ pub struct DryRun {
     pub after: Vec<String>,
     /// The plan is carried out: there is something to apply.
     pub applies: bool,
-    /// The edited objects that drift correction restores if nothing is applied.
+    /// The edited or missing objects that the operator restores if nothing is applied.
     pub corrected: Vec<ObjectRef>,
     /// The plan, if it came so far.
     pub planned: Option<Planned>,
@@ -200,9 +200,11 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
             result.pending_deletion = Some(deletion);
         }
     }
+    // A repair passes the same gate as a revision, but writes only the missing objects.
+    result.applies &= result.corrected.is_empty();
     if let Some(planned) = result.planned.as_ref().filter(|_| !result.applies && failure.is_none()) {
         match Box::pin(drift::predicted_corrections(&parts.release, &intent, planned)).await {
-            Ok(corrected) => result.corrected = corrected,
+            Ok(corrected) => result.corrected.extend(corrected),
             Err(error) => failure = Some(error),
         }
     }
@@ -318,6 +320,7 @@ impl DryRunPerformer {
                 let planned = Box::pin(planned(release, &intent, maintenance, take_over)).await?;
                 let (facts, is_install) = (planned.facts(), planned.plan.action == ReleaseAction::Install);
                 (self.result.planned, self.result.applies, self.result.failure) = (Some(planned), is_install, None);
+                self.result.corrected.clear();
                 if is_install && goal == Goal::Plan {
                     self.result.after = state.read(|app| hooks_at(app, Stage::AfterHelm));
                     if !state.read(has_revision_hooks) {
@@ -346,6 +349,9 @@ impl DryRunPerformer {
                 let writes = self.result.planned.iter().flat_map(|it| it.guarded_writes(&DataAtRisk::default()));
                 self.result.guarded_writes.extend(writes);
                 self.result.applies = true;
+                if let Some(planned) = self.result.planned.as_ref().filter(|_| goal == Goal::Plan) {
+                    self.result.corrected = Box::pin(repair::predicted_recreations(release, planned)).await?;
+                }
                 Answer::Done
             }
             // A rollback holds, and its objects have to be restored.

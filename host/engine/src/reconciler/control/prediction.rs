@@ -158,6 +158,7 @@ impl Prediction {
             notes.extend(own.and_then(|it| surviving_account(&rendered.object, it)));
         }
         if let Some(planned) = &run.planned {
+            protection::annotate_recreated(planned, &run.corrected, &mut foreseen);
             notes.extend(Box::pin(protection::notes(cluster, planned, run.applies)).await?);
         }
         let writer = Writer::new(subject.show_secrets, &run, &foreseen, &redactor.secrets());

@@ -6,11 +6,13 @@
 use barbless_cluster::Record;
 use barbless_domain::application::Intent;
 use barbless_domain::drift::{Correction, DriftReport, ObjectEdit};
-use barbless_domain::event::{Answer, Event};
+use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::prune_protection::PruneProtection;
+use barbless_domain::release::{Directives, ResourcePolicy};
 
+use super::planning::Planned;
 use super::{Release, drift, executor, lasting, rollback, stored};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal};
@@ -103,6 +105,20 @@ pub(crate) async fn protect(release: &Release, admitted: &AdmittedProtection) {
 /// Whether missing objects are only recreated. Deckhouse's packages expect an upgrade, with their hooks.
 pub(super) fn needs_no_revision(release: &Release) -> bool {
     release.packages.current().is_ok_and(|it| it.package.source.is_bare_chart()) && !release.env.id.is_module()
+}
+
+/// The objects that the apply of this plan would recreate in place of a revision. Empty if it may make one.
+pub(crate) async fn predicted_recreations(release: &Release, planned: &Planned) -> Result<Vec<ObjectRef>, Failure> {
+    if !planned.is_repair() || !needs_no_revision(release) {
+        return Ok(Vec::new());
+    }
+    for it in planned.plan.objects.iter().filter(|it| planned.missing.contains(&it.target)) {
+        let is_skipped = Directives::of(&it.object).resource_policies.contains(&ResourcePolicy::SkipCreate);
+        if is_skipped || release.env.cluster.exists_in_any_version(&it.target).await.map_err(cluster_failure)? {
+            return Ok(Vec::new());
+        }
+    }
+    Ok(planned.missing.clone())
 }
 
 /// Creates the missing objects. False if another object has the name of one, which only an apply can judge.

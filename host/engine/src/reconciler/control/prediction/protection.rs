@@ -1,6 +1,7 @@
-//! The notes of a plan about the patches against Argo CD's pruning, which no difference of an object shows.
+//! Shows the annotations against Argo CD's pruning that the dry run of an apply does not.
 
-use barbless_cluster::{Cluster, Error};
+use barbless_cluster::{Cluster, Error, Foreseen};
+use barbless_domain::identity::ObjectRef;
 
 use crate::reconciler::release::planning::Planned;
 
@@ -18,4 +19,13 @@ pub(super) async fn notes(cluster: &Cluster, planned: &Planned, applies: bool) -
         claims => Vec::from_iter(claims?),
     };
     Ok(prunable.iter().chain(&claims).map(|it| format!("{it} gets {ANNOTATIONS}")).collect())
+}
+
+/// A repair adds the annotations to the objects that it creates.
+pub(super) fn annotate_recreated(planned: &Planned, corrected: &[ObjectRef], foreseen: &mut [Foreseen]) {
+    for it in foreseen.iter_mut().filter(|it| it.before.is_none() && corrected.contains(&it.target)) {
+        if let Some(after) = &mut it.after {
+            *after = planned.prune_protection.annotated(&it.target.gvk, after, None).into_owned();
+        }
+    }
 }

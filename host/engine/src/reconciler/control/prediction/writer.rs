@@ -28,11 +28,21 @@ use crate::review::{
 use crate::run_store::shown::object_of;
 
 const MODIFIED: &str = "it was modified in the cluster; nothing is applied while the manifests stay the same";
-const CORRECTED: &str = "it was modified in the cluster; drift correction undoes that";
 const ROLLED_BACK: &str = "it was rolled back";
 
 /// Lines of the log of one hook.
 pub(super) const LOG_LINES_MAX: usize = 50;
+
+/// Why an object is written although nothing is applied.
+fn correction_note(object: &Foreseen) -> &'static str {
+    match object.before {
+        Some(_) => "it was modified in the cluster; drift correction undoes that",
+        None if object.target.gvk.is_core("PersistentVolumeClaim") => {
+            "it is missing, and is recreated without its data"
+        }
+        None => "it is missing, and is recreated without a revision",
+    }
+}
 
 /// Writes the document: everything goes through the masks first.
 pub(super) struct Writer {
@@ -126,7 +136,7 @@ impl Writer {
             .map(|one| {
                 let is_corrected = dry_run.corrected.contains(&one.target);
                 let mut object = self.object(one, last, not_applied.filter(|_| !is_corrected));
-                object.notes.extend(is_corrected.then(|| CORRECTED.to_owned()));
+                object.notes.extend(is_corrected.then(|| correction_note(one).to_owned()));
                 object
             })
             .collect();
