@@ -48,12 +48,9 @@ impl App {
         self.next_regular_protection = self.needs_regular_protection().then_some(next);
     }
 
-    /// The drift check finds new PVCs and removed annotations, but only in a release that is settled and not in maintenance.
+    /// New PVCs and removed annotations cannot wait for a drift check, which maintenance, changes and busy hooks put off.
     fn needs_regular_protection(&self) -> bool {
-        let has_drift_checks = self.next_drift.is_some() && self.lifecycle.is_empty();
-        self.mode == ReconcileMode::Continuous
-            && !self.is_finished()
-            && (self.maintenance() || (self.is_tracked() && !has_drift_checks))
+        self.mode == ReconcileMode::Continuous && !self.is_finished() && (self.maintenance() || self.is_tracked())
     }
 
     fn is_tracked(&self) -> bool {

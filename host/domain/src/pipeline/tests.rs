@@ -370,7 +370,10 @@ fn maintenance_applies_once_and_leaving_it_applies_again() {
     world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..on }));
     world.settle();
     assert!(!world.take_log().contains(&"Apply".to_owned()));
-    assert_eq!(world.app.wake(), None, "nothing is restored in maintenance");
+    world.now = world.app.wake().unwrap();
+    world.send(Event::Tick);
+    assert_eq!(world.take_log(), [""; 0], "nothing is restored in maintenance");
+    assert_eq!((world.app.next_drift_check(), world.protections), (None, 1));
     world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
     world.settle();
     assert!(world.take_log().contains(&"Apply".to_owned()));
