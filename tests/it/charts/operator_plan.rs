@@ -276,16 +276,22 @@ async fn a_tenant_gets_only_the_plans_and_the_objects_that_their_roles_allow() {
     assert!(object("ConfigMap")["difference"].is_object(), "{shown}");
 
     // Without access to Secrets, a right guess at the password has the plan of a wrong one.
-    let mut plans = Vec::new();
-    for guess in [PASSWORD, "a-wrong-guess-at-it-1"] {
-        let draft = with(&["spec", "settings"], json!({"tag": "one", "password": guess}));
-        let (status, mut response) = fixture.post(&deployer, namespace, &draft).await;
-        assert!(status == 200 && !response.to_string().contains(PASSWORD), "{response}");
-        let review = response["planned"]["review"].take();
-        let secret = review["objects"].as_array().unwrap().iter().find(|it| it["target"].to_string().contains("login"));
-        plans.push(json!([review["action"], review["changedSecretKeys"], review["writes"], secret.unwrap()]));
+    for is_deleted in [false, true] {
+        if is_deleted {
+            env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+        }
+        let mut plans = Vec::new();
+        for guess in [PASSWORD, "a-wrong-guess-at-it-1"] {
+            let draft = with(&["spec", "settings"], json!({"tag": "one", "password": guess}));
+            let (status, mut response) = fixture.post(&deployer, namespace, &draft).await;
+            assert!(status == 200 && !response.to_string().contains(PASSWORD), "{response}");
+            let review = response["planned"]["review"].take();
+            let secret =
+                review["objects"].as_array().unwrap().iter().find(|it| it["target"].to_string().contains("login"));
+            plans.push(json!([review["action"], review["changedSecretKeys"], review["writes"], secret.unwrap()]));
+        }
+        assert_eq!(plans[0], plans[1]);
     }
-    assert_eq!(plans[0], plans[1]);
 
     let mut with_repository = with(&["spec", "packageRepositoryName"], "theirs".into());
     with_repository["repositorySpec"] = json!({});

@@ -76,9 +76,11 @@ pub struct DraftPlan {
 }
 
 impl DraftPlan {
-    /// Whether it compares the draft with a Secret.
+    /// Whether it compares the draft with a Secret. The release record can have one that was deleted.
     pub fn has_existing_secrets(&self) -> bool {
-        self.review.document.objects.iter().any(|it| it.target.gvk.is_core("Secret") && it.change != Change::Create)
+        let document = &self.review.document;
+        let has_record = document.revision.from.is_some();
+        document.objects.iter().any(|it| it.target.gvk.is_core("Secret") && (has_record || it.change != Change::Create))
     }
 
     /// Makes it the plan for a user who may not read Secrets. It is the same whether or not they have guessed a stored value, so
