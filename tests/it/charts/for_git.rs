@@ -142,7 +142,7 @@ async fn existing_objects_are_protected_without_a_revision_and_keep_their_edits(
     let tracked = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": metadata});
     // On a real control plane, the kubeconfig has no credentials for the operator.
     if !env.api.is_real() {
-        let plan = fixture.plan_manifest(|it| it["metadata"] = metadata).await;
+        let plan = fixture.plan_manifest(|it| it["metadata"] = metadata, 0).await;
         assert!(plan.contains("/data gets the annotations"), "{plan}");
     }
 

@@ -132,10 +132,10 @@ async fn a_plan_names_the_patches_and_makes_none() {
     fixture.upgrade("", 0).await;
     create_claim(env, "data-db-0").await;
     create_claim(env, "data-other-0").await;
-    assert_eq!(planned_patches(&fixture, "other-application", json!({})).await, [""; 0]);
-    assert_eq!(planned_patches(&fixture, "web", json!({})).await, ["data-db-0"]);
+    assert_eq!(planned_patches(&fixture, "other-application", json!({}), 0).await, [""; 0]);
+    assert_eq!(planned_patches(&fixture, "web", json!({}), 0).await, ["data-db-0"]);
     // A revision can create more PVCs, so its plan names the StatefulSet.
-    assert_eq!(planned_patches(&fixture, "web", json!({"replicas": 2})).await, ["db"]);
+    assert_eq!(planned_patches(&fixture, "web", json!({"replicas": 2}), 3).await, ["db"]);
 
     env.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
     env.wait_for_application("web", "in maintenance", |it| {
@@ -144,7 +144,7 @@ async fn a_plan_names_the_patches_and_makes_none() {
     .await;
     let removal = json!({"metadata": {"annotations": {OPTIONS: null}}});
     env.send("PATCH", "api/v1", "configmaps/notes", &removal).await.unwrap();
-    assert_eq!(planned_patches(&fixture, "web", json!({"replicas": 2})).await, ["notes", "data-db-0"]);
+    assert_eq!(planned_patches(&fixture, "web", json!({"replicas": 2}), 0).await, ["notes", "data-db-0"]);
     let options_of_notes = async || env.config_map("notes").await["metadata"]["annotations"][OPTIONS].take();
     assert!(options(env, "data-db-0").await.is_null() && options_of_notes().await.is_null());
 
@@ -152,16 +152,16 @@ async fn a_plan_names_the_patches_and_makes_none() {
     becomes_protected(env, "data-db-0").await;
     eventually("the ConfigMap", async || (options_of_notes().await == PROTECTED).then_some(()).ok_or_else(String::new))
         .await;
-    assert_eq!(planned_patches(&fixture, "web", json!({})).await, [""; 0]);
+    assert_eq!(planned_patches(&fixture, "web", json!({}), 0).await, [""; 0]);
 }
 
 /// The names of the objects in the notes of a plan that gives the Application this label and these settings.
-async fn planned_patches(fixture: &ReleaseFixture, label: &str, settings: Value) -> Vec<String> {
+async fn planned_patches(fixture: &ReleaseFixture, label: &str, settings: Value, code: i32) -> Vec<String> {
     let edit = |manifest: &mut Value| {
         manifest["metadata"]["labels"] = json!({INSTANCE_LABEL: label});
         manifest["spec"]["settings"] = settings;
     };
-    let plan = fixture.plan_manifest(edit).await;
+    let plan = fixture.plan_manifest(edit, code).await;
     let subjects = plan.lines().filter_map(|it| it.split_once(" gets the annotations"));
     subjects.map(|(subject, _)| subject.rsplit('/').next().unwrap().to_owned()).collect()
 }

@@ -52,6 +52,11 @@ impl ReleaseFixture {
     }
 
     async fn with_operator_flags(mode: Mode, files: &[(&str, &str)], more: &[&str]) -> Self {
+        let grant = json!({"packages": ["*"], "asRequested": true, "attachments": "Allowed"});
+        Box::pin(Self::with_grant(mode, files, more, grant)).await
+    }
+
+    pub(super) async fn with_grant(mode: Mode, files: &[(&str, &str)], more: &[&str], grant: Value) -> Self {
         let env = match mode {
             Mode::Operator => OperatorEnv::new().await,
             Mode::Standalone => new_env().await.0,
@@ -63,7 +68,7 @@ impl ReleaseFixture {
         chart(&env.path("packages"), "web", files);
         let mut running: Vec<Box<dyn Any>> = vec![Box::new(env.serve(env.api.router()).await)];
         if mode == Mode::Operator {
-            env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "attachments": "Allowed"}]));
+            env.configure(&json!({}), &json!([grant]));
             // A rollback on failure begins before the next attempt.
             let operator = env.operator(&[&["--retry-first=8s", "--retry-max=8s"], more].concat()).await;
             operator.leads().await;
@@ -87,7 +92,7 @@ impl ReleaseFixture {
     }
 
     /// The output of `plan --manifests` for the live Application with this edit.
-    pub(super) async fn plan_manifest(&self, edit: impl FnOnce(&mut Value)) -> String {
+    pub(super) async fn plan_manifest(&self, edit: impl FnOnce(&mut Value), code: i32) -> String {
         let mut manifest = self.env.object("deckhouse.io/v1alpha1", "Application", "web").await;
         manifest["metadata"] = json!({"name": "web"});
         edit(&mut manifest);
@@ -95,7 +100,7 @@ impl ReleaseFixture {
         let mut program = self.env.program();
         program.env("BARBLESS_OPERATOR_NAMESPACE", self.env.api.namespace()).args(["plan", "--manifests"]);
         let output = program.arg(self.env.path("web.json")).output().await.unwrap();
-        assert!(matches!(output.status.code(), Some(0 | 3)), "{output:?}");
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
         text(&output.stdout)
     }
 

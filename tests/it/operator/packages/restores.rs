@@ -139,6 +139,8 @@ async fn a_restored_application_shows_its_settings_and_uninstalls_its_release() 
             .await;
         }
         operator.stop().await;
+        let revision = async || env.cluster.latest_release(&env.id("a")).await.unwrap().unwrap().revision;
+        let before = revision().await;
         let application = match loses_object {
             true => lose_application(&env).await,
             false => lose(&env, &application_path(&env)).await,
@@ -150,6 +152,7 @@ async fn a_restored_application_shows_its_settings_and_uninstalls_its_release() 
         env.cluster.create_for_user(&application).await.unwrap();
         env.shows("a", "word", json!("first")).await;
         env.wait_for_application("a", package, |it| it["status"]["lastAppliedConfiguration"]["word"] == "first").await;
+        assert_eq!(revision().await, before, "{package}");
         env.delete("a").await;
         assert!(env.config_map("a-config").await.is_null(), "{package}");
         assert!(env.cluster.latest_release(&env.id("a")).await.unwrap().is_none(), "{package}");

@@ -349,7 +349,7 @@ impl DryRunPerformer {
                 let writes = self.result.planned.iter().flat_map(|it| it.guarded_writes(&DataAtRisk::default()));
                 self.result.guarded_writes.extend(writes);
                 self.result.applies = true;
-                if let Some(planned) = self.result.planned.as_ref().filter(|_| goal == Goal::Plan) {
+                if let Some(planned) = self.result.planned.as_ref().filter(|it| goal == Goal::Plan && it.is_repair()) {
                     self.result.corrected = Box::pin(repair::predicted_recreations(release, planned)).await?;
                 }
                 Answer::Done
@@ -357,7 +357,11 @@ impl DryRunPerformer {
             // A rollback holds, and its objects have to be restored.
             Effect::Rollback { revision, .. } => {
                 let Some(rendered) = self.result.planned.take() else { return Ok(None) };
+                let is_repair = goal == Goal::Plan && rendered.is_frozen_repair(&intent);
                 let planned = Box::pin(rollback::restoration(release, &intent, rendered, revision)).await?;
+                if is_repair {
+                    self.result.corrected = Box::pin(repair::predicted_recreations(release, &planned)).await?;
+                }
                 (self.result.planned, self.result.applies) = (Some(planned), true);
                 Answer::Done
             }

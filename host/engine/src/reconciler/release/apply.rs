@@ -82,10 +82,8 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
     let package = release.packages.current()?;
     let (planned, identity, admitted) = Box::pin(pass_gate(release, intent, token)).await?;
     if planned.is_repair()
-        && (repair::needs_no_revision(release) || intent.is_restore())
-        && Box::pin(repair::recreate(release, intent, &admitted, &planned.missing)).await?
+        && Box::pin(repair::recreate_without_revision(release, intent, &admitted, &planned.missing)).await?
     {
-        health::watch(&release.health, intent, &planned.plan.digest, &planned.plan.objects);
         comparison::count_as_applied(release, intent, &planned, planned.computed.clone()).await;
 
         return Ok(());

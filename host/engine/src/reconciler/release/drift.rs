@@ -63,7 +63,7 @@ pub(crate) async fn predicted_corrections(
     planned: &Planned,
 ) -> Result<Vec<ObjectRef>, Failure> {
     let corrects = intent.input.drift().is_some_and(|it| it.corrects) && !intent.input.is_in_maintenance();
-    if !corrects || !planned.is_deployed() {
+    if !corrects || !planned.is_deployed() || planned.is_held_back() {
         return Ok(Vec::new());
     }
     let edits = edits(release, intent, &planned.plan).await?;

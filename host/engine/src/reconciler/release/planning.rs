@@ -111,8 +111,14 @@ impl Planned {
     }
 
     /// Whether its apply would only bring back missing objects.
-    pub(super) fn is_repair(&self) -> bool {
+    pub(crate) fn is_repair(&self) -> bool {
         self.is_deployed() && !self.missing.is_empty() && self.restoring_rules.is_empty()
+    }
+
+    /// Whether a frozen rollback holds, and only its missing objects have to come back.
+    pub(crate) fn is_frozen_repair(&self, intent: &Intent) -> bool {
+        let keeps_mode = self.released.as_ref().is_some_and(|it| it.maintenance == intent.input.is_in_maintenance());
+        self.is_held_back() && !self.missing.is_empty() && keeps_mode && intent.input.rollback_to().is_none()
     }
 
     /// Whether a rollback replaced exactly these objects, so that they are not applied.

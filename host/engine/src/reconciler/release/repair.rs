@@ -107,9 +107,9 @@ pub(super) fn needs_no_revision(release: &Release) -> bool {
     release.packages.current().is_ok_and(|it| it.package.source.is_bare_chart()) && !release.env.id.is_module()
 }
 
-/// The objects that the apply of this plan would recreate in place of a revision. Empty if it may make one.
+/// The objects that the repair of this plan would recreate in place of a revision. Empty if it may make one.
 pub(crate) async fn predicted_recreations(release: &Release, planned: &Planned) -> Result<Vec<ObjectRef>, Failure> {
-    if !planned.is_repair() || !needs_no_revision(release) {
+    if !needs_no_revision(release) {
         return Ok(Vec::new());
     }
     for it in planned.plan.objects.iter().filter(|it| planned.missing.contains(&it.target)) {
@@ -121,8 +121,23 @@ pub(crate) async fn predicted_recreations(release: &Release, planned: &Planned) 
     Ok(planned.missing.clone())
 }
 
+/// Brings back the missing objects during a reconciliation. False if that takes a revision.
+pub(super) async fn recreate_without_revision(
+    release: &Release,
+    intent: &Intent,
+    admitted: &AdmittedPlan,
+    missing: &[ObjectRef],
+) -> Result<bool, Answer> {
+    let is_done = (needs_no_revision(release) || intent.is_restore())
+        && Box::pin(recreate(release, intent, admitted, missing)).await?;
+    if is_done {
+        health::watch(&release.health, intent, &admitted.plan().digest, &admitted.plan().objects);
+    }
+    Ok(is_done)
+}
+
 /// Creates the missing objects. False if another object has the name of one, which only an apply can judge.
-pub(super) async fn recreate(
+async fn recreate(
     release: &Release,
     intent: &Intent,
     admitted: &AdmittedPlan,

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::apply::{RevisionContent, check_rbac, deploy};
 use super::planning::Planned;
-use super::{Release, generated, revision_hooks, stored};
+use super::{Release, generated, repair, revision_hooks, stored};
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::{self, PlanOrigin, Proposal, approvals, policy, propose};
 use crate::reconciler::package::hold::restored;
@@ -286,8 +286,12 @@ pub(crate) async fn restoration(
     let history = records::history(&release.env, intent).await?;
     let PreparedRollback { proposal, restoring_rules, .. } =
         Box::pin(prepare_rollback(release, intent, &history, revision)).await?;
+    let mut released = rendered.released;
+    // The spec stays held back, although this plan replaces its render.
+    released.iter_mut().for_each(|it| it.set_aside = Some(proposal.plan.digest.clone()));
     Ok(Planned {
         plan: Arc::clone(&proposal.plan),
+        released,
         proposal,
         restoring_rules,
         without_template: Vec::new(),
@@ -315,6 +319,13 @@ async fn apply_rollback(
         Box::pin(prepare_rollback(release, intent, history, revision)).await?;
     let plan = &proposal.plan;
     let admitted = Box::pin(pass_gate(release, intent, &proposal, [target, last], token)).await?;
+    let rendered = release.cache().planned.clone();
+    if let Some(rendered) = rendered.filter(|it| revision == last.revision && it.is_frozen_repair(intent))
+        && Box::pin(repair::recreate_without_revision(release, intent, &admitted, &rendered.missing)).await?
+    {
+        Box::pin(publish_frozen(release, intent)).await?;
+        return Ok(Box::pin(done(release, intent, history)).await);
+    }
     let rules = intent.conflict_rules(
         plan,
         &restoring_rules,

@@ -149,6 +149,16 @@ fn a_restore_changes_no_object_and_starts_no_job() {
 }
 
 #[test]
+fn the_restore_of_a_frozen_rollback_starts_no_job() {
+    let packages = package::publish();
+    let actions = [Action::Install(Default::default()), Action::Tenant(1), Action::FrozenRollback, Action::Restore];
+    for noise in [Noise::None, Noise::Restart] {
+        let (outcome, log) = play_or_panic(&Script::of(Flavor::WithHooks, &actions, noise), packages.path());
+        assert_eq!(outcome.jobs, ["1 0 0", "1 0 1", "1 0 0"], "{}", log.lines.join("\n"));
+    }
+}
+
+#[test]
 fn a_stalled_write_changes_nothing() {
     let packages = package::publish();
     let life = [Action::Install(Default::default()), Action::Version(2), Action::AbandonedUpgrade, Action::Track];

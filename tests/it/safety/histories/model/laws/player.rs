@@ -247,6 +247,10 @@ impl<'a> Player<'a> {
                 self.outcome.expected = Inputs { tenant: self.spec.tenant, ..Inputs::default() };
                 self.patch(json!({"metadata": {"annotations": {ROLLBACK_TO: first.to_string()}}})).await;
             }
+            Action::FrozenRollback => {
+                self.outcome.expected = Inputs::default();
+                self.patch(json!({"metadata": {"annotations": {ROLLBACK_TO: "1"}}})).await;
+            }
             Action::AbandonedUpgrade => self.abandon_upgrade().await,
             Action::Restore => self.restore().await,
             Action::Track => self.track().await,

@@ -38,6 +38,8 @@ pub(super) enum Action {
     Tenant(u8),
     /// Returns to the first successful revision.
     Rollback,
+    /// The same after a change of only the tenant. It is frozen, so the first tenant comes back too.
+    FrozenRollback,
     /// The request of an `upgrade --rollback-on-failure` with a broken setting, whose command is killed at once.
     AbandonedUpgrade,
     DeleteSecret,
