@@ -2,7 +2,7 @@
 apiVersion: v1
 type: postrenderer/v1
 name: barbless
-version: 0.1.4
+version: 0.1.5
 runtime: subprocess
 runtimeConfig:
   platformCommand:
