@@ -16,7 +16,11 @@ mod library_0_1_2;
 #[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
 #[path = "../compat/0.1.3/library.rs"]
 mod library_0_1_3;
+#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
+#[path = "../compat/0.1.4/library.rs"]
+mod library_0_1_4;
 mod stored;
+mod tasks;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -45,7 +49,8 @@ const V0_1_0: Release = Release { version: "0.1.0", contract: "0.1.0", operator_
 const V0_1_1: Release = Release { version: "0.1.1", contract: "0.1.1", operator_namespace: "barbless-system" };
 const V0_1_2: Release = Release { version: "0.1.2", contract: "0.1.2", operator_namespace: "barbless-system" };
 const V0_1_3: Release = Release { version: "0.1.3", contract: "0.2.0", operator_namespace: "barbless-system" };
-const RELEASES: [Release; 4] = [V0_1_0, V0_1_1, V0_1_2, V0_1_3];
+const V0_1_4: Release = Release { version: "0.1.4", contract: "0.2.1", operator_namespace: "barbless-system" };
+const RELEASES: [Release; 5] = [V0_1_0, V0_1_1, V0_1_2, V0_1_3, V0_1_4];
 
 impl Release {
     fn fixture(self, name: &str) -> PathBuf {
@@ -64,7 +69,7 @@ pub(crate) fn token_package() -> barbless_domain::package::PackageSource {
 /// Compiles the JavaScript interpreters of the releases into the shared cache. Beside other tests, the compiler would starve.
 pub(crate) async fn compile_interpreters() {
     let mut components = Vec::new();
-    for state in [V0_1_2, V0_1_3].map(RecordedState::unpack) {
+    for state in [V0_1_2, V0_1_3, V0_1_4].map(RecordedState::unpack) {
         for blob in std::fs::read_dir(state.path("packages/blobs/sha256")).unwrap() {
             let layer = flate2::read::GzDecoder::new(std::fs::File::open(blob.unwrap().path()).unwrap());
             // The blobs that are not archives fail.

@@ -1,35 +1,36 @@
-//! Changes that release 0.1.3 had planned, requested or begun. `tests/compat/record-changes` made one release in each namespace.
+//! Changes that the releases since 0.1.3 had planned, requested or begun. `tests/compat/record-changes` made one release in each
+//! namespace.
 
 use super::*;
 use crate::support::SECURE;
 
 const SINGLE_USE_REQUESTS: [&str; 6] =
     ["approve-deletion", "confirmed-plan", "force-conflicts", "rollback-to", "undo-upgrade", "upgrade"];
-const APPLIED: &str = "ConfigurationApplied";
+pub(super) const APPLIED: &str = "ConfigurationApplied";
 const ROLLED_BACK: &str = "RolledBack";
 
-async fn recorded_changes() -> RecordedCluster {
-    RecordedCluster::start_from(V0_1_3, "changes.tar.gz", "changes/operator.yaml").await
+pub(super) async fn recorded_changes(release: Release) -> RecordedCluster {
+    RecordedCluster::start_from(release, "changes.tar.gz", "changes/operator.yaml").await
 }
 
 /// The release in one namespace. It and its objects are named `db`.
-struct Database<'a> {
+pub(super) struct Database<'a> {
     cluster: &'a RecordedCluster,
     id: ApplicationId,
 }
 
 impl<'a> Database<'a> {
-    fn new(cluster: &'a RecordedCluster, namespace: &str) -> Self {
+    pub(super) fn new(cluster: &'a RecordedCluster, namespace: &str) -> Self {
         Self { cluster, id: ApplicationId::new(namespace, "db").unwrap() }
     }
 
     /// Null if the object does not exist.
-    async fn live(&self, kind: &str) -> Value {
+    pub(super) async fn live(&self, kind: &str) -> Value {
         let api_version = if kind == "Application" { "deckhouse.io/v1alpha1" } else { "v1" };
         self.cluster.find(api_version, kind, self.id.namespace(), "db").await.unwrap_or_default()
     }
 
-    fn recorded(&self, kind: &str, name: &str) -> Value {
+    pub(super) fn recorded(&self, kind: &str, name: &str) -> Value {
         let objects = self.cluster.state.json("objects.json");
         let is_wanted = |it: &&Value| {
             it["kind"] == kind && it["metadata"]["namespace"] == self.id.namespace() && it["metadata"]["name"] == name
@@ -37,12 +38,12 @@ impl<'a> Database<'a> {
         objects["items"].as_array().unwrap().iter().find(is_wanted).expect(name).clone()
     }
 
-    async fn revisions(&self) -> usize {
+    pub(super) async fn revisions(&self) -> usize {
         self.cluster.api.release_history(&self.id).await.unwrap().len()
     }
 
     /// Waits until the operator has applied this word, reports this reason, and has removed all single-use requests.
-    async fn settles(&self, word: &str, reason: &str) {
+    pub(super) async fn settles(&self, word: &str, reason: &str) {
         eventually(&format!("{} to have {word} and {reason}", self.id), async || {
             let application = self.live("Application").await;
             let is_settled = !SINGLE_USE_REQUESTS.iter().any(|name| has_request(&application, name))
@@ -56,12 +57,26 @@ impl<'a> Database<'a> {
         .await;
     }
 
-    async fn set_word(&self, word: &str) {
+    pub(super) async fn set_word(&self, word: &str) {
         self.cluster.api.patch_application(&self.id, &json!({"settings": {"word": word}})).await.unwrap();
         self.settles(word, APPLIED).await;
     }
 
-    async fn assert_data_is_kept(&self) {
+    /// Lets the Job succeed, whether the operator waits for the recorded one or creates another.
+    pub(super) async fn finish_migration(&self) {
+        let path = format!("/apis/batch/v1/namespaces/{}/jobs/migration", self.id.namespace());
+        eventually("the migration", async || {
+            let patch = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": null}}});
+            let request = axum::http::Request::patch(&path)
+                .header("content-type", "application/merge-patch+json")
+                .body(patch.to_string().into_bytes());
+            let job = self.cluster.api.client().request_text(request.unwrap()).await.map_err(|it| it.to_string())?;
+            if self.live("ConfigMap").await["data"]["word"] == "second" { Ok(()) } else { Err(job) }
+        })
+        .await;
+    }
+
+    pub(super) async fn assert_data_is_kept(&self) {
         assert_eq!(self.live("Secret").await["data"], self.recorded("Secret", "db")["data"], "{}", self.id);
         let claim = "PersistentVolumeClaim";
         assert_eq!(
@@ -77,9 +92,34 @@ fn has_request(application: &Value, name: &str) -> bool {
     application["metadata"]["annotations"][format!("packages.deckhouse.io/{name}")].is_string()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn pending_requests_make_one_revision_each() {
-    let cluster = recorded_changes().await;
+/// Declares a test for each release that has recorded changes.
+macro_rules! for_each_release {
+    ($($name:ident),+ $(,)?) => {$(
+        mod $name {
+            #[tokio::test(flavor = "multi_thread")]
+            async fn of_0_1_3() {
+                Box::pin(super::$name(super::V0_1_3)).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn of_0_1_4() {
+                Box::pin(super::$name(super::V0_1_4)).await;
+            }
+        }
+    )+};
+}
+
+for_each_release!(
+    pending_requests_make_one_revision_each,
+    a_pending_deletion_rotation_and_uninstall_need_no_second_confirmation,
+    a_rollback_holds_until_the_spec_changes,
+    an_upgrade_that_was_interrupted_in_its_migration_is_finished,
+    a_script_gets_its_values_from_the_record_or_from_the_secret_of_hook_values,
+    a_saved_plan_applies_its_own_change_and_no_other,
+);
+
+async fn pending_requests_make_one_revision_each(release: Release) {
+    let cluster = recorded_changes(release).await;
     let operator = cluster.operator(&[]).await;
     for (namespace, request, word, reason, revisions) in [
         ("upgrade", "upgrade", "first", APPLIED, 2),
@@ -99,9 +139,8 @@ async fn pending_requests_make_one_revision_each() {
     operator.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_pending_deletion_rotation_and_uninstall_need_no_second_confirmation() {
-    let cluster = recorded_changes().await;
+async fn a_pending_deletion_rotation_and_uninstall_need_no_second_confirmation(release: Release) {
+    let cluster = recorded_changes(release).await;
     let operator = cluster.operator(&[]).await;
     for (namespace, kind) in [
         ("approve-deletion", "PersistentVolumeClaim"),
@@ -130,9 +169,8 @@ async fn a_pending_deletion_rotation_and_uninstall_need_no_second_confirmation()
     operator.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_rollback_holds_until_the_spec_changes() {
-    let cluster = recorded_changes().await;
+async fn a_rollback_holds_until_the_spec_changes(release: Release) {
+    let cluster = recorded_changes(release).await;
     let database = Database::new(&cluster, "held");
     assert_eq!(database.live("Application").await["spec"]["settings"]["word"], "second");
     let operator = cluster.operator(&[]).await;
@@ -151,33 +189,22 @@ async fn a_rollback_holds_until_the_spec_changes() {
     operator.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_upgrade_that_was_interrupted_in_its_migration_is_finished() {
-    let cluster = recorded_changes().await;
+async fn an_upgrade_that_was_interrupted_in_its_migration_is_finished(release: Release) {
+    let cluster = recorded_changes(release).await;
     let database = Database::new(&cluster, "interrupted");
     assert_eq!(
         database.recorded("Secret", "sh.helm.release.v1.db.v2")["metadata"]["labels"]["status"],
         "pending-upgrade"
     );
     let operator = cluster.operator(&[]).await;
-    // Lets the Job succeed, whether the operator waits for the recorded one or creates another.
-    eventually("the migration", async || {
-        let patch = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": null}}});
-        let request = axum::http::Request::patch("/apis/batch/v1/namespaces/interrupted/jobs/migration")
-            .header("content-type", "application/merge-patch+json")
-            .body(patch.to_string().into_bytes());
-        let job = cluster.api.client().request_text(request.unwrap()).await.map_err(|it| it.to_string())?;
-        if database.live("ConfigMap").await["data"]["word"] == "second" { Ok(()) } else { Err(job) }
-    })
-    .await;
+    database.finish_migration().await;
     database.settles("second", APPLIED).await;
     database.assert_data_is_kept().await;
     operator.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_script_gets_its_values_from_the_record_or_from_the_secret_of_hook_values() {
-    let cluster = recorded_changes().await;
+async fn a_script_gets_its_values_from_the_record_or_from_the_secret_of_hook_values(release: Release) {
+    let cluster = recorded_changes(release).await;
     assert_eq!(Database::new(&cluster, "script-waiting").revisions().await, 0);
     let proceed = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "proceed"}});
     cluster.api.apply_object("test", "script-waiting", &proceed).await.unwrap();
@@ -192,16 +219,17 @@ async fn a_script_gets_its_values_from_the_record_or_from_the_secret_of_hook_val
     operator.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_saved_plan_applies_its_own_change_and_no_other() {
-    let cluster = recorded_changes().await;
+async fn a_saved_plan_applies_its_own_change_and_no_other(release: Release) {
+    let cluster = recorded_changes(release).await;
     let (_server, kubeconfig) = cluster.serve().await;
     let operator = cluster.operator(&[SECURE]).await;
     Database::new(&cluster, "upgrade").settles("first", APPLIED).await;
-    let chart = V0_1_3.fixture("changes/database").display().to_string();
+    let chart = release.fixture("changes/database").display().to_string();
+    let format = if release.version == "0.1.3" { 1 } else { 2 };
     for (namespace, flag) in [("planned", "--repository=local"), ("planned-standalone", "--no-operator")] {
         let database = Database::new(&cluster, namespace);
         let plan = cluster.state.path(&format!("{namespace}.json"));
+        assert_eq!(cluster.state.json(&format!("{namespace}.json"))["formatVersion"], format);
         let upgrade =
             |set| ["upgrade", "db", &chart, "-n", namespace, flag, "--plan", &plan, "--kubeconfig", &kubeconfig, set];
         let refusal = text(&barbless(&upgrade("--set=word=other")).stderr);

@@ -11,6 +11,7 @@ fn the_components_load() {
         (V0_1_1, "compat-hooks.wasm", &["token", "index", "license", "ready"]),
         (V0_1_1, "compat-program.wasm", &["program"]),
         (V0_1_3, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet"]),
+        (V0_1_4, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet", "backup"]),
     ] {
         let description = stdout(&["inspect", &RecordedState::unpack(release).path(component), "-o", "json"]);
         assert!(hooks.iter().all(|hook| description.contains(&format!("\"{hook}\""))), "{description}");
@@ -18,7 +19,8 @@ fn the_components_load() {
 }
 
 /// The hook `license` has `cluster` and `http` responses, and `program` is in a `process-hooks` component. The hooks of
-/// 0.1.2 are JavaScript, and those with a colon belong to attachments. 0.1.3 adds Rust hooks of the contract 0.2.0.
+/// 0.1.2 are JavaScript, and those with a colon belong to attachments. 0.1.3 adds Rust hooks of the contract 0.2.0. The
+/// hook `backup` of 0.1.4 reads the inputs of the contract 0.2.1.
 #[test]
 fn recorded_runs_are_listed_and_replay_identically() {
     for (release, hooks) in [
@@ -29,6 +31,21 @@ fn recorded_runs_are_listed_and_replay_identically() {
             V0_1_3,
             &[
                 "announce",
+                "greet",
+                "image-mirror:rewrite",
+                "label",
+                "license",
+                "review",
+                "team:label",
+                "team:replicas",
+                "token",
+            ],
+        ),
+        (
+            V0_1_4,
+            &[
+                "announce",
+                "backup",
                 "greet",
                 "image-mirror:rewrite",
                 "label",
@@ -62,6 +79,7 @@ async fn the_cluster_store_and_release_records_are_read_in_full() {
         (V0_1_1, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
         (V0_1_2, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
         (V0_1_3, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
+        (V0_1_4, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
     ] {
         let cluster = RecordedCluster::start(release).await;
         for old in cluster.state.json("objects.json")["items"].as_array().unwrap() {
@@ -128,8 +146,13 @@ async fn a_release_of_0_1_3_keeps_names_passwords_and_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_release_of_0_1_4_keeps_names_passwords_and_keys() {
+    assert_kept_through_changes_and_restarts(V0_1_4, 10).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_suspended_application_resumes_with_its_password() {
-    for release in [V0_1_1, V0_1_2, V0_1_3] {
+    for release in [V0_1_1, V0_1_2, V0_1_3, V0_1_4] {
         let cluster = RecordedCluster::start(release).await;
         let secret = async || cluster.find("v1", "Secret", "team-a", "dependent").await;
         assert_eq!(secret().await, None);
