@@ -6,7 +6,7 @@ mod code_settings;
 use std::path::PathBuf;
 use std::{env, fs};
 
-use wasmtime::{Config, Engine, OptLevel, Strategy};
+use wasmtime::{Config, Engine, Strategy};
 
 const INTERPRETER: &str = "quickjs/quickjs.wasm";
 /// The level x86-64-v2. On an older processor, the host compiles the interpreter itself.
@@ -39,9 +39,6 @@ fn config() -> wasmtime::Result<Config> {
                 config.cranelift_flag_enable(flag);
             }
         }
-    }
-    if env::var("OPT_LEVEL")? == "0" {
-        config.cranelift_opt_level(OptLevel::None);
     }
     Ok(config)
 }
