@@ -464,6 +464,3 @@ fn short_hash(value: &Value) -> String {
     let letter = |byte: &u8| ALPHABET.get(usize::from(*byte) % ALPHABET.len()).map(|b| char::from(*b));
     digest.iter().take(10).filter_map(letter).collect()
 }
-
-#[cfg(test)]
-mod tests;

@@ -414,6 +414,3 @@ pub use self::FaultKind as Blow;
 pub use self::FaultRates as Odds;
 /// The former name of [`InjectedFault`].
 pub use self::InjectedFault as Struck;
-
-#[cfg(test)]
-mod tests;

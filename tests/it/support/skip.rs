@@ -1,9 +1,12 @@
-//! Skips a test that needs a missing program. The unit tests of `host/devcluster` include this file too.
+//! Skips a test that needs a missing program. The tests in `tests/devcluster` include this file too.
 
 use std::io::Write as _;
 
 /// Starts the line `SKIPPED: TEST needs WHAT`. `tests/run` collects these lines and repeats them at its end.
 pub(crate) const SKIPPED: &str = "SKIPPED: ";
+
+/// `tests/run` sets this for the tests that are not ignored. They must not depend on what is installed.
+pub(crate) const NO_PROGRAMS: &str = "BARBLESS_NO_PROGRAMS";
 
 /// Reports that the current test cannot go on. The caller then returns. With `CI=true`, this fails the test instead.
 pub(crate) fn skip(missing: &str) {
@@ -16,6 +19,7 @@ pub(crate) fn skip(missing: &str) {
 /// Calls [`skip`] and returns true if a program is not installed.
 #[must_use]
 pub(crate) fn skip_without(program: &str) -> bool {
+    assert!(std::env::var_os(NO_PROGRAMS).is_none(), "add #[ignore = \"programs: needs {program}\"] to this test");
     let path = std::env::var_os("PATH").unwrap_or_default();
     let is_missing = !std::env::split_paths(&path).any(|folder| folder.join(program).is_file());
     if is_missing {

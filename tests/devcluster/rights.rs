@@ -248,6 +248,7 @@ async fn over_the_network_one_is_nobody_without_a_token() {
 }
 
 #[tokio::test]
+#[ignore = "programs: needs kubectl"]
 async fn kubectl_shows_its_token_asks_what_it_may_and_makes_tokens() {
     if super::skip::skip_without("kubectl") {
         return;

@@ -115,7 +115,7 @@ struct Known {
 /// Runs the process for a while, kills it and takes down what it said.
 fn one_life(folder: &Path, seed: u64, round: u64, known: &mut BTreeMap<String, Known>) -> usize {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "tests::kill::the_process_that_is_killed", "--nocapture"])
+        .args(["--exact", "kill::the_process_that_is_killed", "--nocapture"])
         .env(FOLDER, folder)
         .env(ROUND, round.to_string())
         .env(SEED, seed.to_string())

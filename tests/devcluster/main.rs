@@ -1,7 +1,13 @@
-//! The whole server through a kube client in the process.
+//! The development cluster through its public API, with a kube client in the process.
+//!
+//! These tests are not in its crate, because that is optimised and they would take minutes to compile.
+#![expect(clippy::unwrap_used, clippy::panic, reason = "a test that meets something unexpected ends")]
+#![expect(clippy::needless_pass_by_value, reason = "tables of literals read better by value")]
+#![expect(clippy::print_stdout, reason = "a child process reports its writes")]
 
 use std::time::Duration;
 
+use barbless_devcluster::{Config, DevCluster};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
 use kube::{
     Api, Client, ResourceExt,
@@ -10,18 +16,17 @@ use kube::{
 use serde_json::{Value, json};
 use tower::ServiceBuilder;
 
-use crate::{Config, DevCluster};
-
 mod admission;
 mod client;
 mod controller;
+mod controllers;
 mod http;
 mod journal;
 mod kill;
 mod kubectl;
 mod rights;
 mod rules;
-#[path = "../../../tests/it/support/skip.rs"]
+#[path = "../it/support/skip.rs"]
 mod skip;
 
 pub(crate) async fn cluster() -> (DevCluster, Client) {

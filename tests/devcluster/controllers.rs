@@ -10,10 +10,9 @@ use kube::{
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::{
-    Config, DevCluster,
-    tests::{client_of, cluster},
-};
+use barbless_devcluster::{Config, DevCluster};
+
+use crate::{client_of, cluster};
 
 fn api(client: &Client, api_version: &str, kind: &str) -> Api<DynamicObject> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));

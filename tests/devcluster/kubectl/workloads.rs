@@ -43,6 +43,7 @@ async fn with(test: &str, manifest: &str, workloads: &[&str]) -> Option<Kubectl>
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn a_deployment_is_rolled_out_back_and_again() {
     let Some(kubectl) = with("rollout", MANIFEST, &["deployment/web"]).await else { return };
     let status = ["rollout", "status", "deployment/web", "--timeout=30s"];
@@ -91,6 +92,7 @@ async fn a_deployment_is_rolled_out_back_and_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn stateful_and_daemon_sets_have_a_history() {
     let Some(kubectl) = with("history", STATEFUL, &["sts/db", "ds/agent"]).await else { return };
     for (kind, name, container) in [("statefulset", "sts/db", "db"), ("daemonset", "ds/agent", "agent")] {
@@ -129,6 +131,7 @@ async fn stateful_and_daemon_sets_have_a_history() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn workloads_are_scaled_by_hand_and_by_a_scaler() {
     let Some(kubectl) = with("scale", MANIFEST, &["deployment/web"]).await else { return };
     kubectl.ok(&["scale", "deployment/web", "--replicas=3", "--current-replicas=2"], "").await;
@@ -153,6 +156,7 @@ async fn workloads_are_scaled_by_hand_and_by_a_scaler() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn events_tell_what_happened() {
     let pod = r#"
 apiVersion: v1
@@ -202,6 +206,7 @@ spec: {containers: [{name: c, image: "x:none"}]}
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn every_built_in_kind_is_described() {
     let more = r#"
 apiVersion: v1
@@ -293,6 +298,7 @@ spec: {limits: [{type: Container, default: {cpu: "1"}}]}
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn dependents_follow_stay_or_go_first() {
     let Some(kubectl) = with("cascade", MANIFEST, &["deployment/web"]).await else { return };
     let pods = ["get", "pods", "-l", "app=web", "-o", "name"];
@@ -321,6 +327,7 @@ async fn dependents_follow_stay_or_go_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn a_node_is_emptied_within_the_budget() {
     let budget = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: web}\nspec: {maxUnavailable: 0, selector: {matchLabels: {app: web}}}\n";
     let manifest = format!("{MANIFEST}---\n{budget}---{STATEFUL}");
@@ -351,6 +358,7 @@ async fn a_node_is_emptied_within_the_budget() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn processes_are_answered_for_properly() {
     let pod = r#"
 apiVersion: v1

@@ -5,7 +5,7 @@
 use std::{io::Write, process::Stdio};
 
 use super::*;
-use crate::Server;
+use barbless_devcluster::Server;
 
 mod objects;
 mod workloads;
@@ -104,6 +104,7 @@ spec:
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn kubectl_applies_gets_describes_and_deletes() {
     let Some(kubectl) = Kubectl::start("apply").await else { return };
     kubectl.ok(&["apply", "-f", "-"], MANIFEST).await;
@@ -137,6 +138,7 @@ async fn kubectl_applies_gets_describes_and_deletes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn kubectl_creates_in_its_binary_form() {
     let Some(kubectl) = Kubectl::start("create").await else { return };
     kubectl.ok(&["create", "namespace", "demo"], "").await;
@@ -157,6 +159,7 @@ async fn kubectl_creates_in_its_binary_form() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn kubectl_reports_unknown_fields_and_conflicts() {
     let Some(kubectl) = Kubectl::start("errors").await else { return };
     let (success, _, err) = kubectl.run(&["apply", "-f", "-"], &MANIFEST.replace("replicas: 2", "replica: 2")).await;
@@ -220,6 +223,7 @@ spec:
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn kubectl_works_with_custom_kinds() {
     let Some(kubectl) = Kubectl::start("custom").await else { return };
     kubectl.ok(&["apply", "-f", "-"], DEFINITION).await;

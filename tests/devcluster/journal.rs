@@ -1,6 +1,6 @@
 //! What the journal tells of requests, and what faults do to them.
 
-use crate::{Effect, Fault, PatchKind, Propagation, Scope};
+use barbless_devcluster::{Effect, Fault, PatchKind, Propagation, Relay, Scope};
 
 use super::*;
 
@@ -72,9 +72,9 @@ async fn the_journal_tells_writes_in_order_with_what_they_asked() {
 }
 
 /// A relay in front of the cluster.
-fn relay(cluster: &DevCluster) -> crate::Relay {
+fn relay(cluster: &DevCluster) -> Relay {
     let router = cluster.router();
-    crate::Relay::new(move |request| {
+    Relay::new(move |request| {
         let router = router.clone();
         Box::pin(
             async move { tower::ServiceExt::oneshot(router, request).await.unwrap_or_else(|never| match never {}) },
@@ -99,7 +99,7 @@ async fn a_relay_tells_what_the_cluster_behind_it_tells() {
 async fn the_faults_of_a_relay_are_its_own() {
     let (cluster, _client) = cluster().await;
     let (relay, other) = (relay(&cluster), relay(&cluster));
-    let api = |relay: &crate::Relay| Api::<ConfigMap>::default_namespaced(client_through(relay.router()));
+    let api = |relay: &Relay| Api::<ConfigMap>::default_namespaced(client_through(relay.router()));
     relay.inject(Fault { performed: true, ..Fault::refuse(Scope::Writes, 503, 1) });
     let refused = api(&relay).create(&PostParams::default(), &map("a", json!({}))).await.unwrap_err();
     assert!(matches!(refused, kube::Error::Api(status) if status.code == 503));

@@ -10,6 +10,7 @@ data: {a: "1", b: "2"}
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn objects_are_shown_in_every_form() {
     let Some(kubectl) = Kubectl::start("forms").await else { return };
     kubectl.ok(&["apply", "-f", "-"], SETTINGS).await;
@@ -48,6 +49,7 @@ async fn objects_are_shown_in_every_form() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn objects_are_changed_in_every_way() {
     let Some(kubectl) = Kubectl::start("changes").await else { return };
     kubectl.ok(&["create", "-f", "-"], SETTINGS).await;
@@ -85,6 +87,7 @@ async fn objects_are_changed_in_every_way() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn an_editor_changes_an_object_and_is_called_again_when_it_may_not() {
     let Some(kubectl) = Kubectl::start("edit").await else { return };
     kubectl.ok(&["create", "-f", "-"], SETTINGS).await;
@@ -115,6 +118,7 @@ async fn an_editor_changes_an_object_and_is_called_again_when_it_may_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn differences_are_shown_and_told_by_the_exit_code() {
     let Some(kubectl) = Kubectl::start("diff").await else { return };
     let (code, out, _) = kubectl.code(&["diff", "-f", "-"], SETTINGS).await;
@@ -135,6 +139,7 @@ async fn differences_are_shown_and_told_by_the_exit_code() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn what_was_applied_in_one_way_can_be_applied_in_the_other() {
     let Some(kubectl) = Kubectl::start("server-side").await else { return };
     kubectl.ok(&["apply", "-f", "-"], SETTINGS).await;
@@ -159,6 +164,7 @@ async fn what_was_applied_in_one_way_can_be_applied_in_the_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn what_is_no_longer_applied_is_pruned() {
     let Some(kubectl) = Kubectl::start("prune").await else { return };
     let two = format!("{SETTINGS}---{}", SETTINGS.replace("name: settings", "name: more"));
@@ -178,6 +184,7 @@ async fn what_is_no_longer_applied_is_pruned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn changes_are_waited_for_and_watched() {
     let Some(kubectl) = Kubectl::start("wait").await else { return };
     let later = async |args: &[&str], input: &str| {
@@ -211,6 +218,7 @@ async fn changes_are_waited_for_and_watched() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn kinds_are_explained() {
     let Some(kubectl) = Kubectl::start("explain").await else { return };
     kubectl.ok(&["apply", "-f", "-"], DEFINITION).await;
@@ -234,6 +242,7 @@ async fn kinds_are_explained() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl"]
 async fn questions_about_the_server_are_answered() {
     let Some(kubectl) = Kubectl::start("server").await else { return };
     assert_eq!(kubectl.ok(&["auth", "can-i", "create", "pods", "--subresource=eviction"], "").await, "yes\n");
