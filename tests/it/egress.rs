@@ -31,6 +31,7 @@ async fn webhook_error(client: &kube::Client, name: &str, client_config: Value) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "real: starts a real control plane"]
 async fn a_webhook_is_dialed_by_url_but_not_through_a_service() {
     let folder = match source() {
         Ok(Source::Programs(folder)) => folder,

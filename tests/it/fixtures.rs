@@ -6,11 +6,11 @@ use barbless::runs::RunLog;
 use serde_json::{Value, json};
 
 use crate::runs::{beat, example, written};
-use crate::support::{TestEngine, barbless, component, root, text};
+use crate::support::{TestEngine, barbless, built, component, text};
 
 /// A copy of the minimal package without the sources of its hook, with these cases.
 fn package(folder: &Path, cases: &str) -> String {
-    let from = root().join("examples/minimal");
+    let from = built("examples/minimal");
     for file in ["package.yaml", "openapi/settings.yaml", "openapi/values.yaml"] {
         let to = folder.join(file);
         std::fs::create_dir_all(to.parent().unwrap()).unwrap();
@@ -156,7 +156,7 @@ async fn a_run_becomes_a_case_that_passes() {
         hooks.map(|hook| records.iter().find(|record| record.hook == hook).unwrap().id.to_string())
     };
     let package = folder.path().join("package");
-    copy(&root().join("examples/miniflux"), &package);
+    copy(&built("examples/miniflux"), &package);
     let file = package.join("tests/recorded.yaml");
     for run in &runs {
         let output =

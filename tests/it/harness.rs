@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{OperatorEnv, Polling, cluster, eventually, operator_log, plain, skip_without, text};
+use crate::support::{NO_PROGRAMS, OperatorEnv, Polling, cluster, eventually, operator_log, plain, skip_without, text};
 
 const IS_CHILD: &str = "BARBLESS_HARNESS_CHILD";
 
@@ -17,7 +17,7 @@ fn rerun() -> Option<Command> {
     }
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", std::thread::current().name().unwrap()]).env(IS_CHILD, "1");
-    command.env_remove(cluster::LOG).env_remove(cluster::TARGET).env("RUST_BACKTRACE", "0");
+    command.env_remove(cluster::LOG).env_remove(cluster::TARGET).env_remove(NO_PROGRAMS).env("RUST_BACKTRACE", "0");
     Some(command)
 }
 
@@ -63,4 +63,15 @@ fn a_missing_program_skips_a_test_and_fails_it_in_ci() {
 
     let failed = child.env("CI", "true").output().unwrap();
     assert!(!failed.status.success() && text(&failed.stdout).contains("CI needs no-such-program"), "{failed:?}");
+}
+
+#[test]
+fn a_test_that_needs_a_program_must_be_ignored() {
+    let Some(mut child) = rerun() else {
+        assert!(!skip_without("sh"));
+        return;
+    };
+    let failed = child.env(NO_PROGRAMS, "1").output().unwrap();
+    let advice = r#"add #[ignore = "programs: needs sh"]"#;
+    assert!(!failed.status.success() && text(&failed.stdout).contains(advice), "{failed:?}");
 }

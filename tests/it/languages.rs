@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::support::{barbless, root, skip_without, text};
+use crate::support::{barbless, install_wasm_targets, root, skip_without, text};
 
 mod authoring;
 mod credentials;
@@ -45,6 +45,7 @@ fn copy(from: &Path, to: &Path) {
 /// An empty folder, except for the components that an earlier test run built there with the same build code. Whether those
 /// are current is for `barbless build` to decide.
 fn workspace(name: &str) -> PathBuf {
+    install_wasm_targets();
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("languages").join(name);
     fs::create_dir_all(&folder).unwrap();
     let mut inputs = ["Cargo.lock", "host/sandbox/src/preinitialize.rs"].map(|it| root().join(it)).to_vec();
@@ -67,7 +68,7 @@ fn has_tools(language: &str) -> bool {
     let program = match language {
         "python" => "python3",
         "typescript" => "npm",
-        "rust" => "cargo",
+        "rust" => return true,
         other => other,
     };
     !skip_without(program)
@@ -216,6 +217,7 @@ fn rust_conforms() {
 }
 
 #[test]
+#[ignore = "typescript: needs Node.js and npm"]
 fn typescript_conforms() {
     if has_tools("typescript") {
         conforms("typescript", "hooks/typescript/index.ts");
@@ -223,6 +225,7 @@ fn typescript_conforms() {
 }
 
 #[test]
+#[ignore = "go: needs Go"]
 fn go_conforms_and_matches_the_native_program() {
     if !has_tools("go") {
         return;

@@ -6,7 +6,7 @@ use barbless_domain::pipeline::App;
 use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
 use serde_json::json;
 
-use crate::support::{TestEngine, eventually, nothing, package, root};
+use crate::support::{TestEngine, built, eventually, nothing, package};
 
 const SCHEMA: &str = "type: object\nproperties:\n  replicas:\n    type: integer\n    minimum: 1\n    default: 1\n";
 
@@ -34,8 +34,8 @@ async fn a_package_without_hooks_is_installed_changed_and_removed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_hooks_of_the_minimal_package_run_for_real() {
     let engine = TestEngine::new().await;
-    let source = bundle::read(&root().join("examples/minimal")).unwrap();
-    assert!(source.get("hooks/minimal-hooks.wasm").is_some(), "tests/run builds the hooks first");
+    let source = bundle::read(&built("examples/minimal")).unwrap();
+    assert!(source.get("hooks/minimal-hooks.wasm").is_some());
     let version = "0.1.0";
     let app = engine.install("minimal", source, json!({"name": "Ada"})).await;
     engine.cluster.patch_application(&app.id, &json!({"packageVersion": version})).await.unwrap();

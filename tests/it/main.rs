@@ -1,6 +1,6 @@
 //! One binary for all integration tests: each links wasmtime and kube once.
 //!
-//! `tests/run` builds the components that these tests run; without them a test says what to do.
+//! A test builds the hooks that it needs. The reason of an ignored test starts with its part of `tests/run --all`.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that meets something unexpected ends")]
 
 mod architecture;

@@ -3,13 +3,13 @@
 use barbless::bundle;
 use serde_json::json;
 
-use crate::support::{Polling, TestEngine, root};
+use crate::support::{Polling, TestEngine, built};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_hooks_measure_is_exported_as_long_as_the_application_is_there() {
     let engine = TestEngine::new().await;
     engine.kubernetes("1.37.0");
-    let app = engine.install("miniflux", bundle::read(&root().join("examples/miniflux")).unwrap(), json!({})).await;
+    let app = engine.install("miniflux", bundle::read(&built("examples/miniflux")).unwrap(), json!({})).await;
     engine.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
     app.ready().await;
     let name = app.id.to_string();

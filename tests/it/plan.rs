@@ -17,7 +17,7 @@ use barbless_domain::queue::Time;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
-use crate::support::{TestEngine, barbless, barbless_command, nothing, package, root, terminate};
+use crate::support::{TestEngine, barbless, barbless_command, built, nothing, package, root, terminate};
 
 const NOW: Time = Time(1_790_000_000_000);
 const SCHEMA: &str = "type: object\nproperties:\n  replicas:\n    type: integer\n    minimum: 1\n    default: 1\n";
@@ -162,7 +162,7 @@ async fn a_dropped_object_is_deleted_and_somebody_elses_field_is_a_conflict() {
 async fn no_secret_is_in_a_plan_and_a_running_release_needs_nothing() {
     let engine = TestEngine::new().await;
     engine.kubernetes("v1.37.0");
-    let source = bundle::read(&root().join("examples/miniflux")).unwrap();
+    let source = bundle::read(&built("examples/miniflux")).unwrap();
     let settings = json!({"adminName": "reader"});
     // The password that this plan makes is in the values, in a Secret of a hook and in one of the release.
     let shown =
@@ -211,7 +211,7 @@ async fn no_secret_is_in_a_plan_and_a_running_release_needs_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_not_granted_is_told_and_the_rest_is_foreseen() {
     let engine = TestEngine::new().await;
-    let source = bundle::read(&root().join("examples/miniflux")).unwrap();
+    let source = bundle::read(&built("examples/miniflux")).unwrap();
     let mut permissions = Package::load(source.clone()).unwrap().manifest.permissions.clone();
     permissions.retain(|permission| !permission.names.iter().flatten().any(|name| name == "d8a-*-credentials"));
     let grants = Grants::Fixed(Grant::with(permissions));
@@ -280,6 +280,7 @@ fn the_examples_have_plans() {
 
 /// `barbless dev` with a kept cluster, up to the moment at which the package is installed.
 fn develop(package: &str, data: &Path) -> Child {
+    built(package);
     let mut child = barbless_command()
         .args(["dev", package, "--data-dir", data.to_str().unwrap()])
         .current_dir(root())

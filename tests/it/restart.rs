@@ -11,7 +11,7 @@ use barbless_domain::pipeline::{App, DeletionStep};
 use barbless_domain::run::RunRecord;
 use serde_json::{Value, json};
 
-use crate::support::{TestApplication, TestEngine, eventually, root, stop};
+use crate::support::{TestApplication, TestEngine, built, eventually, stop};
 
 const STEPS: [DeletionStep; 7] = [
     DeletionStep::BeforeHooks,
@@ -24,8 +24,8 @@ const STEPS: [DeletionStep; 7] = [
 ];
 
 fn miniflux() -> PackageSource {
-    let source = bundle::read(&root().join("examples/miniflux")).unwrap();
-    assert!(source.get("hooks/miniflux-hooks.wasm").is_some(), "tests/run builds the hooks first");
+    let source = bundle::read(&built("examples/miniflux")).unwrap();
+    assert!(source.get("hooks/miniflux-hooks.wasm").is_some());
     source
 }
 

@@ -10,7 +10,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::run::{Instance, LogLevel, RunEnd, RunInput, RunOutcome};
 use serde_json::{Value, json};
 
-use crate::support::{component, root, sandbox};
+use crate::support::{component, install_wasm_targets, root, sandbox};
 
 const NOW_MS: u64 = 1_800_000_000_123;
 
@@ -59,6 +59,7 @@ async fn a_panic_on_wasi_has_its_message_and_line() {
 
 /// Builds a crate `probe` whose hook has this body. Its sources look older than anything that was compiled.
 fn build(dir: &Path, body: &str) -> Vec<u8> {
+    install_wasm_targets();
     let read = |file: &str| std::fs::read_to_string(root().join("tests/guests/allocating").join(file)).unwrap();
     let manifest = read("Cargo.toml").replace("../../../guest-sdk", root().join("guest-sdk").to_str().unwrap());
     let source = format!(

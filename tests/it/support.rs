@@ -17,6 +17,7 @@ mod command;
 mod diagnostics;
 mod engine;
 pub(crate) mod envtest;
+mod guests;
 pub(crate) mod helm;
 mod operator;
 mod packages;
@@ -31,11 +32,10 @@ pub(crate) use cluster::TestCluster;
 pub(crate) use command::{async_barbless_command, barbless, barbless_command, isolated_command, terminate, text};
 pub(crate) use diagnostics::operator_log;
 pub(crate) use engine::{TestApplication, TestEngine, sandbox, stop};
+pub(crate) use guests::{built, component, install_wasm_targets};
 pub(crate) use operator::{OperatorEnv, TestOperator, condition};
-pub(crate) use packages::{
-    NEEDS_DB, component, module, nothing, package, plain, root, with_guest, with_settings, witnessed,
-};
+pub(crate) use packages::{NEEDS_DB, module, nothing, package, plain, root, with_guest, with_settings, witnessed};
 pub(crate) use platform::{TestPlatform, converged};
 pub(crate) use polling::{PATIENCE, Polling, eventually, with_timeout};
 pub(crate) use release::{Failed, TestRelease, helm_secret, pack, seq, unpack};
-pub(crate) use skip::{SKIPPED, skip, skip_without};
+pub(crate) use skip::{NO_PROGRAMS, SKIPPED, skip, skip_without};

@@ -55,6 +55,7 @@ fn the_version_is_followed_by_the_commit() {
 }
 
 #[test]
+#[ignore = "programs: needs Git"]
 fn only_a_new_commit_changes_the_inputs_of_the_build_script() {
     if skip_without("git") {
         return;
@@ -80,6 +81,7 @@ fn only_a_new_commit_changes_the_inputs_of_the_build_script() {
 }
 
 #[test]
+#[ignore = "programs: needs Git"]
 fn sources_inside_another_repository_do_not_get_its_commit() {
     if skip_without("git") {
         return;

@@ -70,6 +70,7 @@ async fn note(env: &OperatorEnv, release: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Python, for a terminal"]
 async fn an_open_prompt_does_not_undo_or_remove_a_later_upgrade() {
     if skip_without("python3") {
         return;
@@ -286,6 +287,7 @@ hook("stop", {{ beforeHelm: 1 }}, (ctx) => {{
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Python, for a terminal"]
 async fn in_a_terminal_approve_asks_before_it_deletes_data() {
     if skip_without("python3") {
         return;

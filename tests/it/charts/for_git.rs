@@ -20,6 +20,7 @@ async fn generate(env: &OperatorEnv, flags: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn adopted_values_are_named_in_the_status_until_the_manifest_has_them() {
     if skip_without("helm") {
         return;

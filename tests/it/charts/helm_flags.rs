@@ -182,36 +182,43 @@ async fn compare(steps: Vec<Step>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn install_has_the_effect_of_helms() {
     compare(install_steps()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn upgrade_has_the_effect_of_helms() {
     compare(upgrade_steps()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn template_prints_the_objects_of_helms() {
     compare(template_steps()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn the_commands_for_a_release_have_the_effect_of_helms() {
     compare(release_steps()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn global_flags_have_the_effect_of_helms() {
     compare(global_steps()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn variables_have_the_effect_of_helms() {
     compare(variable_steps()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn conflicts_are_forced_as_by_helm() {
     let Some(comparison) = Comparison::start().await else { return };
     for step in conflict_steps() {
@@ -221,6 +228,7 @@ async fn conflicts_are_forced_as_by_helm() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn what_no_step_compares_is_refused_with_a_hint() {
     let Some(comparison) = Comparison::start().await else { return };
     let steps =

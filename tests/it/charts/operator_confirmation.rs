@@ -144,6 +144,7 @@ async fn an_uninstall_leaves_an_object_that_became_part_of_the_release_after_its
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Python, for a terminal"]
 async fn an_annotation_that_is_set_during_a_prompt_is_neither_erased_nor_confirmed() {
     if skip_without("python3") {
         return;

@@ -181,6 +181,7 @@ async fn whole_numbers_stay_whole_when_an_operator_adopts_the_release() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn the_numbers_of_a_helm_release_keep_their_types_after_an_adoption() {
     let (env, _running) = with_operator(&[]).await;
     for (release, flags) in [("alone", "--no-operator".to_owned()), ("managed", operator_flags(&env))] {
@@ -206,6 +207,7 @@ async fn the_numbers_of_a_helm_release_keep_their_types_after_an_adoption() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn an_adoption_stops_if_the_types_of_its_numbers_cannot_be_found() {
     let hashed = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web-config}, data: {sum: \"{{ printf `%v %v %v` \
                   .Values.a .Values.file .Values.tag | sha256sum }}\"}}";

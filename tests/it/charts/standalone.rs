@@ -209,6 +209,7 @@ async fn an_operator_adopts_the_release_only_when_asked_and_keeps_its_values() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn a_password_that_helm_has_drawn_since_is_not_reverted() {
     if skip_without("helm") {
         return;
@@ -231,6 +232,7 @@ async fn a_password_that_helm_has_drawn_since_is_not_reverted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn a_null_takes_back_an_adopted_value_for_good() {
     if skip_without("helm") {
         return;

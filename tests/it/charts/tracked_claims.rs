@@ -202,6 +202,7 @@ async fn a_refused_patch_keeps_only_a_tracked_set() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn the_annotations_outlast_a_return_to_helm() {
     if skip_without("helm") {
         return;

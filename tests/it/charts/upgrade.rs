@@ -125,14 +125,16 @@ impl ReleaseFixture {
 
 /// Declares a test for each mode.
 macro_rules! in_both_modes {
-    ($($name:ident),+ $(,)?) => {$(
+    ($($(#[$attribute:meta])* $name:ident),+ $(,)?) => {$(
         mod $name {
             #[tokio::test(flavor = "multi_thread")]
+            $(#[$attribute])*
             async fn with_an_operator() {
                 Box::pin(super::$name(super::Mode::Operator)).await;
             }
 
             #[tokio::test(flavor = "multi_thread")]
+            $(#[$attribute])*
             async fn without_an_operator() {
                 Box::pin(super::$name(super::Mode::Standalone)).await;
             }
@@ -143,6 +145,7 @@ pub(super) use in_both_modes;
 
 in_both_modes!(
     an_unchanged_upgrade_runs_hooks_restarts_pods_and_waits,
+    #[ignore = "programs: needs Helm"]
     value_flags_replace_the_values_of_an_adopted_release,
     conflicts_are_forced_for_one_command,
     a_marked_object_is_imported,

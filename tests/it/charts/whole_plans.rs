@@ -260,6 +260,7 @@ async fn the_plan_of_a_forced_rollback_shows_the_field_that_it_takes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Python, for a terminal"]
 async fn an_approval_shows_what_it_loses_and_holds_only_for_that_plan() {
     if skip_without("python3") {
         return;

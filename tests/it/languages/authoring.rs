@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::{copy, fails, has_tools, root, succeeds, without_sources, workspace, write};
-use crate::support::async_barbless_command;
+use crate::support::{async_barbless_command, built};
 
 fn a_new_package_works(language: &str) {
     if !has_tools(language) {
@@ -26,17 +26,20 @@ fn a_new_rust_package_works() {
 }
 
 #[test]
+#[ignore = "go: needs Go"]
 fn a_new_go_package_works() {
     a_new_package_works("go");
     super::go::unit_tests_of_the_scaffold_pass();
 }
 
 #[test]
+#[ignore = "python: needs Python"]
 fn a_new_python_package_works() {
     a_new_package_works("python");
 }
 
 #[test]
+#[ignore = "typescript: needs Node.js and npm"]
 fn a_new_typescript_package_works() {
     a_new_package_works("typescript");
 }
@@ -91,6 +94,7 @@ fn a_folder_that_is_no_package_is_refused_before_its_files_are_read() {
 }
 
 #[test]
+#[ignore = "go: needs Go"]
 fn go_that_cannot_work_fails_with_its_line_and_is_optional_until_it_is_built() {
     if !has_tools("go") {
         return;
@@ -109,7 +113,7 @@ fn go_that_cannot_work_fails_with_its_line_and_is_optional_until_it_is_built() {
 #[test]
 fn a_custom_command_runs_when_its_folder_changes() {
     let folder = tempfile::tempdir().unwrap();
-    let (sources, component) = (folder.path().join("hooks/own"), root().join("tests/guests/allocating.wasm"));
+    let (sources, component) = (folder.path().join("hooks/own"), built("tests/guests/allocating.wasm"));
     let script = format!("test -f $BARBLESS_WIT/world.wit && cp {} $BARBLESS_OUTPUT", component.display());
     write(&sources.join("barbless-build.yaml"), "command: [sh, src/make.sh]");
     write(&sources.join("src/make.sh"), script);

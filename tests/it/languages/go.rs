@@ -46,6 +46,7 @@ pub(super) fn check(package: &Path) {
 }
 
 #[test]
+#[ignore = "go: needs Go"]
 fn go_webhooks_validate_mutate_and_convert() {
     if !has_tools("go") {
         return;
@@ -60,6 +61,7 @@ fn go_webhooks_validate_mutate_and_convert() {
 }
 
 #[test]
+#[ignore = "go: needs Go"]
 fn go_hooks_edit_rendered_objects_wait_and_publish_outputs() {
     if !has_tools("go") {
         return;

@@ -15,6 +15,7 @@ const IMPORTS: [&str; 3] = ["log", "cluster", "http"];
 const EXPORTS: [&str; 2] = ["process-hooks", "check-settings"];
 
 #[test]
+#[ignore = "go: needs Go"]
 fn go_bindings_match_the_contract() {
     if !has_tools("go") {
         return;
@@ -31,7 +32,11 @@ fn go_bindings_match_the_contract() {
         if std::env::var_os("UPDATE_BINDINGS").is_some() {
             std::fs::write(&file, &text).unwrap();
         }
-        assert_eq!(std::fs::read_to_string(&file).unwrap(), text, "run this test with UPDATE_BINDINGS=1");
+        assert_eq!(
+            std::fs::read_to_string(&file).unwrap(),
+            text,
+            "run UPDATE_BINDINGS=1 tests/run --with go go_bindings"
+        );
     }
 }
 

@@ -95,6 +95,7 @@ async fn the_operator_runs_scripts_from_a_folder() {
 }
 
 #[test]
+#[ignore = "typescript: needs Node.js and npm"]
 fn npm_libraries_run_and_are_built_once() {
     if !has_tools("typescript") {
         return;
@@ -108,6 +109,7 @@ fn npm_libraries_run_and_are_built_once() {
 }
 
 #[test]
+#[ignore = "typescript: needs Node.js and npm"]
 fn a_project_that_names_no_engine_keeps_spidermonkey_if_it_needs_it() {
     if !has_tools("typescript") {
         return;
@@ -121,6 +123,7 @@ fn a_project_that_names_no_engine_keeps_spidermonkey_if_it_needs_it() {
 }
 
 #[test]
+#[ignore = "typescript: needs Node.js and npm"]
 fn the_unit_test_of_a_new_package_passes_in_vitest() {
     if !has_tools("typescript") {
         return;

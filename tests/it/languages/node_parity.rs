@@ -41,6 +41,7 @@ fn server(results: mpsc::Sender<Value>) -> axum::Router {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "typescript: needs Node.js and npm"]
 async fn scripts_behave_as_in_node_or_name_what_is_missing() {
     if !has_tools("typescript") {
         return;

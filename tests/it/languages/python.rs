@@ -32,6 +32,7 @@ fn pytest(package: &Path) {
 }
 
 #[test]
+#[ignore = "python: needs Python"]
 fn python_conforms() {
     if !has_tools("python") {
         return;
@@ -59,6 +60,7 @@ fn python_conforms() {
 }
 
 #[test]
+#[ignore = "python: needs Python"]
 fn python_clients_work_in_the_sandbox_and_in_pytest() {
     if !has_tools("python") {
         return;
@@ -76,6 +78,7 @@ fn python_clients_work_in_the_sandbox_and_in_pytest() {
 }
 
 #[test]
+#[ignore = "python: needs Python"]
 fn python_packages_share_an_interpreter_across_edits() {
     if !has_tools("python") {
         return;
@@ -99,6 +102,7 @@ fn python_packages_share_an_interpreter_across_edits() {
 }
 
 #[test]
+#[ignore = "python: needs Python"]
 fn python_that_cannot_work_fails_with_its_line_and_remedy() {
     if !has_tools("python") {
         return;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-use crate::support::{async_barbless_command, barbless, component, eventually, root, text};
+use crate::support::{async_barbless_command, barbless, built, component, eventually, root, text};
 
 /// A folder with these files. The text of a component is its path in the repository.
 pub(crate) fn folder(files: &[(&str, &str)]) -> TempDir {
@@ -130,7 +130,7 @@ async fn both_queue_systems_and_each_module_are_shown_with_nothing_but_a_kubecon
     let scratch = folder(&[]);
     let kubeconfig = scratch.path().join("kubeconfig");
     let mut dev = async_barbless_command();
-    dev.args(["dev", "examples/platform", "--kubeconfig"]).arg(&kubeconfig).current_dir(root());
+    dev.arg("dev").arg(built("examples/platform")).arg("--kubeconfig").arg(&kubeconfig).current_dir(root());
     dev.env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR")).env("TMPDIR", scratch.path());
     let mut dev = dev.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     let mut lines = BufReader::new(dev.stderr.take().unwrap()).lines();

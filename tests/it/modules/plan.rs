@@ -39,7 +39,7 @@ async fn a_plan_has_the_settings_of_the_module_config_and_the_global_values_of_t
 
 #[test]
 fn the_modules_of_the_example_are_planned_without_a_cluster() {
-    for entry in crate::support::root().join("examples/platform/modules").read_dir().unwrap() {
+    for entry in crate::support::built("examples/platform/modules").read_dir().unwrap() {
         let folder = entry.unwrap().path();
         if folder.is_dir() {
             let output = crate::support::barbless(&["plan", folder.to_str().unwrap()]);

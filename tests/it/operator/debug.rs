@@ -7,13 +7,13 @@ pub(crate) mod web;
 
 use serde_json::{Value, json};
 
-use crate::support::{NEEDS_DB, SECURE, TestCli, component, eventually, outcome, plain, root, witnessed};
+use crate::support::{NEEDS_DB, SECURE, TestCli, built, component, eventually, outcome, plain, witnessed};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn why_names_the_crashing_container_and_notices_that_the_operator_is_down() {
     let cli = TestCli::new().await;
     let (env, namespace) = (&cli.env, cli.env.api.namespace());
-    env.publish(&barbless::bundle::read(&root().join("examples/broken")).unwrap());
+    env.publish(&barbless::bundle::read(&built("examples/broken")).unwrap());
     env.cluster.create_application(&env.id("shop"), "broken", "0.1.0", &json!({})).await.unwrap();
     cli.shows("why shop", &["operator: has not reported on generation 1"]).await;
     let operator = env.operator_on(env.api.router(), &[]).await;

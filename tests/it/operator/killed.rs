@@ -79,6 +79,7 @@ async fn killed_until<F: Future>(env: &OperatorEnv, done: impl Fn() -> F) -> BTr
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "sweeps: kills the operator at each write"]
 async fn install_upgrade_suspension_and_deletion_end_right_whenever_the_process_is_killed() {
     let env = OperatorEnv::new().await;
     let dropped = "{apiVersion: v1, kind: ConfigMap, metadata: {name: dropped}}";

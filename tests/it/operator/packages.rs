@@ -30,6 +30,7 @@ use crate::support::{OperatorEnv, condition, eventually, plain};
 const API: &str = "deckhouse.io/v1alpha1";
 
 #[tokio::test]
+#[ignore = "programs: needs docker-registry"]
 async fn a_bundle_keeps_its_digest_from_folder_to_layout_to_registry_and_back() {
     let Some(registry) = Registry::start().await else { return };
     let run = async |line: &str| registry.command(&format!("{line} --ca-file ca.pem")).await;
@@ -107,6 +108,7 @@ async fn reviews<const N: usize>(env: &OperatorEnv, specs: [Value; N]) -> [Value
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry"]
 async fn a_repository_is_scanned_used_rotated_lost_and_removed() {
     let Some(mut registry) = Registry::start().await else { return };
     let env = OperatorEnv::new().await;
@@ -218,6 +220,7 @@ async fn a_repository_is_scanned_used_rotated_lost_and_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry"]
 async fn a_deletion_waits_for_its_registry_until_the_delete_hooks_are_skipped() {
     let Some(mut registry) = Registry::start().await else { return };
     let env = OperatorEnv::new().await;
@@ -294,6 +297,7 @@ async fn folders_are_published_and_a_broken_package_stays_a_draft() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry"]
 async fn a_replaced_tag_and_a_pruned_repository_have_remedies_that_work() {
     let Some(registry) = Registry::start().await else { return };
     let env = OperatorEnv::new().await;

@@ -130,6 +130,7 @@ async fn second_step(env: &OperatorEnv) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn a_release_goes_from_helm_to_the_operator_and_back_twice() {
     if skip_without("helm") {
         return;
@@ -158,6 +159,7 @@ async fn a_release_goes_from_helm_to_the_operator_and_back_twice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn an_interrupted_ejection_is_finished_without_the_operator_and_keeps_the_defaults() {
     if skip_without("helm") {
         return;
@@ -197,6 +199,7 @@ async fn an_interrupted_ejection_is_finished_without_the_operator_and_keeps_the_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn a_release_is_ejected_while_the_webhook_of_the_operator_is_unreachable() {
     if skip_without("helm") {
         return;
@@ -239,6 +242,7 @@ async fn a_release_is_ejected_while_the_webhook_of_the_operator_is_unreachable()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn adoption_and_ejection_follow_the_release_name() {
     if skip_without("helm") {
         return;
@@ -263,6 +267,7 @@ async fn adoption_and_ejection_follow_the_release_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn fields_are_adopted_from_any_program_that_embeds_helm() {
     if skip_without("helm") {
         return;
@@ -283,6 +288,7 @@ async fn fields_are_adopted_from_any_program_that_embeds_helm() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn records_in_another_namespace_need_a_grant_and_must_be_those_of_this_namespace() {
     if skip_without("helm") {
         return;
@@ -327,6 +333,7 @@ async fn records_in_another_namespace_need_a_grant_and_must_be_those_of_this_nam
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn a_duplicate_variable_is_named_as_the_cause_of_a_blocked_adoption() {
     if skip_without("helm") {
         return;

@@ -321,6 +321,7 @@ async fn lose_and_restore(env: &OperatorEnv, with_records: bool) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl and jq"]
 async fn a_restore_by_the_guide_keeps_all_values() {
     if skip_without("kubectl") || skip_without("jq") {
         return;
@@ -343,6 +344,7 @@ async fn a_restore_by_the_guide_keeps_all_values() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs kubectl and jq"]
 async fn a_restore_without_records_asks_before_it_goes_on() {
     if skip_without("kubectl") || skip_without("jq") {
         return;

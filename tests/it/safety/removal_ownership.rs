@@ -103,6 +103,7 @@ async fn a_suspension_leaves_a_release_whose_adoption_is_blocked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn no_delete_hook_runs_against_a_release_of_helm() {
     if skip_without("helm") {
         return;

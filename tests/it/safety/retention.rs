@@ -244,6 +244,7 @@ async fn objects_of_helm_without_a_record_block_an_adoption() {
 
 /// It deletes a CRD, so it has a control plane of its own.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "real: starts a real control plane"]
 async fn deleting_the_crd_on_a_real_control_plane_keeps_the_release() {
     use barbless::cli::{Cli, Command};
     use barbless::operator::{Config, Operator};

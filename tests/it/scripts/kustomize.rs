@@ -33,6 +33,7 @@ fn patched(workspace: &Workspace, target: &Value, patch: &str, flags: &str) -> P
 }
 
 #[test]
+#[ignore = "programs: needs Kustomize"]
 fn patches_give_the_objects_that_kustomize_gives() {
     if skip_without("kustomize") {
         return;

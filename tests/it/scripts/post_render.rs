@@ -14,6 +14,7 @@ fn labels_or_fails(workspace: &Workspace, line: &str) {
 }
 
 #[test]
+#[ignore = "programs: needs Helm"]
 fn it_is_a_plugin_of_helm_4() {
     if !skip_without("helm") {
         let workspace = Workspace::new(OBJECTS);
@@ -27,6 +28,7 @@ fn it_is_a_plugin_of_helm_4() {
 }
 
 #[test]
+#[ignore = "programs: needs Helm 3"]
 fn it_is_a_post_renderer_of_helm_3() {
     if !skip_without("helm3") {
         let flags = "--post-renderer barbless --post-renderer-args=post-render --post-renderer-args=--attach=team.js";
@@ -35,6 +37,7 @@ fn it_is_a_post_renderer_of_helm_3() {
 }
 
 #[test]
+#[ignore = "programs: needs Kustomize"]
 fn it_is_a_krm_function() {
     if !skip_without("kustomize") {
         let workspace = Workspace::new(OBJECTS);

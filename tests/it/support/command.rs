@@ -4,7 +4,7 @@ use std::process::{Command, Output};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::root;
+use super::{built, guests, root};
 
 /// Prefixes of the variables that select a cluster, a user, a namespace or an operator.
 const REMOVED_VARIABLES: [&str; 5] =
@@ -24,15 +24,20 @@ pub(crate) fn isolated_command(program: &str) -> Command {
 }
 
 pub(crate) fn barbless_command() -> Command {
-    isolated_command(env!("CARGO_BIN_EXE_barbless"))
+    let mut command = isolated_command(env!("CARGO_BIN_EXE_barbless"));
+    command.env(guests::TARGET_DIR, guests::target_dir());
+    command
 }
 
 pub(crate) fn async_barbless_command() -> tokio::process::Command {
     barbless_command().into()
 }
 
-/// Runs the program in the folder of the repository.
+/// Runs the program in the folder of the repository. An example or a guest among the arguments is built first.
 pub(crate) fn barbless(arguments: &[&str]) -> Output {
+    for argument in arguments {
+        built(argument);
+    }
     barbless_command()
         .args(arguments)
         .current_dir(root())

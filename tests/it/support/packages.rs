@@ -1,21 +1,15 @@
-//! Packages, modules and components for tests.
+//! Packages and modules for tests.
 
 use std::path::{Path, PathBuf};
 
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
+use super::component;
+
 /// The folder of the repository.
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
-}
-
-/// A component that `tests/run` has built.
-pub(crate) fn component(path: &str) -> Vec<u8> {
-    let path = root().join(path);
-    std::fs::read(&path).unwrap_or_else(|error| {
-        panic!("{}: {error}\nbuild the components first: tests/run does, and so does `barbless build`", path.display())
-    })
 }
 
 /// A small package with one ConfigMap, and whatever else is added to it.

@@ -114,6 +114,7 @@ impl GitFixture {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "sweeps: tries every order"]
 async fn every_order_has_the_same_result() {
     let git = GitFixture::start().await;
     let operator = git.env.operator(&[]).await;

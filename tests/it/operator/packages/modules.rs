@@ -35,6 +35,7 @@ async fn remove_repository(platform: &TestPlatform, name: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry"]
 async fn a_module_is_updated_without_a_restart_and_no_mistake_removes_it() {
     let Some(mut registry) = Registry::start().await else { return };
     let platform = TestPlatform::new().await;
@@ -85,6 +86,7 @@ async fn a_module_is_updated_without_a_restart_and_no_mistake_removes_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry"]
 async fn an_update_restarts_only_its_module_and_checks_the_new_requirements_first() {
     let Some(registry) = Registry::start().await else { return };
     let platform = TestPlatform::new().await;
@@ -130,6 +132,7 @@ async fn an_update_restarts_only_its_module_and_checks_the_new_requirements_firs
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry"]
 async fn a_module_waits_for_its_repository_and_leaves_once_disabled_and_unlisted() {
     let Some(registry) = Registry::start().await else { return };
     let platform = TestPlatform::new().await;
@@ -154,6 +157,7 @@ async fn a_module_waits_for_its_repository_and_leaves_once_disabled_and_unlisted
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry"]
 async fn an_unlisted_module_keeps_its_objects_if_its_module_object_is_lost() {
     let Some(registry) = Registry::start().await else { return };
     let platform = TestPlatform::new().await;

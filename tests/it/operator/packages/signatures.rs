@@ -21,6 +21,7 @@ impl Registry {
 }
 
 #[tokio::test]
+#[ignore = "programs: needs docker-registry and cosign"]
 async fn signatures_cross_an_air_gap_and_join_those_of_the_destination() {
     let Some(registry) = Registry::start().await else { return };
     let (Some(_), Some(_)) = (registry.generate_key("vendor").await, registry.generate_key("ours").await) else {
@@ -50,6 +51,7 @@ async fn signatures_cross_an_air_gap_and_join_those_of_the_destination() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry and cosign"]
 async fn a_repository_that_requires_signatures_installs_only_what_its_keys_have_signed() {
     let Some(mut registry) = Registry::start().await else { return };
     let (Some(ours), Some(theirs)) = (registry.generate_key("ours").await, registry.generate_key("theirs").await)
@@ -118,6 +120,7 @@ async fn a_repository_that_requires_signatures_installs_only_what_its_keys_have_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry and cosign"]
 async fn a_rollback_to_a_version_that_only_a_removed_key_signed_is_refused() {
     let Some(registry) = Registry::start().await else { return };
     let (Some(old), Some(new)) = (registry.generate_key("old").await, registry.generate_key("new").await) else {

@@ -35,6 +35,7 @@ async fn remove_all(env: &OperatorEnv, name: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry"]
 async fn a_channel_is_followed_with_credentials_from_a_secret_that_rotates() {
     let Some(registry) = Registry::start().await else { return };
     let env = OperatorEnv::new().await;
@@ -77,6 +78,7 @@ async fn a_channel_is_followed_with_credentials_from_a_secret_that_rotates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry"]
 async fn charts_that_helm_has_pushed_are_installed_and_updated() {
     let Some(registry) = Registry::start().await else { return };
     let push = async |version: &str| {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::*;
 use crate::charts::standalone::run;
 use crate::support::chart::job;
-use crate::support::{SECURE, root};
+use crate::support::{SECURE, built, install_wasm_targets, root};
 
 const PACKAGE: &str = "packages/backup/0.1.0";
 
@@ -13,9 +13,7 @@ const PACKAGE: &str = "packages/backup/0.1.0";
 fn publish(env: &OperatorEnv, has_wasm: bool) {
     let failing = job("check").hook("pre-upgrade").run("fail").0;
     let template = format!("{{{{ if eq .Values.text \"fail\" }}}}{failing}{{{{ end }}}}");
-    env.publish(
-        &barbless::bundle::read(&root().join("examples/backup")).unwrap().with("templates/check.yaml", &template),
-    );
+    env.publish(&barbless::bundle::read(&built("examples/backup")).unwrap().with("templates/check.yaml", &template));
     if !has_wasm {
         std::fs::remove_dir_all(env.path(PACKAGE).join("hooks")).unwrap();
     }
@@ -42,7 +40,7 @@ async fn reported_reason(env: &OperatorEnv) -> Option<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_test_cases_pass_in_both_languages() {
     let env = OperatorEnv::new().await;
-    let example = root().join("examples/backup");
+    let example = built("examples/backup");
     publish(&env, false);
     add_script(&env);
     std::fs::create_dir_all(env.path(PACKAGE).join("tests")).unwrap();
@@ -131,5 +129,6 @@ async fn the_runs_of_the_script_replay() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_host_passes_the_cases_of_the_native_scenario() {
     let env = OperatorEnv::new().await;
+    install_wasm_targets();
     assert!(run(&env, &format!("test {}", root().join("tests/sdk-parity").display()), 0).await.contains("11 passed"));
 }

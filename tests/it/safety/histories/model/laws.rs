@@ -59,6 +59,7 @@ fn require_equal<T: PartialEq + std::fmt::Debug>(law: &'static str, found: &T, e
 }
 
 #[test]
+#[ignore = "sweeps: plays many histories"]
 fn the_four_laws_hold_after_any_history() {
     let packages = package::publish();
     // Many histories have the same undisturbed run, or end with the same inputs.
@@ -82,6 +83,7 @@ fn the_four_laws_hold_after_any_history() {
 }
 
 #[test]
+#[ignore = "sweeps: plays a history for each write"]
 fn a_restart_after_any_single_write_changes_nothing() {
     let packages = package::publish();
     let life = [Action::Install(Default::default()), Action::Version(2), Action::Rollback, Action::Uninstall];
@@ -130,6 +132,7 @@ fn a_restart_does_not_merge_a_hook_value_into_the_running_change() {
 }
 
 #[test]
+#[ignore = "sweeps: plays many histories"]
 fn a_restore_changes_no_object_and_starts_no_job() {
     let packages = package::publish();
     for flavor in [Flavor::Chart, Flavor::WithHooks] {
@@ -159,6 +162,7 @@ fn the_restore_of_a_frozen_rollback_starts_no_job() {
 }
 
 #[test]
+#[ignore = "sweeps: plays a history for each write"]
 fn a_stalled_write_changes_nothing() {
     let packages = package::publish();
     let life = [Action::Install(Default::default()), Action::Version(2), Action::AbandonedUpgrade, Action::Track];
@@ -176,6 +180,7 @@ fn a_stalled_write_changes_nothing() {
 }
 
 #[test]
+#[ignore = "sweeps: plays a history for each write"]
 fn a_kill_or_a_stall_at_any_write_leaves_nothing_for_argo_cd_to_prune() {
     let packages = package::publish();
     let install = Action::Install(Default::default());
