@@ -1,8 +1,10 @@
-# Runs .ci/run for pull requests, and for the release workflow.
+# Runs the steps of .ci/run that a pull request selects. Runs all steps every night, and for the release workflow.
 name: CI
 
 on:
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
   workflow_call:
 
 permissions:
@@ -27,6 +29,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          # The first parent of the merge commit of a pull request is its base.
+          fetch-depth: 2
       - uses: actions/setup-go@v6
         with:
           go-version-file: tests/envtest/go.mod
@@ -40,6 +44,6 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update -qq
           apt-get install -y -qq python3-venv
-      - run: .ci/run
+      - run: .ci/run ${{ github.event_name == 'pull_request' && '--base HEAD^' || '--all' }}
         env:
           BARBLESS_FETCH_ADVISORIES: "true"
