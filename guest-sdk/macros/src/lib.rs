@@ -45,7 +45,7 @@ use proc_macro::TokenStream;
 /// In `conversion(…)`: `crd = "baskets.example.com"` and `steps("v1" -> "v2", "v2" -> "v1")`; `name` (default: the name
 /// of the CRD).
 ///
-/// ```ignore
+/// ```text
 /// #[hook(name = "password", before_helm, order = 10, kubernetes(
 ///     name = "secret", api_version = "v1", kind = "Secret", labels("app.example.com/role" = "password"),
 /// ))]
