@@ -13,7 +13,7 @@ mod scenarios;
 use std::collections::BTreeSet;
 
 use self::parts::{Part, Selection};
-use self::pass::Pass;
+use self::pass::{Pass, per_core};
 use self::scenarios::{CLUSTER_WIDE, DEVCLUSTER_ONLY, NEED_A_REAL_SERVER, NOT_UNDER_FAULTS, SCENARIOS};
 use crate::support::cluster::{BEGAN, FAULTS, TARGET, deletions, seed};
 use crate::support::{NO_PROGRAMS, envtest, skip};
@@ -83,14 +83,15 @@ fn first_pass(selection: &Selection) -> Vec<Pass> {
     let without_programs = [(TARGET, "devcluster"), (NO_PROGRAMS, "1")];
     let with_programs = [(TARGET, "devcluster")];
     let mut passes = Vec::new();
-    for (name, tests, threads_per_core, variables) in [
-        ("languages", languages, 1, &without_programs[..]),
-        ("devcluster", devcluster, 4, &without_programs),
+    for (name, tests, threads, variables) in [
+        ("languages", languages, per_core(1), &without_programs[..]),
+        ("devcluster", devcluster, per_core(4), &without_programs),
+        // Their components take minutes to compile, and the Go or npm build of another test would starve that compiler.
         ("more languages", more_languages, 1, &with_programs),
-        ("more on the devcluster", more_devcluster, 4, &with_programs),
+        ("more on the devcluster", more_devcluster, per_core(4), &with_programs),
     ] {
         if !tests.is_empty() {
-            let pass = Pass::run(name, &tests, threads_per_core, variables);
+            let pass = Pass::run(name, &tests, threads, variables);
             assert!(pass.problems().is_empty(), "{}", pass.problems().join("\n"));
             passes.push(pass);
         }
@@ -131,12 +132,12 @@ fn repeat(mut on_real: &[&str], under_faults: &[&str]) -> (Vec<Pass>, Option<Pas
         (!tests.is_empty()).then(|| Pass::run(name, tests, threads, &[(TARGET, "real"), ("GOGC", "300")]))
     };
     std::thread::scope(|scope| {
-        let cluster_wide = scope.spawn(|| run_real("real, cluster-wide", &cluster_wide, 1));
-        let others = run_real("real", &others, 3);
+        let cluster_wide = scope.spawn(|| run_real("real, cluster-wide", &cluster_wide, per_core(1)));
+        let others = run_real("real", &others, per_core(3));
         let faults = (!under_faults.is_empty()).then(|| {
             let seed = seed().unwrap_or(SEED).to_string();
             println!("the faults have the seed {seed}");
-            Pass::run("under faults", under_faults, 4, &[(TARGET, "devcluster"), (FAULTS, &seed)])
+            Pass::run("under faults", under_faults, per_core(4), &[(TARGET, "devcluster"), (FAULTS, &seed)])
         });
         (Vec::from_iter(others.into_iter().chain(cluster_wide.join().unwrap())), faults)
     })
@@ -177,7 +178,7 @@ fn deleted_only_under_faults(faults: &Pass, first_log: &str) -> Vec<String> {
         let tests: BTreeSet<&str> = suspects.iter().filter_map(|line| line.split(' ').next()).collect();
         let variables = [(TARGET, "devcluster"), (deletions::SLOW_OBSERVER, "1")];
         // Only its log counts: a test that fails here has deleted less, and so stays a suspect.
-        let slow = Pass::run("deletion baseline", &Vec::from_iter(tests), 4, &variables);
+        let slow = Pass::run("deletion baseline", &Vec::from_iter(tests), per_core(4), &variables);
         suspects = deletions::unexpected(&faults.log, &(slow.log + first_log));
     }
     suspects.iter().map(|line| format!("deleted only under faults: {line}")).collect()

@@ -37,6 +37,11 @@ fn follow_output(child: &mut Child, silence_max: Duration) -> String {
     output.join("\n")
 }
 
+/// The threads for this many tests on each core. Most tests spend much of their time waiting.
+pub(super) fn per_core(tests: usize) -> usize {
+    tests * std::thread::available_parallelism().map_or(1, usize::from).min(4)
+}
+
 /// The result of running some tests in another process.
 #[derive(Default)]
 pub(super) struct Pass {
@@ -51,11 +56,9 @@ pub(super) struct Pass {
 }
 
 impl Pass {
-    /// Runs several tests on each core, because most of them spend much of their time waiting.
-    pub(super) fn run(name: &'static str, tests: &[&str], threads_per_core: usize, variables: &[(&str, &str)]) -> Self {
+    pub(super) fn run(name: &'static str, tests: &[&str], threads: usize, variables: &[(&str, &str)]) -> Self {
         // Without a name the harness would run everything.
         assert!(!tests.is_empty(), "{name}: no test is selected");
-        let threads = threads_per_core * std::thread::available_parallelism().map_or(1, usize::from).min(4);
         println!("pass: {name}, {} tests on {threads} threads", tests.len());
         let (begun, log) = (Instant::now(), tempfile::NamedTempFile::new().unwrap());
         let mut command = Command::new(std::env::current_exe().unwrap());
