@@ -12,7 +12,7 @@ mod two_variables;
 use std::{
     collections::{BTreeSet, HashMap},
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::Arc,
+    sync::{Arc, LazyLock},
 };
 
 use barbless_compat::cel::{free_names, steps, weight};
@@ -21,6 +21,7 @@ use kube_cel::{
     cel::{
         Context, ExecutionError, IdedExpr, Value as CelValue,
         common::ast::{CallExpr, EntryExpr, Expr, operators},
+        functions,
         objects::{Key, Map as CelMap, OptionalValue},
         parser::Parser,
     },
@@ -41,6 +42,19 @@ const STEPS_MAX: u64 = 5_000_000;
 const NODES_MAX: usize = 20_000;
 /// Steps of all expressions of one request.
 pub(crate) const BUDGET: u64 = 20_000_000;
+
+/// The functions and constants that every expression has.
+static LIBRARY: LazyLock<Context<'static>> = LazyLock::new(|| {
+    let mut context = Context::default().with_all();
+    context.add_function("dyn", |value: CelValue| Ok::<_, ExecutionError>(value));
+    // A type is its name.
+    context.add_function("type", |value: CelValue| type_name(&value).to_owned());
+    for name in check::TYPES {
+        context.add_variable_from_value(name, name.to_owned());
+    }
+    two_variables::add_functions(&mut context);
+    context
+});
 
 /// A parsed expression.
 #[derive(Debug)]
@@ -140,18 +154,12 @@ impl Expression {
         }
         *budget = budget.saturating_sub(steps);
         let outcome = catch_unwind(AssertUnwindSafe(|| {
-            let mut context = Context::default().with_all();
-            context.add_function("dyn", |value: CelValue| Ok::<_, ExecutionError>(value));
-            // A type is its name.
-            context.add_function("type", |value: CelValue| type_name(&value).to_owned());
-            for name in check::TYPES {
-                context.add_variable_from_value(name, name.to_owned());
-            }
-            for variable in variables.iter().filter(|variable| self.uses(variable.name)) {
-                context.add_variable_from_value(variable.name, bind(variable.value));
-            }
-            two_variables::add_functions(&mut context);
+            let mut context = LIBRARY.new_inner_scope();
             let mut tree = self.tree.clone();
+            for variable in variables.iter().filter(|variable| self.uses(variable.name)) {
+                let fields = selected_fields(&mut tree, variable.name);
+                context.add_variable_from_value(variable.name, bind(variable.value, fields.as_deref()));
+            }
             two_variables::lower(&mut tree);
             CelValue::resolve(&tree, &context)
         }));
@@ -265,6 +273,22 @@ fn index_optionally(expression: &mut IdedExpr) {
     children_mut(expression).into_iter().for_each(index_optionally);
 }
 
+/// The fields that an expression selects from a variable, or `None` if it also uses the variable in another way.
+fn selected_fields(expression: &mut IdedExpr, variable: &str) -> Option<Vec<String>> {
+    let is_variable = |expression: &IdedExpr| matches!(&expression.expr, Expr::Ident(name) if name == variable);
+    match &expression.expr {
+        Expr::Select(select) if is_variable(&select.operand) => Some(vec![select.field.clone()]),
+        _ if is_variable(expression) => None,
+        _ => {
+            let mut fields = Vec::new();
+            for child in children_mut(expression) {
+                fields.extend(selected_fields(child, variable)?);
+            }
+            Some(fields)
+        }
+    }
+}
+
 fn children_mut(expression: &mut IdedExpr) -> Vec<&mut IdedExpr> {
     match &mut expression.expr {
         Expr::Call(call) => call.target.as_deref_mut().into_iter().chain(&mut call.args).collect(),
@@ -364,12 +388,12 @@ pub(crate) fn escape(name: &str) -> Option<String> {
     )
 }
 
-fn bind(bound: Bound<'_>) -> CelValue {
+fn bind(bound: Bound<'_>, fields: Option<&[String]>) -> CelValue {
     match bound {
         Bound::Plain(value) => plain(value),
-        Bound::Typed(value, schema, root) => typed(value, schema, root),
+        Bound::Typed(value, schema, root) => typed(value, schema, root, fields),
         Bound::Optional(value, schema, root) => {
-            let inner = value.map(|value| typed(value, schema, root));
+            let inner = value.map(|value| typed(value, schema, root, None));
             CelValue::Opaque(Arc::new(inner.map_or_else(OptionalValue::none, OptionalValue::of)))
         }
     }
@@ -399,7 +423,9 @@ fn plain(value: &Value) -> CelValue {
 }
 
 /// JSON as its schema says: declared fields under their escaped names, numbers and formats as their types.
-fn typed(value: &Value, schema: &Value, root: bool) -> CelValue {
+///
+/// With `fields`, the other declared fields are left out, so that a rule about the name does not copy a large status.
+fn typed(value: &Value, schema: &Value, root: bool, fields: Option<&[String]>) -> CelValue {
     let flag = |key: &str| schema.get(key) == Some(&Value::Bool(true));
     match value {
         Value::Number(number) if schema.get("type").is_some_and(|t| t == "number") => {
@@ -409,13 +435,13 @@ fn typed(value: &Value, schema: &Value, root: bool) -> CelValue {
         Value::Array(items) => match schema.get("items") {
             Some(schema) => {
                 let embedded = schema.get("x-kubernetes-embedded-resource") == Some(&Value::Bool(true));
-                CelValue::List(Arc::new(items.iter().map(|item| typed(item, schema, embedded)).collect()))
+                CelValue::List(Arc::new(items.iter().map(|item| typed(item, schema, embedded, None)).collect()))
             }
             None => plain(value),
         },
         Value::Object(map) => {
             if let Some(additional) = schema.get("additionalProperties").filter(|a| a.is_object()) {
-                let entries = map.iter().map(|(key, child)| (text_key(key), typed(child, additional, false)));
+                let entries = map.iter().map(|(key, child)| (text_key(key), typed(child, additional, false, None)));
                 return map_of(entries.collect());
             }
             let properties = schema.get("properties").and_then(Value::as_object);
@@ -425,6 +451,9 @@ fn typed(value: &Value, schema: &Value, root: bool) -> CelValue {
             }
             let mut entries = HashMap::new();
             for (key, child) in map {
+                let Some(name) = escape(key).filter(|name| fields.is_none_or(|fields| fields.contains(name))) else {
+                    continue;
+                };
                 let declared = properties.and_then(|properties| properties.get(key));
                 let bound = match (key.as_str(), whole) {
                     ("apiVersion" | "kind", true) => plain(child),
@@ -434,13 +463,11 @@ fn typed(value: &Value, schema: &Value, root: bool) -> CelValue {
                         map_of(seen.collect())
                     }
                     _ => match declared {
-                        Some(schema) => typed(child, schema, false),
+                        Some(schema) => typed(child, schema, false, None),
                         None => continue,
                     },
                 };
-                if let Some(name) = escape(key) {
-                    entries.insert(text_key(&name), bound);
-                }
+                entries.insert(text_key(&name), bound);
             }
             map_of(entries)
         }
@@ -453,17 +480,10 @@ fn formatted(text: &str, schema: &Value) -> CelValue {
     if schema.get("x-kubernetes-int-or-string") == Some(&Value::Bool(true)) {
         return as_text();
     }
-    let call = |function: &str, argument: String| {
-        let mut context = Context::default();
-        context.add_variable_from_value("text", argument);
-        Expression::parse(&format!("{function}(text)"))
-            .ok()
-            .and_then(|parsed| CelValue::resolve(&parsed.tree, &context).ok())
-    };
     let special = match schema.get("format").and_then(Value::as_str) {
-        Some("date-time") => call("timestamp", text.to_owned()),
-        Some("date") => call("timestamp", format!("{text}T00:00:00Z")),
-        Some("duration") => call("duration", text.to_owned()),
+        Some("date-time") => functions::timestamp(Arc::new(text.to_owned())).ok(),
+        Some("date") => functions::timestamp(Arc::new(format!("{text}T00:00:00Z"))).ok(),
+        Some("duration") => functions::duration(Arc::new(text.to_owned())).ok(),
         Some("byte") => base64::Engine::decode(&base64::engine::general_purpose::STANDARD, text)
             .ok()
             .map(|b| CelValue::Bytes(b.into())),

@@ -157,3 +157,20 @@ fn signs_that_take_each_other_back_are_gone_before_the_parser_sees_them() {
     assert_eq!(given(&nested, &schema, &value), Ok(Given::Bool(true)));
     assert!(begun.elapsed() < std::time::Duration::from_secs(60), "{:?}", begun.elapsed());
 }
+
+#[test]
+fn an_expression_gets_every_field_that_it_can_reach() {
+    let integer = json!({"type": "integer"});
+    let schema = json!({"type": "object", "properties": {"a": integer, "b": integer, "c-d": integer}});
+    let value = json!({"a": 1, "b": 2, "c-d": 3});
+    for source in [
+        "has(self.b) && self.c__dash__d == 3",
+        "self.a == 1 && self.?b.orValue(0) == 2",
+        "self.a == 1 && size(self) == 3",
+        "[self].all(it, it.b == 2) && self.a == 1",
+        "[{'b': 5}].all(self, self.b == 5) && self.b == 2",
+        "{self.a: self.b}[1] == 2",
+    ] {
+        assert_eq!(given(source, &schema, &value), Ok(Given::Bool(true)), "{source}");
+    }
+}
