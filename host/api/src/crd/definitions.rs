@@ -1,5 +1,7 @@
 //! Generates the CRDs from the Rust types.
 
+use std::sync::LazyLock;
+
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt as _;
 use serde_json::{Value, json};
@@ -13,6 +15,12 @@ use crate::identity::ApplicationId;
 /// The CRDs, as JSON.
 #[must_use]
 pub fn crds() -> Vec<Value> {
+    // Generating the schemas is slow, and as text they take little memory.
+    static TEXT: LazyLock<String> = LazyLock::new(|| Value::Array(generate()).to_string());
+    serde_json::from_str(&TEXT).expect("the text was written from a list")
+}
+
+fn generate() -> Vec<Value> {
     let mut application = definition(&Application::crd());
     if let Some(Value::Object(schema)) = application.pointer_mut("/spec/versions/0/schema/openAPIV3Schema") {
         // kstatus, and so Flux, takes an object without a status for ready. Generations start at 1.
