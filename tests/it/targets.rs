@@ -60,7 +60,8 @@ fn passes() {
     }
 
     println!("targets: {}", summary(first.iter().chain(&real).chain(&faults)));
-    // `tests/run` reads this line.
+    // `tests/run` reads these lines.
+    println!("parts with tests that were left out: {}", Vec::from_iter(selection.left_out_parts).join(" "));
     println!(
         "totals: {} passed; {} left out; {} on a real control plane; {} under faults",
         first.iter().map(Pass::passed).sum::<usize>(),

@@ -113,7 +113,8 @@ fn go_that_cannot_work_fails_with_its_line_and_is_optional_until_it_is_built() {
 #[test]
 fn a_custom_command_runs_when_its_folder_changes() {
     let folder = tempfile::tempdir().unwrap();
-    let (sources, component) = (folder.path().join("hooks/own"), built("tests/guests/allocating.wasm"));
+    let sources = folder.path().join("hooks/own");
+    let component = built("tests/guests/allocating.wasm");
     let script = format!("test -f $BARBLESS_WIT/world.wit && cp {} $BARBLESS_OUTPUT", component.display());
     write(&sources.join("barbless-build.yaml"), "command: [sh, src/make.sh]");
     write(&sources.join("src/make.sh"), script);

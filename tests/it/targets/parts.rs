@@ -52,6 +52,8 @@ pub(super) struct Selection {
     pub(super) added: Vec<String>,
     /// The other ignored tests.
     pub(super) left_out: Vec<String>,
+    /// The names of their parts.
+    pub(super) left_out_parts: BTreeSet<String>,
 }
 
 /// A test of this binary, with the reason if it is ignored.
@@ -67,12 +69,15 @@ impl Selection {
         let parts = parts.split_terminator(',').map(Part::parse).collect::<Result<_, _>>()?;
         let mut selection = Self { parts, is_filtered: !only.is_empty(), ..Self::default() };
         for (name, reason) in tests {
-            let part = reason.map(|it| part_of(&it)).transpose().map_err(|error| format!("{name}: {error}"))?;
+            let part = reason.as_deref().map(part_of).transpose().map_err(|error| format!("{name}: {error}"))?;
             match part {
                 _ if !only.split(',').any(|text| name.contains(text)) => {}
                 None => selection.default.push(name),
-                Some(part) if selection.has(part) => selection.added.push(name),
-                Some(_) => selection.left_out.push(name),
+                Some((part, _)) if selection.has(part) => selection.added.push(name),
+                Some((_, part_name)) => {
+                    selection.left_out.push(name);
+                    selection.left_out_parts.insert(part_name.to_owned());
+                }
             }
         }
         Ok(selection)
@@ -83,9 +88,10 @@ impl Selection {
     }
 }
 
-fn part_of(reason: &str) -> Result<Part, String> {
-    let (part, _) = reason.split_once(": ").ok_or(r#"write #[ignore = "PART: REASON"]"#)?;
-    Part::parse(part)
+/// The part of an ignored test, and its name.
+fn part_of(reason: &str) -> Result<(Part, &str), String> {
+    let (name, _) = reason.split_once(": ").ok_or(r#"write #[ignore = "PART: REASON"]"#)?;
+    Ok((Part::parse(name)?, name))
 }
 
 /// All tests except the runner. The harness prints the reason of an ignored test only when it is asked to run it.
@@ -114,13 +120,14 @@ fn parts_and_names_select_the_ignored_tests() {
     let tests = [("a::plain", None), ("a::helm", Some("programs: needs Helm")), ("b::go", Some("go: needs Go"))];
     let tests = tests.map(|(name, reason)| (name.to_owned(), reason.map(str::to_owned)));
     for (parts, only, expected) in [
-        ("", "", ["a::plain", "", "a::helm b::go"]),
-        ("go,faults", "", ["a::plain", "b::go", "a::helm"]),
-        ("go", "a::", ["a::plain", "", "a::helm"]),
-        ("go,programs", "helm,go", ["", "a::helm b::go", ""]),
+        ("", "", ["a::plain", "", "a::helm b::go", "go programs"]),
+        ("go,faults", "", ["a::plain", "b::go", "a::helm", "programs"]),
+        ("go", "a::", ["a::plain", "", "a::helm", "programs"]),
+        ("go,programs", "helm,go", ["", "a::helm b::go", "", ""]),
     ] {
         let selection = Selection::new(tests.to_vec(), parts, only).unwrap();
-        assert_eq!([selection.default, selection.added, selection.left_out].map(|it| it.join(" ")), expected);
+        let parts = Vec::from_iter(selection.left_out_parts);
+        assert_eq!([selection.default, selection.added, selection.left_out, parts].map(|it| it.join(" ")), expected);
     }
 }
 

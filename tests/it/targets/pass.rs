@@ -60,7 +60,8 @@ impl Pass {
         // Without a name the harness would run everything.
         assert!(!tests.is_empty(), "{name}: no test is selected");
         println!("pass: {name}, {} tests on {threads} threads", tests.len());
-        let (begun, log) = (Instant::now(), tempfile::NamedTempFile::new().unwrap());
+        let begun = Instant::now();
+        let log = tempfile::NamedTempFile::new().unwrap();
         let mut command = Command::new(std::env::current_exe().unwrap());
         command
             .args(["--exact", "--include-ignored", "--color=never", &format!("--test-threads={threads}")])
@@ -72,7 +73,8 @@ impl Pass {
         let output = follow_output(&mut child, SILENCE_MAX);
         let exited_well = child.wait().unwrap().success();
         drop(input);
-        let (tests, log) = (tests.iter().map(|&name| name.to_owned()).collect(), std::fs::read_to_string(log).unwrap());
+        let tests = tests.iter().map(|&name| name.to_owned()).collect();
+        let log = std::fs::read_to_string(log).unwrap();
         Self { name, tests, output, log, exited_well, seconds: begun.elapsed().as_secs() }
     }
 
