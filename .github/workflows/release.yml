@@ -143,6 +143,8 @@ jobs:
     permissions:
       contents: write # create the release
       packages: write # push the image and the chart
+      id-token: write # get a signing certificate
+      attestations: write # store the attestation
     env:
       GH_TOKEN: ${{ github.token }}
       REGISTRY: ${{ needs.version.outputs.registry }}
@@ -152,6 +154,14 @@ jobs:
         with:
           name: release
       - run: sha256sum --check --strict SHA256SUMS
+      # Before anything is public, so that a failure leaves no release without an attestation.
+      - name: Attest the files
+        uses: actions/attest-build-provenance@v3
+        with:
+          subject-path: |
+            barbless-*
+            install.sh
+            SHA256SUMS
       - name: Push the image
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
