@@ -6,6 +6,7 @@ other paths is a line `use PATH = SHORTEST`. tests/compat/README.md explains the
 
 from __future__ import annotations
 
+import gc
 import re
 import sys
 from collections import defaultdict
@@ -158,6 +159,8 @@ def trait_impls(workspace: Workspace) -> Iterator[Entry]:
 
 
 if __name__ == "__main__":
+    # The documents are millions of objects without cycles, which the collector would visit again and again.
+    gc.disable()
     try:
         print("\n".join(list_items(map(Path, sys.argv[1:]))))
     except (ListError, OSError) as error:
