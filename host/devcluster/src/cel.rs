@@ -158,7 +158,7 @@ impl Expression {
             let mut tree = self.tree.clone();
             for variable in variables.iter().filter(|variable| self.uses(variable.name)) {
                 let fields = selected_fields(&mut tree, variable.name);
-                context.add_variable_from_value(variable.name, bind(variable.value, fields.as_deref()));
+                context.add_variable_from_value(variable.name, bind(variable.value, fields.as_ref()));
             }
             two_variables::lower(&mut tree);
             CelValue::resolve(&tree, &context)
@@ -274,13 +274,13 @@ fn index_optionally(expression: &mut IdedExpr) {
 }
 
 /// The fields that an expression selects from a variable, or `None` if it also uses the variable in another way.
-fn selected_fields(expression: &mut IdedExpr, variable: &str) -> Option<Vec<String>> {
+fn selected_fields(expression: &mut IdedExpr, variable: &str) -> Option<BTreeSet<String>> {
     let is_variable = |expression: &IdedExpr| matches!(&expression.expr, Expr::Ident(name) if name == variable);
     match &expression.expr {
-        Expr::Select(select) if is_variable(&select.operand) => Some(vec![select.field.clone()]),
+        Expr::Select(select) if is_variable(&select.operand) => Some(BTreeSet::from([select.field.clone()])),
         _ if is_variable(expression) => None,
         _ => {
-            let mut fields = Vec::new();
+            let mut fields = BTreeSet::new();
             for child in children_mut(expression) {
                 fields.extend(selected_fields(child, variable)?);
             }
@@ -388,7 +388,7 @@ pub(crate) fn escape(name: &str) -> Option<String> {
     )
 }
 
-fn bind(bound: Bound<'_>, fields: Option<&[String]>) -> CelValue {
+fn bind(bound: Bound<'_>, fields: Option<&BTreeSet<String>>) -> CelValue {
     match bound {
         Bound::Plain(value) => plain(value),
         Bound::Typed(value, schema, root) => typed(value, schema, root, fields),
@@ -425,7 +425,7 @@ fn plain(value: &Value) -> CelValue {
 /// JSON as its schema says: declared fields under their escaped names, numbers and formats as their types.
 ///
 /// With `fields`, the other declared fields are left out, so that a rule about the name does not copy a large status.
-fn typed(value: &Value, schema: &Value, root: bool, fields: Option<&[String]>) -> CelValue {
+fn typed(value: &Value, schema: &Value, root: bool, fields: Option<&BTreeSet<String>>) -> CelValue {
     let flag = |key: &str| schema.get(key) == Some(&Value::Bool(true));
     match value {
         Value::Number(number) if schema.get("type").is_some_and(|t| t == "number") => {
