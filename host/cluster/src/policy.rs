@@ -103,14 +103,18 @@ pub fn stored_exemptions(
         if record.package.0 == package && !stored.as_ref().is_some_and(Exemptions::is_current) {
             let hooks = record.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
             let manifests = Vec::from_iter(record.objects.iter().map(|it| (&it.target, &it.object)).chain(hooks));
-            exemptions.inherit(Some(&record.package.1), &manifests);
+            exemptions.inherit(stored.as_ref(), Some(&record.package.1), &manifests);
         }
     }
     if let Some(suspended) = suspended
         && of_suspended.is_some_and(|it| it.package() == package && !it.is_current())
     {
         let manifests = Vec::from_iter(suspended.manifests.iter().filter_map(|it| Some((ObjectRef::of(it).ok()?, it))));
-        exemptions.inherit(None, &Vec::from_iter(manifests.iter().map(|(target, object)| (target, *object))));
+        exemptions.inherit(
+            of_suspended,
+            None,
+            &Vec::from_iter(manifests.iter().map(|(target, object)| (target, *object))),
+        );
     }
     Some(exemptions)
 }

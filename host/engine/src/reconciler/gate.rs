@@ -242,7 +242,7 @@ pub(crate) async fn propose(
 ) -> Result<Proposal, Failure> {
     // The grant comes first: nothing is read for an object that the package may not write.
     let plan = permissions::checked_plan(&gate.env, &origin, input, options, missing.clone()).await?;
-    let violations = Box::pin(policy::violations_of_plan(&gate.env, &origin.grant, &plan)).await?;
+    let violations = Box::pin(policy::violations_of_plan(gate, &origin.grant, &plan)).await?;
     Ok(Proposal {
         plan: Arc::new(plan),
         origin,

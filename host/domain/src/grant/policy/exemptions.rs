@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{DeniedBy, FirstEdition, Need, Origin, Review, Violation, needs_of};
+use super::{DeniedBy, FirstEdition, Need, Origin, Requirement, Review, Rule, Violation, needs_of, pod_security};
 use crate::identity::ObjectRef;
 
 /// Exemptions that violations add to one release. They are stored in each of its records.
 const EXEMPTIONS_MAX: usize = 1_000;
-/// The edition of the rules. The first, of 0.1.1, stored no number.
-const EDITION: u32 = 2;
+/// The edition of the rules. The first, of 0.1.1, stored no number. The third adds the Pod Security rules for cgroups.
+const EDITION: u32 = 3;
+const SECOND_EDITION: u32 = 2;
 
 /// What an installed release may keep using without a grant: whatever was reported instead of denied, and whatever it had
 /// before there was a rule against it.
@@ -74,11 +75,19 @@ impl Exemptions {
         self.edition >= EDITION
     }
 
-    /// Exempts a revision that is not [current](Self::is_current) from the rules that were added since. Call it after all
-    /// stored exemptions are merged. Internal.
+    /// Exempts a revision that is not [current](Self::is_current) from the rules that were added since. `stored` are the
+    /// exemptions of that revision. Call it after all stored exemptions are merged. Internal.
     #[doc(hidden)]
-    pub fn inherit(&mut self, version: Option<&str>, manifests: &[(&ObjectRef, &Value)]) {
+    pub fn inherit(&mut self, stored: Option<&Self>, version: Option<&str>, manifests: &[(&ObjectRef, &Value)]) {
         let review = Review::of_manifests(manifests, &[]);
+        let is_of_cgroups = |need: &&Need| matches!(need, Need::Other(Requirement(Rule::Pod { setting, .. })) if pod_security::is_of_cgroups(setting));
+        self.needs.extend(review.needs.keys().filter(is_of_cgroups).map(Need::key));
+        if stored.is_none_or(|it| it.edition < SECOND_EDITION) {
+            self.inherit_from_first_edition(version, &review);
+        }
+    }
+
+    fn inherit_from_first_edition(&mut self, version: Option<&str>, review: &Review<'_>) {
         for (need, source) in &review.needs {
             let is_inherited = match need.in_first_edition() {
                 FirstEdition::Unchecked => true,

@@ -1,4 +1,4 @@
-//! The Pod Security Standards of Kubernetes 1.34, and what later versions allow in addition:
+//! The Pod Security Standards of Kubernetes 1.34, with what later versions allow or forbid in addition:
 //! <https://kubernetes.io/docs/concepts/security/pod-security-standards/>.
 
 use std::collections::BTreeSet;
@@ -7,6 +7,9 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{items, text};
+use crate::failure::Failure;
+use crate::identity::ObjectRef;
+use crate::reason::Code;
 
 const BASELINE_CAPABILITIES: &str = "AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP \
     SETGID SETPCAP SETUID SYS_CHROOT";
@@ -20,6 +23,12 @@ const RESTRICTED_VOLUMES: &str =
 const APPARMOR_ANNOTATION: &str = "container.apparmor.security.beta.kubernetes.io/";
 const HANDLERS: [&str; 5] =
     ["/livenessProbe", "/readinessProbe", "/startupProbe", "/lifecycle/postStart", "/lifecycle/preStop"];
+
+/// The newest version of Kubernetes whose rules are here.
+const KNOWN_VERSION: (u64, u64) = (1, 38);
+// Kubernetes 1.38 added these fields, and forbids them at every version of the standards.
+const HOST_CGROUPS: &str = "hostCgroupNamespace=true";
+const CGROUP_MOUNT_MODE: &str = "cgroupOptions.mountMode=";
 
 /// A Pod Security level, from the most permissive.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -73,6 +82,31 @@ pub(super) fn relaxation(pod: &Value, setting: &str) -> Option<Relaxation> {
     Some(Relaxation { since, level })
 }
 
+/// Whether Barbless 0.1.4 did not check this setting.
+pub(super) fn is_of_cgroups(setting: &str) -> bool {
+    setting == HOST_CGROUPS || setting.starts_with(CGROUP_MOUNT_MODE)
+}
+
+/// Internal. A warning if a level applies to some of the objects, and the server may have rules that are not checked.
+#[doc(hidden)]
+#[must_use]
+pub fn unknown_rules<'a>(
+    level: PodSecurity,
+    (major, minor): (u64, u64),
+    mut objects: impl Iterator<Item = &'a ObjectRef>,
+) -> Option<Failure> {
+    let is_affected = level != PodSecurity::Privileged && (major, minor) > KNOWN_VERSION;
+    (is_affected && objects.any(|it| super::classes::pod_template_pointer(&it.gvk).is_some())).then(|| {
+        Code::PolicyNotEnforced.failure(format!(
+            "the cluster has Kubernetes {major}.{minor}, but Pods are checked against the Pod Security level {} of {}.{}; \
+             upgrade Barbless, or enforce the level with the namespace label pod-security.kubernetes.io/enforce",
+            level.as_str(),
+            KNOWN_VERSION.0,
+            KNOWN_VERSION.1
+        ))
+    })
+}
+
 pub(super) fn containers(spec: &Value) -> impl Iterator<Item = &Value> {
     ["initContainers", "containers", "ephemeralContainers"].into_iter().flat_map(|key| items(&spec[key]))
 }
@@ -101,6 +135,9 @@ fn beyond_baseline(pod: &Value) -> Vec<String> {
         found.extend(context_beyond_baseline(&holder["securityContext"]));
     }
     for container in containers(spec) {
+        if container["hostCgroupNamespace"] == true {
+            found.push(HOST_CGROUPS.to_owned());
+        }
         let ports = items(&container["ports"]).filter_map(|it| it["hostPort"].as_f64());
         found.extend(ports.filter(|port| *port != 0.0).map(|port| format!("hostPort={port}")));
         let handlers = HANDLERS.into_iter().filter_map(|pointer| container.pointer(pointer));
@@ -152,6 +189,9 @@ fn beyond_restricted(spec: &Value) -> Vec<String> {
         }
         if [context, pod].iter().any(|it| it["runAsUser"].as_f64() == Some(0.0)) {
             found.push("runAsUser=0".to_owned());
+        }
+        if let Some(mode) = context["cgroupOptions"]["mountMode"].as_str().filter(|it| *it != "ReadOnly") {
+            found.push(format!("{CGROUP_MOUNT_MODE}{mode}"));
         }
         if spec["os"]["name"] == "windows" {
             continue;

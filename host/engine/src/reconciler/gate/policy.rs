@@ -6,6 +6,7 @@ use std::sync::Arc;
 use barbless_cluster::{HookWriter, Record, SuspendedRelease, WriteCheck};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
+use barbless_domain::grant::policy::pod_security::unknown_rules;
 use barbless_domain::grant::policy::{Exemptions, Need, Origin, Review, Violation};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
@@ -42,14 +43,18 @@ pub(crate) async fn admit(
 }
 
 /// The violations of the objects of a plan, its Helm hooks, and what `crds/` has beside CRDs.
-pub(crate) async fn violations_of_plan(
-    env: &Environment,
-    grant: &Grant,
-    plan: &Plan,
-) -> Result<Vec<Violation>, Failure> {
+pub(crate) async fn violations_of_plan(gate: &Gate, grant: &Grant, plan: &Plan) -> Result<Vec<Violation>, Failure> {
     let hooks = plan.managed_hooks().into_iter().map(|it| (&it.target, &it.object));
     let others = plan.definitions.iter().filter(|it| !it.target.gvk.is_definition());
     let objects = Vec::from_iter(plan.objects().chain(others).map(|it| (&it.target, &it.object)).chain(hooks));
+    let env = &gate.env;
+    let version = env.services.platform.borrow().kubernetes_version.as_ref().map(|it| (it.major, it.minor));
+    let level = env.instance.grants.policy().pod_security;
+    if let Some(warning) = version.and_then(|it| unknown_rules(level, it, objects.iter().map(|(target, _)| *target)))
+        && locked(&gate.reported).insert(warning.message.clone())
+    {
+        env.warn_user(warning).await;
+    }
     violations_of(env, grant, &objects, &[]).await
 }
 

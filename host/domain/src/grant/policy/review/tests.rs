@@ -146,7 +146,7 @@ impl Site {
         let stored: Exemptions = serde_json::from_value(json!({"package": "shop", "needs": needs})).unwrap();
         assert!(!stored.is_current());
         self.exemptions.merge(&stored);
-        with_manifests(objects, |it| self.exemptions.inherit(Some("1"), it));
+        with_manifests(objects, |it| self.exemptions.inherit(Some(&stored), Some("1"), it));
         self.exemptions = serde_json::from_value(json!(self.exemptions)).unwrap();
         assert!(self.exemptions.is_current());
     }
@@ -397,6 +397,42 @@ fn the_class_of_a_kind_decides_whether_it_can_be_rendered() {
 }
 
 #[test]
+fn a_release_of_the_second_edition_inherits_only_the_rules_for_cgroups() {
+    let pod = |name: &str, spec: Value| json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": name}, "spec": spec});
+    let cgroups = |name| pod(name, json!({"initContainers": [{"hostCgroupNamespace": true}]}));
+    let stored: Exemptions = serde_json::from_value(json!({"package": "shop", "edition": 2})).unwrap();
+    assert!(!stored.is_current());
+    for (object, live) in intrusions() {
+        let mut site = Site::new(&live);
+        let installed = [cgroups("agent"), object.clone()];
+        with_manifests(&installed, |it| site.exemptions.inherit(Some(&stored), Some("1"), it));
+        assert_eq!(site.render(&[cgroups("agent")]), REPORTED);
+        assert_eq!(site.render(&[cgroups("other")]), "PodSecurityNotGranted");
+        assert_eq!([site.render(&installed[1..]), site.hook("1", None, &object)], [DENIED, DENIED], "{object}");
+    }
+}
+
+#[test]
+fn a_server_with_unknown_pod_security_rules_causes_a_warning() {
+    use crate::grant::policy::PodSecurity::{Baseline, Privileged};
+    use crate::grant::policy::pod_security::unknown_rules;
+
+    for (level, minor, kind, warns) in [
+        (Baseline, 39, "Pod", true),
+        (Baseline, 38, "Pod", false),
+        (Privileged, 39, "Pod", false),
+        (Baseline, 39, "Secret", false),
+    ] {
+        let target = ObjectRef::of(&json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "a"}})).unwrap();
+        assert_eq!(
+            unknown_rules(level, (1, minor), [&target].into_iter()).is_some(),
+            warns,
+            "{level:?} {minor} {kind}"
+        );
+    }
+}
+
+#[test]
 fn pod_security_follows_the_version_of_kubernetes() {
     use crate::grant::policy::PodSecurity::{Baseline, Privileged, Restricted};
 
@@ -419,6 +455,14 @@ fn pod_security_follows_the_version_of_kubernetes() {
         };
         [Restricted, Baseline].into_iter().find(is_met).unwrap_or(Privileged)
     };
+    for (mode, expected) in [("ReadOnly", Restricted), ("ReadWrite", Baseline)] {
+        assert_eq!(strictest_level(&[job("a", true, ("cgroupOptions", json!({"mountMode": mode})))], 38), expected);
+    }
+    for (is_shared, expected) in [(false, Restricted), (true, Privileged)] {
+        let mut object = job("a", false, ("runAsUser", json!(1)));
+        object["spec"]["template"]["spec"]["containers"][0]["hostCgroupNamespace"] = is_shared.into();
+        assert_eq!(strictest_level(&[object], 38), expected);
+    }
     let unmasked = || ("procMount", json!("Unmasked"));
     for (objects, expected) in [
         (vec![job("a", false, unmasked())], [Privileged, Baseline, Baseline]),
