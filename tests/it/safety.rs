@@ -10,6 +10,7 @@ mod foreign_objects;
 mod full_disk;
 mod generated;
 mod histories;
+mod large_settings;
 mod lifecycle;
 mod local_failures;
 mod local_files;

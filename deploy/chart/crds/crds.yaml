@@ -900,6 +900,11 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
+              lastAppliedConfigurationOmitted:
+                description: >-
+                  Whether `lastAppliedConfiguration` is left out, because the object would be too
+                  large with it.
+                type: boolean
               observedGeneration:
                 description: The generation that this status describes.
                 format: int64
@@ -2119,6 +2124,11 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-preserve-unknown-fields: true
+              lastAppliedConfigurationOmitted:
+                description: >-
+                  Whether `lastAppliedConfiguration` is left out, because the object would be too
+                  large with it.
+                type: boolean
               observedGeneration:
                 description: The generation that this status describes.
                 format: int64

@@ -646,10 +646,25 @@ impl Cluster {
         target: &ObjectRef,
         mut change: impl FnMut(&ApplicationStatus, bool) -> Option<ApplicationStatus> + Send,
     ) -> Result<Option<bool>, Error> {
+        match self.change_status_within(target, &mut change, status::OBJECT_BYTES).await {
+            // This cluster takes less than usual.
+            Err(error) if error.is_too_large() => Box::pin(self.change_status_within(target, &mut change, 0)).await,
+            result => result,
+        }
+    }
+
+    async fn change_status_within(
+        &self,
+        target: &ObjectRef,
+        change: &mut (impl FnMut(&ApplicationStatus, bool) -> Option<ApplicationStatus> + Send),
+        object_bytes: usize,
+    ) -> Result<Option<bool>, Error> {
         self.write_over(target, |live| {
             let before: ApplicationStatus =
                 live.get("status").and_then(|status| serde_json::from_value(status.clone()).ok()).unwrap_or_default();
-            let Some(status) = change(&before, metadata(live, "deletionTimestamp").is_some()) else {
+            let changed = change(&before, metadata(live, "deletionTimestamp").is_some());
+            let Some(status) = changed.map(|it| status::fitted(it, live, object_bytes)).filter(|it| *it != before)
+            else {
                 return Ok(None);
             };
             let status = serde_json::to_value(status)

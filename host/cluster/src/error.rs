@@ -191,6 +191,12 @@ impl Error {
         }
     }
 
+    /// Whether the API server or etcd takes no object of this size. The errors of etcd have no code of their own.
+    pub(crate) fn is_too_large(&self) -> bool {
+        let texts = ["request is too large", "message larger than max"];
+        matches!(self, Self::Api(error) if error.code == 413 || texts.iter().any(|it| error.message.contains(it)))
+    }
+
     pub(crate) fn is_not_found(&self) -> bool {
         self.code() == Some(404)
     }

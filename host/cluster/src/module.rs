@@ -31,7 +31,7 @@ pub struct SeenModule {
     #[deprecated(since = "0.1.3", note = "`Desired` is deprecated")]
     #[allow(deprecated, reason = "the field is deprecated with its type")]
     pub desired: barbless_domain::event::Desired,
-    /// The effective settings that were applied last.
+    /// The effective settings that were applied last; `null` if they did not fit into the status.
     pub applied: Option<Value>,
 }
 
@@ -41,12 +41,15 @@ impl SeenModule {
     #[must_use]
     pub fn of(object: &Value) -> Self {
         let text = |field| metadata(object, field).unwrap_or_default().to_owned();
+        let status = ApplicationStatus::deserialize(&object["status"]).unwrap_or_default();
         Self {
             name: text("name"),
             uid: text("uid"),
             namespace: ModuleSpec::deserialize(&object["spec"]).unwrap_or_default().namespace,
             desired: (&Self::input_of(object)).into(),
-            applied: ApplicationStatus::deserialize(&object["status"]).unwrap_or_default().last_applied_configuration,
+            applied: status
+                .last_applied_configuration
+                .or(status.last_applied_configuration_omitted.then_some(Value::Null)),
         }
     }
 

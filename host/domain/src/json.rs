@@ -4,6 +4,7 @@
 
 mod diff;
 pub(crate) mod label_operator;
+mod length;
 mod merge;
 pub(crate) mod pointer;
 mod selector;
@@ -11,5 +12,6 @@ mod selector;
 mod tests;
 
 pub use diff::{Difference, FieldPath, KeyOrder, TreeDiff, merge_patch_between};
+pub use length::text_length;
 pub use merge::{merge, merge_maps, merge_owned};
 pub use selector::{Labels, Selector, SelectorMatch, SelectorOperator, SelectorRequirement, labels};

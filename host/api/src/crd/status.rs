@@ -25,6 +25,10 @@ pub struct ApplicationStatus {
     // Atomic: server-side apply turns a granular map whose last key is removed into null, which is refused.
     #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
     pub last_applied_configuration: Option<Value>,
+    /// Whether `lastAppliedConfiguration` is left out, because the object would be too large with it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub last_applied_configuration_omitted: bool,
     /// JSON pointers of the values in force that only the adopted Helm release supplies. The annotation `reset-values` drops them.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

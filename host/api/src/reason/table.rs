@@ -320,6 +320,8 @@ reasons! {
             .fix("Use the latest version, which the message names."),
         SettingsWithoutSchema(Failed, "Settings were given, but the package has no settings schema.")
             .fix("Remove the settings, or add `openapi/settings.yaml`."),
+        StatusNotWritten(Failed, "A warning: the API server does not accept the status, so the one that it shows is outdated.")
+            .fix("See the message. If the object is too large, move settings to `spec.settingsFrom`."),
         StatusOutputInvalid(Failed, "A hook set an entry of `status.outputs` that exceeds a limit, or is not a string."),
         TooManyChanges(Failed, "Hooks have changed more places in the values than the limit.")
             .fix("Set one object instead of each of its fields."),

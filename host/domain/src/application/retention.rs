@@ -64,7 +64,7 @@ impl UnclaimedRelease {
     pub fn is_claimed(status: &ApplicationStatus) -> bool {
         let is_uninstalling = super::status::deletion_step(status).is_some_and(|step| step != DeletionStep::Finalize);
         // Not `currentVersion`, which shows the version of a kept release as soon as the package is loaded.
-        status.last_applied_configuration.is_some() || is_uninstalling
+        super::status::has_applied(status) || is_uninstalling
     }
 
     /// Deleting an Application that was created by mistake is no decision about the data of an earlier one.

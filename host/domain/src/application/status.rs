@@ -9,6 +9,8 @@ use serde_json::Value;
 
 use crate::approval;
 use crate::endpoint::Endpoint;
+use crate::json::text_length;
+use crate::limits::TRACKING_BYTES;
 use crate::progress::{DeletionStep, Recorded};
 use crate::reason::Code;
 use crate::run::RunRecord;
@@ -58,8 +60,9 @@ pub fn merged(
     status.update.clone_from(&stored.update);
     status.approval_revoked_time.clone_from(&stored.approval_revoked_time);
     // A process that has applied nothing yet leaves what an earlier one has applied.
-    if status.current_version.is_some() && status.last_applied_configuration.is_none() {
+    if status.current_version.is_some() && !has_applied(&status) {
         status.last_applied_configuration.clone_from(&stored.last_applied_configuration);
+        status.last_applied_configuration_omitted = stored.last_applied_configuration_omitted;
         status.inherited_values.clone_from(&stored.inherited_values);
         status.urls.clone_from(&stored.urls);
         status.outputs.clone_from(&stored.outputs);
@@ -69,6 +72,34 @@ pub fn merged(
         status.deletion_step.clone_from(&stored.deletion_step);
     }
     status
+}
+
+/// Whether a status says that settings have been applied.
+pub(super) fn has_applied(status: &ApplicationStatus) -> bool {
+    status.last_applied_configuration.is_some() || status.last_applied_configuration_omitted
+}
+
+/// Internal. Bytes of an object with its status. etcd takes 1.5 MiB, and others must still be able to add an annotation.
+#[doc(hidden)]
+pub const OBJECT_BYTES: usize = (1536 - 64) * 1024;
+
+/// Internal. Leaves the applied settings out of a status if the object would have more than `object_bytes` with them.
+#[doc(hidden)]
+#[must_use]
+pub fn fitted(status: ApplicationStatus, object: &Value, object_bytes: usize) -> ApplicationStatus {
+    let others = ["metadata", "spec"].into_iter().map(|field| text_length(&object[field]));
+    if status.last_applied_configuration.is_none() || others.sum::<usize>() + text_length(&status) <= object_bytes {
+        return status;
+    }
+    // The pointers of inherited values can be longer than the values.
+    let is_short = text_length(&status.inherited_values) <= TRACKING_BYTES;
+    let inherited_values = if is_short { status.inherited_values } else { Vec::new() };
+    ApplicationStatus {
+        last_applied_configuration: None,
+        last_applied_configuration_omitted: true,
+        inherited_values,
+        ..status
+    }
 }
 
 /// What an earlier process left in a status.

@@ -168,7 +168,7 @@ async fn judge(
     let (version, settings) = latest_settings(&shared.services.sandbox, package, spec.version, written).await?;
     // Rules that compare say nothing about the settings of another version.
     let comparable = seen.filter(|it| it.recorded().version.as_deref() == Some(it.version()));
-    effective_settings(package, &settings, comparable.and_then(|it| it.applied.as_ref()))
+    effective_settings(package, &settings, comparable.and_then(|it| it.applied.as_ref()).filter(|it| !it.is_null()))
         .map_err(|problems| failure_of(&problems))?;
     Ok((version, settings))
 }

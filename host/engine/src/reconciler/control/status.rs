@@ -9,6 +9,7 @@ use barbless_domain::catalogue::signature::VERIFIED;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
 use barbless_domain::pipeline::DeletionStep;
+use barbless_domain::reason::Code;
 use barbless_domain::status::{Activity, Milestone, Status, StatusCondition};
 use jiff::Timestamp;
 use tokio::sync::watch;
@@ -22,9 +23,12 @@ use crate::state::State;
 /// First and longest pause after a status could not be written.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(30));
 
+/// Refusals in a row after which an Event says so.
+const REFUSALS_REPORTED: u32 = 3;
+
 /// Writes the newest status, again and again until the API server has it. Ends with the application.
 pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses: watch::Receiver<Option<Status>>) {
-    let mut pause = PAUSE.0;
+    let (mut pause, mut refusals) = (PAUSE.0, 0);
     let mut announced = None;
     let interval = || TRACKING_INTERVAL.max(parts.env.cluster.batching_delay());
     // The last status, and until when mere progress from it is not written.
@@ -54,7 +58,7 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
                     drop(step);
                     Box::pin(announce(&parts.env, &status, &mut announced)).await;
                     Box::pin(action_results::report(&parts, ended)).await;
-                    pause = PAUSE.0;
+                    (pause, refusals) = (PAUSE.0, 0);
                     written = Some((status, tokio::time::Instant::now() + interval()));
                     break;
                 }
@@ -66,6 +70,13 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
                 Err(error) => {
                     drop(step);
                     tracing::warn!(application = %parts.env.id, error = error.chain(), "the status is not written yet");
+                    // During an outage, the Event would be lost too.
+                    refusals += u32::from(error.code().is_some());
+                    if refusals == REFUSALS_REPORTED && error.code().is_some() {
+                        let message =
+                            format!("the status is outdated, because it cannot be written: {}", error.chain());
+                        parts.env.warn(Code::StatusNotWritten.failure(message)).await;
+                    }
                     tokio::time::sleep(pause).await;
                     pause = (pause * 2).min(PAUSE.1);
                 }
