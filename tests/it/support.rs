@@ -34,7 +34,9 @@ pub(crate) use diagnostics::operator_log;
 pub(crate) use engine::{TestApplication, TestEngine, sandbox, stop};
 pub(crate) use guests::{built, component, install_wasm_targets};
 pub(crate) use operator::{OperatorEnv, TestOperator, condition};
-pub(crate) use packages::{NEEDS_DB, module, nothing, package, plain, root, with_guest, with_settings, witnessed};
+pub(crate) use packages::{
+    NEEDS_DB, module, nothing, package, plain, root, with_guest, with_script, with_settings, witnessed,
+};
 pub(crate) use platform::{TestPlatform, converged};
 pub(crate) use polling::{PATIENCE, Polling, eventually, with_timeout};
 pub(crate) use release::{Failed, TestRelease, helm_secret, pack, seq, unpack};

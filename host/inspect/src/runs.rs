@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::operation::OperationResult;
 use barbless_domain::run::{RunEnd, RunRecord};
-use barbless_engine::documents::{LogEntry, Operation, Run, RunHeader, RunSummary, convert};
+use barbless_engine::documents::{LogEntry, Operation, Run, RunHeader, RunSummary, SnapshotSummary, convert};
 use barbless_engine::format::{moment, text_of};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::run_store::shown;
@@ -65,6 +65,11 @@ pub fn summary(record: &RunRecord, has_input: Option<bool>, show_secrets: bool) 
 pub fn details(record: &RunRecord, has_input: Option<bool>, show_secrets: bool) -> Run {
     let secrets = shown::secrets_of(record, show_secrets);
     let changes = record.values.iter().map(|change| shown::masked_changes(&secrets, None, Some(change)).1);
+    let mut snapshots: BTreeMap<String, SnapshotSummary> = convert(&record.input.snapshots);
+    // The digest of a snapshot with a Secret would confirm a guess at its data.
+    for digest in snapshots.values_mut().filter_map(|it| it.sha256.as_mut()).filter(|_| !show_secrets) {
+        barbless_domain::sensitive::REDACTED.clone_into(digest);
+    }
     Run {
         header: header(record, has_input, &secrets),
         hint: record.end.hint().map(|hint| secrets.mask_text(&hint)),
@@ -74,7 +79,7 @@ pub fn details(record: &RunRecord, has_input: Option<bool>, show_secrets: bool) 
             _ => None,
         },
         instance: convert(&record.input.instance),
-        snapshots: convert(&record.input.snapshots),
+        snapshots,
         operations: operations(record, &secrets),
         values: changes.map(|it| convert(&it)).collect(),
         metrics: record.metrics.iter().map(|one| convert(&shown::measurement(one, &secrets))).collect(),

@@ -13,6 +13,7 @@ mod interruptions;
 mod logged_values;
 mod requests;
 mod revision_hooks;
+mod secret_digests;
 mod settings_bindings;
 mod values;
 mod volumes;

@@ -45,6 +45,18 @@ pub(crate) fn plain(name: &str, version: &str, more: &str) -> PackageSource {
         .with("templates/config.yaml", &config.to_string())
 }
 
+/// Adds a script, and the component that reading the package from a folder would make of it.
+pub(crate) fn with_script(source: &PackageSource, path: &str, text: &str) -> PackageSource {
+    let mut files =
+        source.clone().with(path, text).iter().map(|(path, bytes)| (path.to_owned(), bytes.to_vec())).collect();
+    barbless_engine::bundle::scripts::add_to_files(&mut files);
+    let mut source = PackageSource::new();
+    for (path, bytes) in files {
+        source.insert(&path, bytes).unwrap();
+    }
+    source
+}
+
 /// A [`plain`] package with the hooks of `tests/guests/witness`; the setting `failIn` names a stage whose hook fails.
 pub(crate) fn witnessed(name: &str, version: &str, more: &str) -> PackageSource {
     let more = format!("permissions: [{{apiGroups: [''], kinds: [ConfigMap], verbs: [create]}}]\n{more}");

@@ -42,6 +42,8 @@ const SECRET_NAMES: [&str; 11] = [
     "credentials",
 ];
 
+const SALTED_DIGEST: [&str; 2] = ["salt", "digest"];
+
 /// Masks what is secret.
 #[derive(Debug, Default)]
 pub struct Secrets {
@@ -474,6 +476,7 @@ pub(crate) fn named_texts(value: &Value, act: &mut dyn FnMut(&str)) {
         Value::Object(map) => map.iter().for_each(|(key, value)| match value {
             Value::String(_) | Value::Number(_) if is_secret_name(key) => texts(value, act),
             value if key == "value" && is_secret_variable(map) => texts(value, act),
+            value if is_salted_digest(map) && SALTED_DIGEST.contains(&key.as_str()) => texts(value, act),
             value => named_texts(value, act),
         }),
         Value::Array(items) => items.iter().for_each(|item| named_texts(item, act)),
@@ -520,12 +523,19 @@ fn named(value: &mut Value, act: &mut dyn FnMut(&mut Value)) {
 }
 
 fn named_in(map: &mut Map<String, Value>, act: &mut dyn FnMut(&mut Value)) {
+    let is_digest = is_salted_digest(map);
     for (key, value) in map {
         match value {
+            Value::String(_) if is_digest && SALTED_DIGEST.contains(&key.as_str()) => act(value),
             Value::String(_) | Value::Number(_) if is_secret_name(key) => act(value),
             value => named(value, act),
         }
     }
+}
+
+/// A digest and its salt let their reader test guesses. `restart-on-change` keeps such a pair for each object.
+fn is_salted_digest(entry: &Map<String, Value>) -> bool {
+    SALTED_DIGEST.iter().all(|key| entry.get(*key).is_some_and(Value::is_string))
 }
 
 fn variables(value: &mut Value, act: &mut dyn FnMut(&mut Value)) {

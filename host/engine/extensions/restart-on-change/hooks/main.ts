@@ -6,11 +6,16 @@ interface Settings {
   optional: boolean;
 }
 
-/** What the values keep of an object in the cluster. */
+/** What the values keep of an object in the cluster. The host redacts a digest and its salt. */
 interface Observed {
-  /** Its first UID. With it in the digest, readers of the annotation cannot test guesses at the data. */
+  /** Its first UID. */
   salt?: string;
   digest: string;
+  /**
+   * Whether the annotation mixes the digest with a secret of the release, because a UID is none. It is set for a Secret when its
+   * data is first seen or changes, so an existing annotation stays.
+   */
+  keyed?: true;
 }
 
 const WORKLOADS = ["Deployment", "StatefulSet", "DaemonSet"];
@@ -36,8 +41,11 @@ hook<Settings>("observe", { beforeHelm: 10, schedule: [{ name: "refresh", cronta
     const object = get({ apiVersion: "v1", ...watched });
     // New Pods could not start without the object, so its deletion restarts nothing.
     if (!object) continue;
-    const salt = ctx.values.get<Observed>(pointerOf(watched))?.salt ?? object.metadata.uid;
-    ctx.values.set(pointerOf(watched), { salt, digest: await digestOf(salt, object.data, object.binaryData) });
+    const known = ctx.values.get<Observed>(pointerOf(watched));
+    const salt = known?.salt ?? object.metadata.uid;
+    const digest = await digestOf(salt, object.data, object.binaryData);
+    const isKeyed = digest === known?.digest ? known.keyed : watched.kind === "Secret";
+    ctx.values.set(pointerOf(watched), { salt, digest, ...(isKeyed && { keyed: true }) });
   }
 });
 
@@ -60,7 +68,9 @@ hook<Settings>("annotate", { afterRender: 10 }, async (ctx) => {
     }
     // What the release itself writes restarts its workloads in the same revision.
     const data = dataOf(local.find((it) => it.kind === kind && it.metadata.name === name));
-    const digest = data ? await digestOf(kind === "Secret" && salt, data) : ctx.values.get<Observed>(pointerOf(watched))?.digest;
+    const observed = ctx.values.get<Observed>(pointerOf(watched));
+    const ofCluster = observed?.keyed ? await digestOf(salt, observed.digest) : observed?.digest;
+    const digest = data ? await digestOf(kind === "Secret" && salt, data) : ofCluster;
     if (digest) users.forEach((user) => digests.set(user, [...(digests.get(user) ?? []), digest]));
   }
   for (const [workload, all] of digests) {
