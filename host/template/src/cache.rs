@@ -9,7 +9,6 @@ use std::{
 };
 
 use quick_cache::unsync::{Cache, DefaultLifecycle};
-use serde_json::Value as Json;
 
 /// A guess that sizes the bookkeeping.
 const ENTRY_BYTES: u64 = 16 << 10;
@@ -52,23 +51,6 @@ impl<K: Eq + Hash, V, const MIB: u64> ParseCache<K, V, MIB> {
     fn entries(&self) -> MutexGuard<'_, Entries<K, V>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// About the memory that a document takes.
-pub(crate) fn bytes_of(document: &Json) -> usize {
-    /// A node of the tree in a map, which is at least half full.
-    const NODE_BYTES: usize = 720;
-    const NODE_ENTRIES: usize = 6;
-    size_of::<Json>()
-        + match document {
-            Json::Object(map) => {
-                let entries: usize = map.iter().map(|(key, value)| key.len() + bytes_of(value)).sum();
-                map.len().div_ceil(NODE_ENTRIES) * NODE_BYTES + entries
-            }
-            Json::Array(items) => items.iter().map(bytes_of).sum(),
-            Json::String(text) => text.len(),
-            _ => 0,
-        }
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ mod coalesce;
 mod dependencies;
 mod ignore;
 mod load;
+mod loading;
 mod schema;
 #[cfg(test)]
 mod tests;
@@ -19,6 +20,7 @@ pub use archive::unpack;
 pub use ignore::IgnoreRules;
 pub use load::read_values;
 pub(crate) use load::{is_crd, without_bom};
+use loading::Loading;
 #[cfg(test)]
 pub(crate) use tests::tar_of;
 
@@ -109,7 +111,8 @@ pub(crate) fn plan(
 }
 
 fn prepare(input: &Input<'_>) -> Result<Prepared, Error> {
-    let mut root = load::load(&input.files.0, &input.limits)?;
+    let loading = &mut Loading::new(input);
+    let mut root = load::load(&input.files.0, loading)?;
     if root.is_library() {
         return Err(Error::chart("Chart.yaml", "library charts are not installable")
             .with_hint("a library chart only provides named templates to other charts"));
@@ -125,8 +128,8 @@ fn prepare(input: &Input<'_>) -> Result<Prepared, Error> {
         }
     };
     let mut warnings = Vec::new();
-    dependencies::process(&mut root, &user, &mut warnings)?;
-    let values = coalesce::coalesce_values(&root, user, &mut warnings)?;
+    dependencies::process(loading, &mut root, &user, &mut warnings)?;
+    let values = coalesce::coalesce_values(&input.limits, &root, user, &mut warnings)?;
     if !input.skip_schema_validation {
         schema::check(&root, &values, &input.limits)?;
     }
@@ -135,17 +138,19 @@ fn prepare(input: &Input<'_>) -> Result<Prepared, Error> {
 
 /// The defaults of a chart and of the subcharts that the values of the input enable.
 pub(crate) fn defaults(input: &Input<'_>) -> Result<Json, Error> {
-    let (mut root, mut warnings) = (load::load(&input.files.0, &input.limits)?, Vec::new());
-    dependencies::process(&mut root, &input.values.as_object().cloned().unwrap_or_default(), &mut warnings)?;
-    coalesce::coalesce_values(&root, Map::new(), &mut warnings).map(Json::Object)
+    let loading = &mut Loading::new(input);
+    let (mut root, mut warnings) = (load::load(&input.files.0, loading)?, Vec::new());
+    dependencies::process(loading, &mut root, &input.values.as_object().cloned().unwrap_or_default(), &mut warnings)?;
+    coalesce::coalesce_values(&input.limits, &root, Map::new(), &mut warnings).map(Json::Object)
 }
 
 /// The defaults of each subchart, whether or not it is enabled, under its key.
 pub(crate) fn subchart_defaults(input: &Input<'_>) -> Result<Json, Error> {
-    let mut root = load::load(&input.files.0, &input.limits)?;
+    let loading = &mut Loading::new(input);
+    let mut root = load::load(&input.files.0, loading)?;
     enable_all(&mut root);
-    dependencies::process(&mut root, &Map::new(), &mut Vec::new())?;
-    let mut values = coalesce::coalesce_values(&root, Map::new(), &mut Vec::new())?;
+    dependencies::process(loading, &mut root, &Map::new(), &mut Vec::new())?;
+    let mut values = coalesce::coalesce_values(&input.limits, &root, Map::new(), &mut Vec::new())?;
     values.retain(|key, _| root.children.iter().any(|it| it.name() == key));
     // The global values of the parent would not follow its settings here.
     for own in values.values_mut().filter_map(Json::as_object_mut) {
@@ -171,7 +176,8 @@ pub(crate) fn add_package_subcharts(
     plan: &mut Plan,
     warnings: &mut Vec<String>,
 ) -> Result<(), Error> {
-    let mut children = load::package_subcharts(&input.files.0, &input.limits)?;
+    let loading = &mut Loading::new(input);
+    let mut children = load::package_subcharts(&input.files.0, loading)?;
     for child in children.extract_if(.., |child| options.only_library_subcharts && !child.is_library()) {
         warnings.push(format!("subchart {} is ignored; add a Chart.yaml to the package to use it", child.name()));
     }
@@ -181,8 +187,8 @@ pub(crate) fn add_package_subcharts(
     let metadata = Metadata { name: plan.name.clone(), declares_dependencies: true, ..Metadata::default() };
     let mut root = Chart { metadata, children, ..Chart::default() };
     let user = input.values.as_object().cloned().unwrap_or_default();
-    dependencies::process(&mut root, &user, warnings)?;
-    let values = coalesce::coalesce_values(&root, user, warnings)?;
+    dependencies::process(loading, &mut root, &user, warnings)?;
+    let values = coalesce::coalesce_values(&input.limits, &root, user, warnings)?;
     if !input.skip_schema_validation {
         schema::check(&root, &values, &input.limits)?;
     }

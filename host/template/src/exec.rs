@@ -40,6 +40,10 @@ pub(crate) struct Templates {
 }
 
 impl Templates {
+    pub(crate) fn len(&self) -> usize {
+        self.by_name.len()
+    }
+
     /// Adds or replaces, but an empty definition replaces nothing.
     pub(crate) fn add(&mut self, tree: Arc<Tree>) {
         if tree.is_empty() && self.by_name.contains_key(&tree.name) {

@@ -1,5 +1,6 @@
 //! JSON as Go's `encoding/json` writes it, and reading with its messages.
 
+use barbless_yaml::budget::{DocumentBudget, JsonError};
 use std::fmt::Write as _;
 
 use crate::{
@@ -138,8 +139,9 @@ pub(crate) fn string(out: &mut String, text: &ByteString, escape_html: bool) {
 }
 
 /// Reads one JSON text; the error is in the words of Go where they are common.
-pub(crate) fn decode(text: &str) -> Result<serde_json::Value, String> {
-    serde_json::from_str(text).map_err(|error| {
+pub(crate) fn decode(text: &str, budget: &mut DocumentBudget) -> Result<serde_json::Value, String> {
+    budget.parse_json(text).map_err(|error| {
+        let JsonError::Invalid(error) = error else { return format!("the document is too large: {error}") };
         if error.is_eof() {
             return "unexpected end of JSON input".to_string();
         }

@@ -1,5 +1,7 @@
 //! What a render may use up. Templates come from people whom the operator need not trust.
 
+use barbless_yaml::budget::DocumentBudget;
+
 /// The budget of one render. Exceeding one ends the render with an error whose code names it.
 #[derive(Clone, Debug)]
 pub struct Limits {
@@ -7,8 +9,9 @@ pub struct Limits {
     pub steps: u64,
     /// Bytes of rendered text over all files. Manifests above a few MiB do not fit into any release record.
     pub output_bytes: usize,
-    /// Bytes of strings and collections that functions may create over the whole render, freed or not: an upper bound of
-    /// the memory at any moment.
+    /// Bytes of strings and lists that functions may create over the whole render, freed or not, together with the parsed
+    /// templates and the maps that exist at one moment. The loaded charts can take a quarter as much again, and so can the
+    /// parsed objects.
     pub memory_bytes: u64,
     /// Templates, blocks and pipelines inside each other while evaluating. An `include` costs about eight, so that the
     /// default leaves room for the thousand nested includes that Helm allows.
@@ -54,6 +57,18 @@ impl Default for Limits {
             lookups: 500,
             lookup_bytes: 32 << 20,
         }
+    }
+}
+
+impl Limits {
+    /// For all loaded charts, for all objects of the output, or for one document that a function parses.
+    pub(crate) fn document_budget(&self) -> DocumentBudget {
+        DocumentBudget::new(usize::try_from(self.memory_bytes / 4).unwrap_or(usize::MAX))
+    }
+
+    /// For the merged values, or for one schema. There are several copies of them.
+    pub(crate) fn values_budget(&self) -> DocumentBudget {
+        DocumentBudget::new(usize::try_from(self.memory_bytes / 8).unwrap_or(usize::MAX))
     }
 }
 
@@ -130,7 +145,7 @@ impl std::fmt::Display for Limit {
             Self::TemplateSize => "a template is larger than allowed",
             Self::Templates => "there are more templates than allowed",
             Self::Regex => "a regular expression is larger than allowed",
-            Self::Document => "a document has more nodes than allowed, or is nested too deep",
+            Self::Document => "a document has more nodes or takes more memory than allowed, or is nested too deep",
             Self::Schema => "the schema makes more checks on the values than allowed",
             Self::Lookups => "templates look up more objects than allowed",
             Self::LookupSize => "the objects that templates look up are larger than allowed",

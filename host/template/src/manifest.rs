@@ -4,6 +4,7 @@ use std::{collections::HashMap, sync::LazyLock};
 
 use barbless_compat::kind_order::{INSTALL_ORDER, UNINSTALL_ORDER, rank};
 pub use barbless_compat::kind_order::{install_rank, uninstall_rank};
+use barbless_yaml::budget::{DocumentBudget, memory_of};
 use regex::Regex;
 use serde_json::Value as Json;
 
@@ -78,6 +79,9 @@ fn by_kind(order: &[&str], a: &str, b: &str) -> std::cmp::Ordering {
     ra.cmp(&rb)
 }
 
+/// Memory of even an empty document, beside the copies of its path.
+const DOCUMENT_BYTES: usize = 512;
+
 /// A document with its place.
 pub(crate) struct Document<'t> {
     pub(crate) line: usize,
@@ -125,11 +129,11 @@ impl ParsedDocuments {
         self.is_recording = may_repeat && self.objects.is_empty();
     }
 
-    fn read(&mut self, text: String, nodes: usize) -> Result<Json, yaml::ReadError> {
-        if let Some(object) = self.objects.get(&text) {
+    fn read(&mut self, text: String, nodes: usize, budget: &mut DocumentBudget) -> Result<Json, yaml::ReadError> {
+        if let Some(object) = self.objects.get(&text).filter(|it| budget.spend(memory_of(it)).is_ok()) {
             return Ok(object.clone());
         }
-        let object = yaml::read(&text, nodes)?;
+        let object = yaml::read(&text, nodes, budget)?;
         if self.is_recording {
             self.objects.insert(text, object.clone());
         }
@@ -142,10 +146,12 @@ pub(crate) fn parse(
     source: &str,
     text: &str,
     nodes: usize,
+    budget: &mut DocumentBudget,
     known: &mut ParsedDocuments,
 ) -> Result<Vec<(String, Option<Manifest>)>, Error> {
     let mut parsed = Vec::new();
     for Document { line: start, text: piece } in documents(text) {
+        budget.spend(DOCUMENT_BYTES + 3 * source.len()).map_err(|_| Error::limit(source, crate::Limit::Memory))?;
         // The second of two separators in a row stays in Helm's output, but is no part of the object's text.
         let body = piece.strip_prefix("---").unwrap_or(piece).trim();
         let skipped = piece.trim_end().len() - body.len();
@@ -158,9 +164,9 @@ pub(crate) fn parse(
             Error { kind: Kind::Manifest, line, column, snippet, ..error }
         };
         // Separated documents have lost the line break that ends them, and with it that of a last block scalar.
-        let object = known.read(format!("{piece}\n"), nodes).map_err(|error| {
-            if error.too_large {
-                return Error::limit(source, crate::limits::Limit::Document);
+        let object = known.read(format!("{piece}\n"), nodes, budget).map_err(|error| {
+            if let Some(limit) = error.limit {
+                return Error::limit(source, limit);
             }
             let reason = error.message.strip_prefix("yaml: ").unwrap_or(&error.message);
             let reason = match reason.strip_prefix("line ").and_then(|rest| rest.split_once(": ")) {
@@ -247,12 +253,13 @@ impl Entry {
 pub(crate) fn collect<'f>(
     files: impl Iterator<Item = (&'f str, &'f str)>,
     nodes: usize,
+    budget: &mut DocumentBudget,
     known: &mut ParsedDocuments,
 ) -> Result<Sorted, Error> {
     let (mut release, mut hooks): (Vec<Entry>, Vec<Entry>) = (Vec::new(), Vec::new());
     let mut left_out = Vec::new();
     for (source, text) in files {
-        for (text, manifest) in parse(source, text, nodes, known)? {
+        for (text, manifest) in parse(source, text, nodes, budget, known)? {
             let annotation = manifest.as_ref().and_then(Manifest::hook_annotation);
             let is_hook = annotation.is_some();
             // Helm ignores an object that names no event it knows.

@@ -35,19 +35,27 @@ const VARS_MAX: usize = 1000;
 
 type Parsed<T> = Result<T, ParseError>;
 
+/// The trees of a file, and their memory.
+type Trees = (Vec<Arc<Tree>>, usize);
+
 /// The trees of a file, by its path, its text and the bound on nesting.
-static TREES: ParseCache<(Arc<str>, ByteString, usize), Vec<Arc<Tree>>, 16> = ParseCache::new();
+static TREES: ParseCache<(Arc<str>, ByteString, usize), Trees, 16> = ParseCache::new();
 /// Memory that the tree takes for one token, at most.
 const TOKEN_BYTES: usize = 128;
 
+/// Whether parsing a text needs at most this much memory. It takes twice as much as the trees do afterwards.
+pub(crate) fn fits(text: &ByteString, bytes: u64) -> bool {
+    let has_room = |tokens: usize| (2 * TOKEN_BYTES * tokens) as u64 <= bytes;
+    has_room(text.len()) || has_room(lexer::lex(text).len())
+}
+
 /// Like [`parse`] with the functions of Helm, for a file that other renders may have parsed.
-pub(crate) fn parse_file(file: &Arc<str>, text: &ByteString, nesting: usize) -> Parsed<Vec<Arc<Tree>>> {
-    let trees = TREES.get_or_make((file.clone(), text.clone(), nesting), |_| {
-        let tokens = lexer::lex(text);
-        let bytes = file.len() + 2 * (text.len() + text.view_size()) + tokens.len() * TOKEN_BYTES;
-        parse_tokens(file, text, tokens, nesting, &crate::funcs::exists).map(|trees| (trees, bytes))
+pub(crate) fn parse_file(file: &Arc<str>, text: &ByteString, nesting: usize) -> Parsed<Trees> {
+    let parsed = TREES.get_or_make((file.clone(), text.clone(), nesting), |_| {
+        let (trees, bytes) = parse(file, text, nesting, &crate::funcs::exists)?;
+        Ok(((trees, bytes), bytes + file.len() + 2 * (text.len() + text.view_size())))
     });
-    trees.map(Arc::unwrap_or_clone)
+    parsed.map(Arc::unwrap_or_clone)
 }
 
 /// Parses a file. The first tree is the file itself; the others are its definitions.
@@ -58,8 +66,10 @@ pub(crate) fn parse(
     text: &ByteString,
     nesting: usize,
     is_function: &dyn Fn(&str) -> bool,
-) -> Parsed<Vec<Arc<Tree>>> {
-    parse_tokens(file, text, lexer::lex(text), nesting, is_function)
+) -> Parsed<Trees> {
+    let tokens = lexer::lex(text);
+    let bytes = tokens.len() * TOKEN_BYTES;
+    parse_tokens(file, text, tokens, nesting, is_function).map(|trees| (trees, bytes))
 }
 
 fn parse_tokens(

@@ -419,15 +419,21 @@ fn render_here(
     let notes_path = format!("{}/templates/NOTES.txt", plan.name);
     let notes = files.iter().find(|file| file.path == notes_path).map(|file| file.text.clone());
     let objects = files.iter().filter(|file| !file.path.ends_with("NOTES.txt") && !is_partial(&file.path));
-    let nodes = input.limits.document_nodes;
-    let sorted = manifest::collect(objects.map(|file| (file.path.as_str(), file.text.as_str())), nodes, documents)?;
+    let (nodes, budget) = (input.limits.document_nodes, &mut input.limits.document_budget());
+    let sorted =
+        manifest::collect(objects.map(|file| (file.path.as_str(), file.text.as_str())), nodes, budget, documents)?;
     for (path, output) in &outputs {
         manifest::check_utf8(path, output.as_bytes(), &sorted.manifests)?;
     }
     warnings.extend(sorted.left_out);
     let mut crds = Vec::new();
     for (path, text) in plan.crds.iter().filter(|_| !options.skip_crd_parsing) {
-        crds.extend(manifest::parse(path, text, nodes, documents)?.into_iter().filter_map(|(_, manifest)| manifest));
+        crds.extend(
+            manifest::parse(path, text, nodes, budget, documents)?.into_iter().filter_map(|(_, manifest)| manifest),
+        );
+    }
+    if !input.lookup.reserve_memory(budget.used() as u64) {
+        return Err(Error::limit("", Limit::Deadline));
     }
     Ok(Rendered {
         files,
@@ -493,9 +499,15 @@ fn evaluate(run: &mut Run<'_>, templates: &[Template]) -> Result<BTreeMap<String
         let file: Arc<str> = template.path.as_str().into();
         let trees = match parsed.get(template.text.as_bytes()) {
             Some(trees) => trees.iter().map(|tree| Arc::new(tree.in_file(&file))).collect(),
-            None => parse::parse_file(&file, &template.text, limits.nesting)
-                .map_err(|error| Error::parse(&template.path, &template.text, &error))?,
+            None => {
+                run.check_template(&template.text).map_err(|limit| Error::limit(&template.path, limit))?;
+                let (trees, bytes) = parse::parse_file(&file, &template.text, limits.nesting)
+                    .map_err(|error| Error::parse(&template.path, &template.text, &error))?;
+                run.allocate(bytes).map_err(|limit| Error::limit(&template.path, limit))?;
+                trees
+            }
         };
+        run.items(trees.len()).map_err(|limit| Error::limit(&template.path, limit))?;
         if is_partial(&template.path) {
             parsed.insert(template.text.as_bytes(), trees.clone());
         }

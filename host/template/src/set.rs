@@ -34,7 +34,7 @@ pub enum Assigned<'f> {
 /// Helm's words for what is wrong with the line.
 pub fn assign(values: &mut Map<String, Json>, line: &str, how: Assigned<'_>) -> Result<(), String> {
     if let (Assigned::Json, '{') = (how, line.trim_start().chars().next().unwrap_or(' ')) {
-        let whole = crate::json::decode(line)?;
+        let whole = crate::json::decode(line, &mut crate::Limits::default().document_budget())?;
         if let Json::Object(whole) = floats(whole) {
             merge(values, whole);
         }
@@ -238,7 +238,9 @@ impl Parser<'_> {
             }
             Some(Err(error)) if error.is_eof() => (None, failed("unexpected EOF")),
             Some(Err(error)) => {
-                let message = crate::json::decode(&rest).err().unwrap_or_else(|| error.to_string());
+                let message = crate::json::decode(&rest, &mut crate::Limits::default().document_budget())
+                    .err()
+                    .unwrap_or_else(|| error.to_string());
                 (None, failed(message))
             }
             None => (Some(Json::Null), Ok(())),

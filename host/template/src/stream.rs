@@ -1,9 +1,13 @@
 //! Internal. Reads and writes streams of manifests with the rules of go-yaml.
 
+use barbless_yaml::budget::DocumentBudget;
 use saphyr_parser::{Event, Parser};
 use serde_json::Value as Json;
 
 use crate::{Error, Limit, Limits, Manifest, value::Value, yaml};
+
+/// Memory of the objects of one stream.
+const STREAM_BYTES: usize = 1 << 30;
 
 /// The objects of a YAML stream, in order.
 ///
@@ -15,18 +19,25 @@ pub fn read(source: &str, text: &str) -> Result<Vec<Manifest>, Error> {
 
 /// The same, but an invalid document does not hide the others.
 pub fn read_each(source: &str, text: &str) -> impl Iterator<Item = Result<Manifest, Error>> {
-    let mut line = 1;
+    // A stream can have the objects of many releases.
+    let (mut line, mut budget) = (1, DocumentBudget::new(STREAM_BYTES));
     documents(text).filter_map(move |text| {
         let first = line;
         line += text.matches('\n').count();
-        read_document(source, first, text).transpose()
+        read_document(source, first, text, &mut budget).transpose()
     })
 }
 
-fn read_document(source: &str, line: usize, text: &str) -> Result<Option<Manifest>, Error> {
+fn read_document(
+    source: &str,
+    line: usize,
+    text: &str,
+    budget: &mut DocumentBudget,
+) -> Result<Option<Manifest>, Error> {
     let invalid =
         |inner: usize, message: String| Error { line: line + inner.max(1) - 1, ..Error::chart(source, message) };
-    let value = yaml::read(text, Limits::default().document_nodes).map_err(|it| invalid(it.line, it.message))?;
+    let value =
+        yaml::read(text, Limits::default().document_nodes, budget).map_err(|it| invalid(it.line, it.message))?;
     let is_whole = |normalized: &str| unread_line(normalized).is_none();
     if let Some(inner) = unread_line(text).filter(|_| !barbless_yaml::normalize(text).is_some_and(|it| is_whole(&it))) {
         return Err(invalid(inner, "text follows the end of the document; put a line `---` before it".to_owned()));

@@ -87,8 +87,19 @@ impl Drop for List {
     }
 }
 
+thread_local! {
+    /// The maps that exist. Values never leave the thread of their render.
+    static MAPS: Cell<usize> = const { Cell::new(0) };
+}
+
+/// A map takes ten times the memory of its first entry. Charts copy many, so only those that exist count.
+pub(crate) fn existing_maps() -> usize {
+    MAPS.get()
+}
+
 impl Drop for Map {
     fn drop(&mut self) {
+        MAPS.set(MAPS.get().saturating_sub(1));
         free(
             std::mem::take(self.entries.get_mut())
                 .into_values()
@@ -118,6 +129,11 @@ fn free(mut work: Vec<Value>) {
 }
 
 impl Map {
+    pub(crate) fn new(kind: MapKind, entries: BTreeMap<ByteString, Value>) -> Rc<Self> {
+        MAPS.set(MAPS.get() + 1);
+        Rc::new(Self { kind, is_converted: Cell::new(false), entries: RefCell::new(entries) })
+    }
+
     pub(crate) fn get(&self, key: impl AsRef<[u8]>) -> Option<Value> {
         self.entries.borrow().get(key.as_ref()).cloned()
     }
@@ -175,7 +191,7 @@ impl Value {
     }
 
     pub(crate) fn map_of(kind: MapKind, entries: BTreeMap<ByteString, Self>) -> Self {
-        Self::Map(Rc::new(Map { kind, is_converted: Cell::new(false), entries: RefCell::new(entries) }))
+        Self::Map(Map::new(kind, entries))
     }
 
     pub(crate) fn object(object: Object) -> Self {

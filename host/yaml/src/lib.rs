@@ -5,6 +5,8 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
+#[doc(hidden)]
+pub mod budget;
 mod encoding;
 mod normalize;
 #[cfg(test)]

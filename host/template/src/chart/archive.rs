@@ -27,7 +27,8 @@ pub fn unpack(bytes: &[u8], limits: &Limits) -> Result<BTreeMap<String, Vec<u8>>
         }
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         let path = safe_path(&name).ok_or_else(|| format!("the archive has an illegal path: {name}"))?;
-        let mut content = Vec::new();
+        // A sparse entry is not a regular file, so the content is no larger than the archive.
+        let mut content = Vec::with_capacity(usize::try_from(entry.size()).unwrap_or(0).min(unpacked.len()));
         if entry.read_to_end(&mut content).map_err(corrupt)? as u64 != entry.size() {
             return Err("the archive is truncated".into());
         }

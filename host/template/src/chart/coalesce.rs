@@ -4,27 +4,54 @@
 //! removes what a chart says; a null of a chart itself says nothing. A chart's nulls for a subchart are dropped too (Helm
 //! 3 let them remove the subchart's default).
 
+use barbless_yaml::budget::{DocumentBudget, memory_of, memory_of_map};
 use serde_json::{Map, Value as Json};
 
 use super::Chart;
-use crate::error::Error;
+use crate::{
+    error::Error,
+    limits::{Limit, Limits},
+};
 
 type Table = Map<String, Json>;
 
 pub(super) const GLOBAL: &str = "global";
 
 /// Nulls do their work and disappear.
-pub(super) fn coalesce_values(chart: &Chart, values: Table, warnings: &mut Vec<String>) -> Result<Table, Error> {
-    let mut values = values;
-    coalesce(chart, &mut values, chart.name(), false, warnings)?;
-    Ok(values)
+pub(super) fn coalesce_values(
+    limits: &Limits,
+    chart: &Chart,
+    values: Table,
+    warnings: &mut Vec<String>,
+) -> Result<Table, Error> {
+    coalesce_all(limits, chart, values, false, warnings)
 }
 
 /// Nulls are kept, for a later [`coalesce_values`].
-pub(super) fn merge_values(chart: &Chart, values: Table, warnings: &mut Vec<String>) -> Result<Table, Error> {
-    let mut values = values;
-    coalesce(chart, &mut values, chart.name(), true, warnings)?;
+pub(super) fn merge_values(
+    limits: &Limits,
+    chart: &Chart,
+    values: Table,
+    warnings: &mut Vec<String>,
+) -> Result<Table, Error> {
+    coalesce_all(limits, chart, values, true, warnings)
+}
+
+fn coalesce_all(
+    limits: &Limits,
+    chart: &Chart,
+    mut values: Table,
+    merge: bool,
+    warnings: &mut Vec<String>,
+) -> Result<Table, Error> {
+    let budget = &mut limits.values_budget();
+    spend(budget, memory_of_map(&values))?;
+    coalesce(chart, &mut values, chart.name(), merge, budget, warnings)?;
     Ok(values)
+}
+
+fn spend(budget: &mut DocumentBudget, bytes: usize) -> Result<(), Error> {
+    budget.spend(bytes).map_err(|_| Error::limit("values.yaml", Limit::Memory))
 }
 
 fn coalesce(
@@ -32,10 +59,13 @@ fn coalesce(
     target: &mut Table,
     prefix: &str,
     merge: bool,
+    budget: &mut DocumentBudget,
     warnings: &mut Vec<String>,
 ) -> Result<(), Error> {
+    spend(budget, memory_of_map(&chart.values))?;
     own_values(chart, target, prefix, merge, warnings);
     for child in &chart.children {
+        spend(budget, target.get(GLOBAL).map_or(0, memory_of))?;
         let globals = target.get(GLOBAL).cloned();
         let entry = target.entry(child.name()).or_insert_with(|| Json::Object(Table::new()));
         let Json::Object(table) = entry else {
@@ -50,7 +80,7 @@ fn coalesce(
                 .with_hint(format!("`{}` holds the values of the subchart and must be a map", child.name())));
         };
         share_globals(table, globals.as_ref(), prefix, warnings);
-        coalesce(child, table, &format!("{prefix}.{}", child.name()), merge, warnings)?;
+        coalesce(child, table, &format!("{prefix}.{}", child.name()), merge, budget, warnings)?;
     }
     Ok(())
 }
@@ -73,7 +103,7 @@ fn own_values(chart: &Chart, target: &mut Table, prefix: &str, merge: bool, warn
                     tables(table, source, &format!("{prefix}.{key}"), merge, warnings);
                 }
                 Json::Null => {}
-                _ => warnings.push(format!("skipped value for {prefix}.{key}: not a table")),
+                _ => warn(warnings, format_args!("skipped value for {prefix}.{key}: not a table")),
             },
             Some(_) => {}
             None => {
@@ -88,6 +118,15 @@ fn own_values(chart: &Chart, target: &mut Table, prefix: &str, merge: bool, warn
                 target.insert(key.clone(), value);
             }
         }
+    }
+}
+
+/// A warning has the whole path of its value, so all of them could be much larger than the values.
+pub(super) fn warn(warnings: &mut Vec<String>, text: std::fmt::Arguments<'_>) {
+    const WARNINGS_MAX: usize = 1_000;
+    const CHARACTERS_MAX: usize = 4_096;
+    if warnings.len() < WARNINGS_MAX {
+        warnings.push(text.to_string().chars().take(CHARACTERS_MAX).collect());
     }
 }
 
@@ -114,10 +153,10 @@ pub(super) fn tables(target: &mut Table, source: Table, prefix: &str, merge: boo
             Some(Json::Object(inner)) => match value {
                 Json::Object(source) => tables(inner, source, &format!("{prefix}.{key}"), merge, warnings),
                 Json::Null => {}
-                _ => warnings.push(format!("destination for {prefix}.{key} is a table; the default is ignored")),
+                _ => warn(warnings, format_args!("destination for {prefix}.{key} is a table; the default is ignored")),
             },
             Some(_) if value.is_object() => {
-                warnings.push(format!("cannot overwrite table with non table for {prefix}.{key}"));
+                warn(warnings, format_args!("cannot overwrite table with non table for {prefix}.{key}"));
             }
             Some(_) => {}
         }
@@ -131,13 +170,13 @@ fn share_globals(target: &mut Table, globals: Option<&Json>, prefix: &str, warni
         None => &empty,
         Some(Json::Object(table)) => table,
         Some(_) => {
-            warnings.push(format!("skipping globals of {prefix}: `global` is not a table"));
+            warn(warnings, format_args!("skipping globals of {prefix}: `global` is not a table"));
             return;
         }
     };
     let own = target.entry(GLOBAL).or_insert_with(|| Json::Object(Table::new()));
     let Json::Object(own) = own else {
-        warnings.push(format!("skipping globals of {prefix}: `global` of a subchart is not a table"));
+        warn(warnings, format_args!("skipping globals of {prefix}: `global` of a subchart is not a table"));
         return;
     };
     for (key, value) in source {
@@ -148,7 +187,9 @@ fn share_globals(target: &mut Table, globals: Option<&Json>, prefix: &str, warni
                 *old = merged;
             }
             (Some(Json::Object(_)), _) => {}
-            (Some(_), Json::Object(_)) => warnings.push(format!("conflict: cannot merge map onto non-map for {key}")),
+            (Some(_), Json::Object(_)) => {
+                warn(warnings, format_args!("conflict: cannot merge map onto non-map for {key}"))
+            }
             (_, value) => {
                 own.insert(key.clone(), value.clone());
             }

@@ -1,16 +1,22 @@
 //! Which subcharts take part, under which name, and what they lend to their parent's values.
 
+use barbless_yaml::budget::{MAP_BYTES, memory_of_map};
 use serde_json::{Map, Value as Json};
 
-use super::{Chart, Dependency, coalesce};
-use crate::{error::Error, funcs::semver};
+use super::{Chart, Dependency, Loading, coalesce};
+use crate::{error::Error, funcs::semver, limits::Limit, value::VALUE_DEPTH_MAX};
 
 type Table = Map<String, Json>;
 
 /// Removes disabled subcharts, applies aliases and imports values, from the leaves up.
-pub(super) fn process(root: &mut Chart, values: &Table, warnings: &mut Vec<String>) -> Result<(), Error> {
-    enable(root, values, "", warnings)?;
-    import(root, warnings)
+pub(super) fn process(
+    loading: &mut Loading<'_>,
+    root: &mut Chart,
+    values: &Table,
+    warnings: &mut Vec<String>,
+) -> Result<(), Error> {
+    enable(loading, root, values, "", warnings)?;
+    import(loading, root, warnings)
 }
 
 fn fits(wanted: &str, version: &str) -> bool {
@@ -28,15 +34,21 @@ fn table_at<'v>(values: &'v Table, path: &str) -> Option<&'v Table> {
     path.split('.').try_fold(values, |table, key| table.get(key)?.as_object())
 }
 
-fn enable(chart: &mut Chart, values: &Table, path: &str, warnings: &mut Vec<String>) -> Result<(), Error> {
+fn enable(
+    loading: &mut Loading<'_>,
+    chart: &mut Chart,
+    values: &Table,
+    path: &str,
+    warnings: &mut Vec<String>,
+) -> Result<(), Error> {
     if !chart.metadata.declares_dependencies {
         return Ok(());
     }
     let declared = |child: &Chart, wanted: &[Dependency]| {
         wanted.iter().any(|d| d.name == child.name() && fits(&d.version, &child.metadata.version))
     };
-    let mut children: Vec<Chart> =
-        chart.children.iter().filter(|child| !declared(child, &chart.metadata.dependencies)).cloned().collect();
+    let undeclared = chart.children.iter().filter(|child| !declared(child, &chart.metadata.dependencies));
+    let mut children = undeclared.map(|child| loading.copy(child)).collect::<Result<Vec<_>, _>>()?;
     let mut missing = Vec::new();
     for dependency in &mut chart.metadata.dependencies {
         let found = chart
@@ -50,7 +62,7 @@ fn enable(chart: &mut Chart, values: &Table, path: &str, warnings: &mut Vec<Stri
         }
         match found {
             Some(child) => {
-                let mut child = child.clone();
+                let mut child = loading.copy(child)?;
                 child.metadata.name.clone_from(&dependency.name);
                 children.push(child);
             }
@@ -60,7 +72,8 @@ fn enable(chart: &mut Chart, values: &Table, path: &str, warnings: &mut Vec<Stri
         dependency.enabled = true;
     }
     chart.children = children;
-    let merged = coalesce::coalesce_values(chart, values.clone(), warnings)?;
+    loading.spend("Chart.yaml", 0)?;
+    let merged = coalesce::coalesce_values(loading.limits, chart, values.clone(), warnings)?;
     for dependency in &mut chart.metadata.dependencies {
         by_tags(dependency, &merged, warnings);
         by_condition(dependency, &merged, path, warnings);
@@ -76,7 +89,7 @@ fn enable(chart: &mut Chart, values: &Table, path: &str, warnings: &mut Vec<Stri
     chart.metadata.dependencies = on;
     for child in &mut chart.children {
         let path = format!("{path}{}.", child.name());
-        enable(child, &merged, &path, warnings)?;
+        enable(loading, child, &merged, &path, warnings)?;
     }
     Ok(())
 }
@@ -89,7 +102,10 @@ fn by_tags(dependency: &mut Dependency, values: &Table, warnings: &mut Vec<Strin
         match tags.get(tag) {
             Some(Json::Bool(true)) => said.0 = true,
             Some(Json::Bool(false)) => said.1 = true,
-            Some(_) => warnings.push(format!("tag {tag} of {} is not a boolean and is ignored", dependency.name)),
+            Some(_) => coalesce::warn(
+                warnings,
+                format_args!("tag {tag} of {} is not a boolean and is ignored", dependency.name),
+            ),
             None => {}
         }
     }
@@ -105,22 +121,26 @@ fn by_condition(dependency: &mut Dependency, values: &Table, prefix: &str, warni
                 return;
             }
             Some(_) => {
-                warnings.push(format!("condition {path} of {} is not a boolean and is ignored", dependency.name));
+                coalesce::warn(
+                    warnings,
+                    format_args!("condition {path} of {} is not a boolean and is ignored", dependency.name),
+                );
             }
             None => {}
         }
     }
 }
 
-fn import(chart: &mut Chart, warnings: &mut Vec<String>) -> Result<(), Error> {
+fn import(loading: &mut Loading<'_>, chart: &mut Chart, warnings: &mut Vec<String>) -> Result<(), Error> {
     for child in &mut chart.children {
-        import(child, warnings)?;
+        import(loading, child, warnings)?;
     }
     if !chart.metadata.declares_dependencies {
         return Ok(());
     }
     let mut quiet = Vec::new();
-    let values = coalesce::merge_values(chart, Table::new(), &mut quiet)?;
+    let values = coalesce::merge_values(loading.limits, chart, Table::new(), &mut quiet)?;
+    loading.spend("values.yaml", memory_of_map(&values))?;
     let mut imported = Table::new();
     for dependency in &chart.metadata.dependencies {
         for import in &dependency.import_values {
@@ -133,9 +153,14 @@ fn import(chart: &mut Chart, warnings: &mut Vec<String>) -> Result<(), Error> {
                 _ => continue,
             };
             let Some(table) = table_at(&values, &format!("{}.{child}", dependency.name)) else {
-                warnings.push(format!("import-values: {} has no table {child}", dependency.name));
+                coalesce::warn(warnings, format_args!("import-values: {} has no table {child}", dependency.name));
                 continue;
             };
+            let levels = parent.split('.').count();
+            if levels > VALUE_DEPTH_MAX {
+                return Err(Error::limit("Chart.yaml", Limit::Document));
+            }
+            loading.spend("Chart.yaml", memory_of_map(table) + levels * MAP_BYTES)?;
             let mut wrapped = table.clone();
             if parent != "." {
                 for key in parent.rsplit('.') {

@@ -2,15 +2,18 @@
 
 use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
-use barbless_yaml::decode_lossy;
+use barbless_yaml::{
+    budget::{DocumentBudget, memory_of},
+    decode_lossy,
+};
 use serde_json::{Map, Value as Json};
 
-use super::{Chart, Dependency, Metadata, archive, ignore::IgnoreRules};
+use super::{Chart, Dependency, Loading, Metadata, archive, ignore::IgnoreRules};
 use crate::{
-    cache::{self, ParseCache},
+    cache::ParseCache,
     error::{Error, Kind},
     funcs::semver::Version,
-    limits::{Limit, Limits},
+    limits::Limits,
     set, yaml,
 };
 
@@ -25,27 +28,32 @@ const V1_FILES: &[&str] = &["requirements.yaml", "requirements.lock"];
 /// File contents by path below a chart.
 type ChartFiles<'f> = BTreeMap<&'f str, &'f [u8]>;
 
-/// The defaults of a chart, by the text of `values.yaml` and the bound on its nodes.
-static VALUES: ParseCache<(String, usize), Json, 8> = ParseCache::new();
+/// The defaults of a chart, by the text of `values.yaml` and the bounds on its nodes and memory.
+static VALUES: ParseCache<(String, usize, u64), Json, 8> = ParseCache::new();
 /// The files of a packed subchart, by its bytes and the bound on their number.
 static ARCHIVES: ParseCache<(Vec<u8>, usize), BTreeMap<String, Vec<u8>>, 4> = ParseCache::new();
 
-fn cached_values(path: &str, text: String, limits: &Limits) -> Result<Map<String, Json>, Error> {
-    let values = VALUES.get_or_make((text, limits.document_nodes), |(text, _)| {
+fn cached_values(path: &str, text: String, loading: &mut Loading<'_>) -> Result<Map<String, Json>, Error> {
+    let limits = loading.limits;
+    let values = VALUES.get_or_make((text, limits.document_nodes, limits.memory_bytes), |(text, ..)| {
         let values = Json::Object(read_values(path, text, limits)?);
-        let bytes = text.len() + cache::bytes_of(&values);
+        let bytes = text.len() + memory_of(&values);
         Ok::<_, Error>((values, bytes))
     })?;
+    loading.spend(path, memory_of(&values))?;
     Ok(values.as_object().cloned().unwrap_or_default())
 }
 
 fn cached_archive(content: &[u8], limits: &Limits) -> Result<Arc<BTreeMap<String, Vec<u8>>>, String> {
     ARCHIVES.get_or_make((content.to_vec(), limits.templates), |_| {
         let files = archive::unpack(content, limits)?;
-        let bytes: usize =
-            files.iter().map(|(path, it)| 2 * size_of::<(String, Vec<u8>)>() + path.len() + it.capacity()).sum();
-        Ok((files, content.len() + bytes))
+        let bytes = content.len() + unpacked_bytes(&files);
+        Ok((files, bytes))
     })
+}
+
+fn unpacked_bytes(files: &BTreeMap<String, Vec<u8>>) -> usize {
+    files.iter().map(|(path, it)| 2 * size_of::<(String, Vec<u8>)>() + path.len() + it.len()).sum()
 }
 
 pub(crate) fn is_crd(path: &str) -> bool {
@@ -74,24 +82,27 @@ pub(super) fn sanitized(value: &Json) -> String {
         .collect()
 }
 
-pub(super) fn load(files: &BTreeMap<String, Vec<u8>>, limits: &Limits) -> Result<Chart, Error> {
+pub(super) fn load(files: &BTreeMap<String, Vec<u8>>, loading: &mut Loading<'_>) -> Result<Chart, Error> {
     let rules = match files.get(".helmignore") {
         Some(text) => IgnoreRules::parse(&decode_lossy(text)).map_err(|e| Error::chart(".helmignore", e))?,
         None => IgnoreRules::default(),
     };
     let mut kept = borrowed(files);
     kept.retain(|path, _| !rules.ignores(path));
-    load_at(&kept, "", limits, 0)
+    load_at(&kept, "", loading, 0)
 }
 
 /// The charts in `charts/` of a package without a `Chart.yaml`. Other folders in there are ignored.
-pub(super) fn package_subcharts(files: &BTreeMap<String, Vec<u8>>, limits: &Limits) -> Result<Vec<Chart>, Error> {
+pub(super) fn package_subcharts(
+    files: &BTreeMap<String, Vec<u8>>,
+    loading: &mut Loading<'_>,
+) -> Result<Vec<Chart>, Error> {
     let mut kept = borrowed(files);
     kept.retain(|path, _| {
         let folder = path.strip_prefix("charts/").and_then(|rest| rest.split_once('/'));
         folder.is_none_or(|(folder, _)| files.contains_key(&format!("charts/{folder}/Chart.yaml")))
     });
-    subcharts(&kept, "", limits, 0)
+    subcharts(&kept, "", loading, 0)
 }
 
 fn borrowed(files: &BTreeMap<String, Vec<u8>>) -> ChartFiles<'_> {
@@ -104,7 +115,7 @@ pub(crate) fn without_bom(content: &[u8]) -> &[u8] {
 }
 
 /// `prefix` is where the chart lies in the whole, for messages.
-fn load_at(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) -> Result<Chart, Error> {
+fn load_at(files: &ChartFiles<'_>, prefix: &str, loading: &mut Loading<'_>, depth: usize) -> Result<Chart, Error> {
     let at = |path: &str| format!("{prefix}{path}");
     let text = |path: &str| files.get(path).map(|content| decode_lossy(content));
     if depth > NESTING_MAX {
@@ -113,20 +124,20 @@ fn load_at(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) 
     let Some(chart_yaml) = text("Chart.yaml") else {
         return Err(Error::chart(&at("Chart.yaml"), "Chart.yaml file is missing"));
     };
-    let mut metadata = metadata(&fold_keys(read_map(&at("Chart.yaml"), &chart_yaml, limits)?), &at("Chart.yaml"))?;
+    let mut metadata = metadata(&fold_keys(read_map(&at("Chart.yaml"), &chart_yaml, loading)?), &at("Chart.yaml"))?;
     if let Some(text) = text("requirements.yaml") {
-        let required = fold_keys(read_map(&at("requirements.yaml"), &text, limits)?);
+        let required = fold_keys(read_map(&at("requirements.yaml"), &text, loading)?);
         declare(&mut metadata, required.get("dependencies"), &at("requirements.yaml"))?;
     }
     let values = match text("values.yaml") {
-        Some(text) => cached_values(&at("values.yaml"), text.into_owned(), limits)?,
+        Some(text) => cached_values(&at("values.yaml"), text.into_owned(), loading)?,
         None => Map::new(),
     };
     let mut chart = Chart {
         metadata,
         values,
         schema: text("values.schema.json").map(Into::into),
-        children: subcharts(files, prefix, limits, depth)?,
+        children: subcharts(files, prefix, loading, depth)?,
         ..Chart::default()
     };
     for (&path, &content) in files {
@@ -142,7 +153,12 @@ fn load_at(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) 
     Ok(chart)
 }
 
-fn subcharts(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize) -> Result<Vec<Chart>, Error> {
+fn subcharts(
+    files: &ChartFiles<'_>,
+    prefix: &str,
+    loading: &mut Loading<'_>,
+    depth: usize,
+) -> Result<Vec<Chart>, Error> {
     let mut archives = Vec::new();
     let mut below: BTreeMap<&str, ChartFiles<'_>> = BTreeMap::new();
     for (&path, &content) in files {
@@ -150,12 +166,14 @@ fn subcharts(files: &ChartFiles<'_>, prefix: &str, limits: &Limits, depth: usize
         if let Some((folder, inner)) = rest.split_once('/') {
             below.entry(folder).or_default().insert(inner, content);
         } else if rest.ends_with(".tgz") {
-            let unpacked = cached_archive(content, limits).map_err(|e| Error::chart(&format!("{prefix}{path}"), e))?;
+            let path = format!("{prefix}{path}");
+            let unpacked = cached_archive(content, loading.limits).map_err(|e| Error::chart(&path, e))?;
+            loading.spend(&path, unpacked_bytes(&unpacked))?;
             archives.push((rest, unpacked));
         }
     }
     below.extend(archives.iter().map(|(name, files)| (*name, borrowed(files))));
-    below.iter().map(|(name, files)| load_at(files, &format!("{prefix}charts/{name}/"), limits, depth + 1)).collect()
+    below.iter().map(|(name, files)| load_at(files, &format!("{prefix}charts/{name}/"), loading, depth + 1)).collect()
 }
 
 /// Lowercases the field names of `Chart.yaml`, which Go's JSON decoder matches in any case.
@@ -169,19 +187,25 @@ fn fold_keys(fields: Map<String, Json>) -> Map<String, Json> {
     fields.into_iter().map(fold).collect()
 }
 
-fn read_map(path: &str, text: &str, limits: &Limits) -> Result<Map<String, Json>, Error> {
-    read_map_at(path, text, 1, limits)
+fn read_map(path: &str, text: &str, loading: &mut Loading<'_>) -> Result<Map<String, Json>, Error> {
+    read_map_at(path, text, 1, loading.limits, &mut loading.budget)
 }
 
-fn read_map_at(path: &str, text: &str, first_line: usize, limits: &Limits) -> Result<Map<String, Json>, Error> {
-    match yaml::read(text, limits.document_nodes) {
+fn read_map_at(
+    path: &str,
+    text: &str,
+    first_line: usize,
+    limits: &Limits,
+    budget: &mut DocumentBudget,
+) -> Result<Map<String, Json>, Error> {
+    match yaml::read(text, limits.document_nodes, budget) {
         Ok(Json::Object(map)) => Ok(map),
         Ok(Json::Null) => Ok(Map::new()),
         Ok(other) => Err(Error::chart(
             path,
             format!("cannot load {path}: it is of type {}, not a map", crate::json::kind(&other)),
         )),
-        Err(error) if error.too_large => Err(Error::limit(path, Limit::Document)),
+        Err(yaml::ReadError { limit: Some(limit), .. }) => Err(Error::limit(path, limit)),
         Err(error) => {
             let message = format!("cannot load {path}: error converting YAML to JSON: {}", error.message);
             let line = first_line + error.line.max(1) - 1;
@@ -196,7 +220,7 @@ fn read_map_at(path: &str, text: &str, first_line: usize, limits: &Limits) -> Re
 /// # Errors
 /// The file is not YAML, not a map, or larger than allowed.
 pub fn read_values(path: &str, text: &str, limits: &Limits) -> Result<Map<String, Json>, Error> {
-    let mut values = Map::new();
+    let (mut values, budget) = (Map::new(), &mut limits.values_budget());
     let (mut document, mut first_line) = (String::with_capacity(text.len()), 1);
     // As the YAML reader of apimachinery does: line by line, and the last line gets a line break.
     for (index, line) in text.lines().chain(["---"]).enumerate() {
@@ -204,7 +228,7 @@ pub fn read_values(path: &str, text: &str, limits: &Limits) -> Result<Map<String
             document.extend([line, "\n"]);
             continue;
         };
-        set::merge(&mut values, set::floats_of(read_map_at(path, &document, first_line, limits)?));
+        set::merge(&mut values, set::floats_of(read_map_at(path, &document, first_line, limits, budget)?));
         (document, first_line) = (format!("{}\n", rest.trim_start()), index + 1);
     }
     Ok(values)

@@ -14,7 +14,7 @@ use serde_json::{Map, Value as Json};
 
 use super::Chart;
 use crate::{
-    cache::{self, ParseCache},
+    cache::ParseCache,
     error::{Error, Kind},
     limits::{Limit, Limits},
 };
@@ -24,8 +24,8 @@ const FILE: &str = "file:///values.schema.json";
 /// Violations of one schema that are told; whoever has more has the same one many times.
 const VIOLATIONS_MAX: usize = 1_000;
 
-/// Well-formed schemas, by their text. They are not kept compiled, since nothing tells how much memory that takes.
-static SCHEMAS: ParseCache<String, (Json, Draft), 4> = ParseCache::new();
+/// Well-formed schemas, by their text and the bound on memory. They are not kept compiled, since nothing tells how much memory that takes.
+static SCHEMAS: ParseCache<(String, u64), (Json, Draft), 4> = ParseCache::new();
 
 /// What is wrong, in Helm's words and in words that hold nothing of the values.
 #[derive(Default)]
@@ -121,12 +121,17 @@ fn check_one(text: &str, values: &Json, limits: &Limits, checks_left: &mut u64) 
     if text.trim().is_empty() {
         return Err(Failure::schema("EOF".into()));
     }
-    let read = SCHEMAS.get_or_make(text.to_owned(), |text| {
-        let mut schema = crate::json::decode(text).map_err(Failure::schema)?;
+    let read = SCHEMAS.get_or_make((text.to_owned(), limits.memory_bytes), |(text, _)| {
+        let mut budget = limits.values_budget();
+        let schema = crate::json::decode(text, &mut budget);
+        // The validator keeps the path of each keyword.
+        let paths = limits.values_budget().spend(schema.as_ref().map_or(0, barbless_yaml::budget::memory_of_paths));
+        budget.check().and(paths).map_err(|_| Failure::Limit(Limit::Memory))?;
+        let mut schema = schema.map_err(Failure::schema)?;
         let (draft, name) = draft(&mut schema);
         well_formed(&schema, draft, name)?;
         cost::localize(&mut schema);
-        let bytes = text.len() + cache::bytes_of(&schema);
+        let bytes = text.len() + budget.used();
         Ok(((schema, draft), bytes))
     })?;
     let (schema, draft) = (&read.0, read.1);

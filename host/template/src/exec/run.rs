@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use barbless_yaml::budget::{ITEM_BYTES, MAP_BYTES, memory_of, text_bytes};
 use rand_chacha::{ChaCha12Rng, rand_core::SeedableRng};
 use regex::Regex;
 use serde_json::Value as Json;
@@ -16,6 +17,7 @@ use crate::{
     limits::{Limit, Limits},
     options::Options,
     render::Lookup,
+    value::existing_maps,
     value::{Map, Value},
 };
 
@@ -51,6 +53,8 @@ pub(crate) struct Run<'r> {
     steps: Steps,
     deadline_at: Steps,
     allocated: u64,
+    /// The maps that existed before the evaluation.
+    earlier_maps: usize,
     reserved: u64,
     written: usize,
     depth: u32,
@@ -82,6 +86,7 @@ impl<'r> Run<'r> {
             steps: 0,
             deadline_at: 0,
             allocated: 0,
+            earlier_maps: existing_maps(),
             reserved: RESERVE_STEP,
             written: 0,
             depth: 0,
@@ -115,6 +120,7 @@ impl<'r> Run<'r> {
             if self.looked_up_bytes > self.limits.lookup_bytes {
                 return Err(Limit::LookupSize.into());
             }
+            self.allocate(answer.as_ref().map_or(0, memory_of))?;
             self.looked_up.insert(key.clone(), (answer.map(Rc::new), bytes));
         }
         let Some((answer, bytes)) = self.looked_up.get(&key) else {
@@ -122,8 +128,9 @@ impl<'r> Run<'r> {
         };
         let (answer, bytes) = (answer.clone(), *bytes);
         self.charge(bytes as u64 / 64)?;
-        self.allocate(bytes)?;
-        answer.map_err(Fault::Message)
+        let answer = answer.map_err(Fault::Message)?;
+        self.convert(&answer)?;
+        Ok(answer)
     }
 
     pub(crate) fn push_frame(&mut self, frame: impl FnOnce() -> Frame) {
@@ -180,18 +187,35 @@ impl<'r> Run<'r> {
         if self.written > self.limits.output_bytes.saturating_mul(16) { Err(Limit::Output) } else { Ok(()) }
     }
 
+    fn memory(&self) -> u64 {
+        let maps = existing_maps().saturating_sub(self.earlier_maps);
+        self.allocated.saturating_add((maps * MAP_BYTES) as u64)
+    }
+
+    /// Checks that there is enough memory left to parse a template.
+    pub(crate) fn check_template(&self, text: &crate::string::ByteString) -> Result<(), Limit> {
+        let left = self.limits.memory_bytes.saturating_sub(self.memory());
+        if crate::parse::fits(text, left) { Ok(()) } else { Err(Limit::Memory) }
+    }
+
     pub(crate) fn allocate(&mut self, bytes: usize) -> Result<(), Limit> {
         self.allocated = self.allocated.saturating_add(bytes as u64);
-        if self.allocated > self.limits.memory_bytes {
+        let total = self.memory();
+        if total > self.limits.memory_bytes {
             return Err(Limit::Memory);
         }
-        if self.allocated > self.reserved {
-            self.reserved = self.allocated.saturating_add(RESERVE_STEP);
+        if total > self.reserved {
+            self.reserved = total.saturating_add(RESERVE_STEP);
             if !self.lookup.reserve_memory(self.reserved) {
                 return Err(Limit::Deadline);
             }
         }
         Ok(())
+    }
+
+    /// Accounts for a parsed document before it becomes a value.
+    pub(crate) fn convert(&mut self, document: &Json) -> Result<(), Limit> {
+        self.allocate(converted_bytes(document))
     }
 
     /// Accounts for a string before it is made.
@@ -214,6 +238,19 @@ impl<'r> Run<'r> {
     pub(crate) fn changed(&mut self, map: &Rc<Map>) {
         self.changed.push(Rc::downgrade(map));
     }
+}
+
+/// The memory of a document as a value, without what each map takes by existing.
+fn converted_bytes(value: &Json) -> usize {
+    ITEM_BYTES
+        + match value {
+            Json::String(text) => text_bytes(text),
+            Json::Array(items) => ITEM_BYTES + items.iter().map(converted_bytes).sum::<usize>(),
+            Json::Object(entries) => {
+                entries.iter().map(|(key, item)| ITEM_BYTES + text_bytes(key) + converted_bytes(item)).sum()
+            }
+            Json::Null | Json::Bool(_) | Json::Number(_) => 0,
+        }
 }
 
 /// About as many bytes as the value has as JSON.

@@ -1,10 +1,6 @@
 //! Maps, defaults and types. `set`, `unset` and the merge family change the map that they are given.
 
-use std::{
-    cell::{Cell, RefCell},
-    collections::BTreeMap,
-    rc::Rc,
-};
+use std::{collections::BTreeMap, rc::Rc};
 
 use super::{Answer, Call, Entry, any, bytes, s, string};
 use crate::{
@@ -155,7 +151,7 @@ fn merge_all(call: &mut Call<'_, '_>, args: &[Value], overwrite: bool) -> Answer
     let (target, answer) = match map(args, 0) {
         Some(map) => (map, converted(args)),
         None => {
-            made = Rc::new(Map { kind: MapKind::Any, is_converted: Cell::new(false), entries: RefCell::default() });
+            made = Map::new(MapKind::Any, BTreeMap::new());
             (&made, Value::Map(made.clone()))
         }
     };

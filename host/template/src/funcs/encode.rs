@@ -32,7 +32,7 @@ pub(super) const FUNCTIONS: &[Entry] = &[
     ("toRawJson", "a", |call, args| encoded(call, json::encode(any(args, 0), RAW))),
     ("mustToRawJson", "a", |call, args| encoded(call, json::encode(any(args, 0), RAW))),
     ("fromJson", "s", |call, args| {
-        Ok(match from_json(call, s(args, 0)) {
+        Ok(match from_json(call, s(args, 0))? {
             Ok(value @ serde_json::Value::Object(_)) => Value::from_json(&value),
             Ok(serde_json::Value::Null) => Value::dict([]),
             Ok(other) => error_map(&cannot_unmarshal(&other, "map[string]interface {}")),
@@ -40,10 +40,10 @@ pub(super) const FUNCTIONS: &[Entry] = &[
         })
     }),
     ("mustFromJson", "s", |call, args| {
-        from_json(call, s(args, 0)).map(|v| Value::from_json(&v)).map_err(Fault::Message)
+        from_json(call, s(args, 0))?.map(|v| Value::from_json(&v)).map_err(Fault::Message)
     }),
     ("fromJsonArray", "s", |call, args| {
-        Ok(match from_json(call, s(args, 0)) {
+        Ok(match from_json(call, s(args, 0))? {
             Ok(value @ serde_json::Value::Array(_)) => Value::from_json(&value),
             Ok(serde_json::Value::Null) => Value::no_items(),
             Ok(other) => Value::list(vec![Value::str(cannot_unmarshal(&other, "[]interface {}"))]),
@@ -141,23 +141,29 @@ fn cannot_unmarshal(value: &serde_json::Value, into: &str) -> String {
     format!("json: cannot unmarshal {} into Go value of type {into}", json::kind(value))
 }
 
-fn from_json(call: &mut Call<'_, '_>, text: &str) -> Result<serde_json::Value, String> {
-    call.run.allocate(text.len().saturating_mul(8)).map_err(|limit| limit.to_string())?;
-    json::decode(text)
+/// The outer error is a limit, the inner one an answer.
+fn from_json(call: &mut Call<'_, '_>, text: &str) -> Result<Result<serde_json::Value, String>, Fault> {
+    call.run.allocate(text.len())?;
+    let mut budget = call.run.limits.document_budget();
+    let decoded = json::decode(text, &mut budget);
+    budget.check().map_err(|_| Limit::Document)?;
+    decoded.iter().try_for_each(|value| call.run.convert(value))?;
+    Ok(decoded)
 }
 
 /// The outer error is a limit, the inner one an answer.
 fn from_yaml(call: &mut Call<'_, '_>, text: &[u8]) -> Result<Result<serde_json::Value, String>, Fault> {
     call.run.charge(text.len() as u64 / 64)?;
-    call.run.allocate(text.len().saturating_mul(8))?;
+    call.run.allocate(text.len())?;
     if !matches!(text, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
         && let Some((_, reason)) = crate::manifest::invalid_utf8(text)
     {
         return Ok(Err(format!("error converting YAML to JSON: yaml: {reason}")));
     }
-    match yaml::read(&barbless_yaml::decode_lossy(text), call.run.limits.document_nodes) {
-        Ok(value) => Ok(Ok(value)),
-        Err(error) if error.too_large => Err(Limit::Document.into()),
+    let limits = call.run.limits;
+    match yaml::read(&barbless_yaml::decode_lossy(text), limits.document_nodes, &mut limits.document_budget()) {
+        Ok(value) => Ok(call.run.convert(&value).map(|()| Ok(value))?),
+        Err(error) if error.limit.is_some() => Err(Limit::Document.into()),
         Err(error) => Ok(Err(format!("error converting YAML to JSON: {}", error.message))),
     }
 }

@@ -67,9 +67,10 @@ fn tpl(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     if !text.contains("{{") {
         return call.output(exec::without_no_value(text.as_bytes()));
     }
+    call.run.check_template(&text)?;
     let name: Arc<str> = "gotpl".into();
     let trees = match parse::parse(&name, &text, call.run.limits.nesting, &super::exists) {
-        Ok(trees) => trees,
+        Ok((trees, bytes)) => call.run.allocate(bytes.saturating_sub(text.len() * 16)).map(|()| trees)?,
         Err(error) if error.too_deep => return Err(Limit::Nesting.into()),
         Err(error) => {
             return Err(Fault::Context(
@@ -84,6 +85,7 @@ fn tpl(call: &mut Call<'_, '_>, args: &[Value]) -> Answer {
     let set = if definitions.is_empty() {
         call.set
     } else {
+        call.run.items(call.set.len())?;
         let mut set: Templates = call.set.clone();
         definitions.iter().for_each(|tree| set.add(tree.clone()));
         own = set;

@@ -69,7 +69,12 @@ fn t03_our_own_charts_become_what_helm_made_of_them() {
             read(&folder.join("values"), "", &mut values);
         }
         for (file, text) in values {
-            let values = crate::yaml::read(std::str::from_utf8(&text).unwrap(), 1_000_000).unwrap();
+            let values = crate::yaml::read(
+                std::str::from_utf8(&text).unwrap(),
+                1_000_000,
+                &mut crate::Limits::default().document_budget(),
+            )
+            .unwrap();
             cases.push((format!("{name}/{}", file.trim_end_matches(".yaml")), values));
         }
         for (case, values) in cases {

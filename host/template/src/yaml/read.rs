@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 
+use barbless_yaml::budget::{DocumentBudget, ITEM_BYTES, member_bytes, memory_of};
 use saphyr_parser::{Event, Parser, ScalarStyle, Span, Tag};
 use serde_json::{Map, Value as Json};
 
 use super::scalar::{Scalar, resolve};
-use crate::value::VALUE_DEPTH_MAX;
+use crate::{limits::Limit, value::VALUE_DEPTH_MAX};
 
 /// Why a text is not a YAML document.
 #[derive(Debug)]
@@ -16,8 +17,8 @@ pub(crate) struct ReadError {
     pub(crate) column: usize,
     /// In go-yaml's words where they are known, with its `yaml: ` or `json: ` in front.
     pub(crate) message: String,
-    /// The document has more nodes than allowed.
-    pub(crate) too_large: bool,
+    /// Set if the document is too large.
+    pub(crate) limit: Option<Limit>,
 }
 
 enum Frame {
@@ -32,48 +33,55 @@ enum Key {
 
 /// Reads the first document of a text; an empty text is `Null`.
 ///
-/// `nodes` bounds the nodes of the value, counting those of an alias each time that it is used.
-pub(crate) fn read(text: &str, nodes: usize) -> Result<Json, ReadError> {
+/// `nodes` bounds the nodes of the value, counting those of an alias each time that it is used. Its memory is
+/// spent from the budget.
+pub(crate) fn read(text: &str, nodes: usize, budget: &mut DocumentBudget) -> Result<Json, ReadError> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if text.trim_start_matches(['\n', '\r', ' ']).starts_with('\t') {
         let message = "yaml: found character that cannot start any token".to_string();
-        return Err(ReadError { line: 1, column: 0, message, too_large: false });
+        return Err(ReadError { line: 1, column: 0, message, limit: None });
     }
     let is_control = |c: char| matches!(c, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{7f}'..='\u{84}' | '\u{86}'..='\u{9f}');
     if let Some(at) = text.find(is_control) {
         let line = text[..at].matches('\n').count() + 1;
         let message = "yaml: control characters are not allowed".to_string();
-        return Err(ReadError { line, column: 0, message, too_large: false });
+        return Err(ReadError { line, column: 0, message, limit: None });
     }
     if let Some((line, problem)) = directive(text) {
         let message = positioned(line, problem);
-        return Err(ReadError { line, column: 0, message, too_large: false });
+        return Err(ReadError { line, column: 0, message, limit: None });
     }
     if text.starts_with(['&', '*']) {
         // The parser underneath is content with more characters in a name.
         let name = text[1..].trim_start_matches(is_name);
         if name.starts_with(|c: char| !c.is_whitespace() && !"?:,]}%@`".contains(c)) {
             let message = "yaml: did not find expected alphabetic or numeric character".to_string();
-            return Err(ReadError { line: 1, column: 0, message, too_large: false });
+            return Err(ReadError { line: 1, column: 0, message, limit: None });
         }
     }
+    let before = budget.clone();
+    let mut attempt = |text: &str| {
+        budget.clone_from(&before);
+        parse(text, nodes, budget)
+    };
     // The parser would end the document at a BOM without an error.
     if text.contains("\n\u{feff}")
-        && let Some(Ok(value)) = barbless_yaml::normalize(text).map(|text| parse(&text, nodes))
+        && let Some(Ok(value)) = barbless_yaml::normalize(text).map(|text| attempt(&text))
     {
         return Ok(value);
     }
-    match parse(text, nodes) {
-        Err(error) if !error.too_large => barbless_yaml::normalize(text).map_or(Err(error), |text| parse(&text, nodes)),
+    match attempt(text) {
+        Err(error) if error.limit.is_none() => barbless_yaml::normalize(text).map_or(Err(error), |text| attempt(&text)),
         result => result,
     }
 }
 
 /// Reads the first document of standard YAML.
-fn parse(text: &str, nodes: usize) -> Result<Json, ReadError> {
+fn parse(text: &str, nodes: usize, budget: &mut DocumentBudget) -> Result<Json, ReadError> {
     // libyaml gives a block scalar its final line break only if the text has it; the parser underneath always does.
     let cut_off = (!text.ends_with('\n')).then(|| text.chars().count());
-    let mut reader = Reader { frames: Vec::new(), anchors: HashMap::new(), used: 0, nodes, root: None, key_at: None };
+    let mut reader =
+        Reader { frames: Vec::new(), anchors: HashMap::new(), used: 0, nodes, budget, root: None, key_at: None };
     for event in Parser::new_from_str(text) {
         let (event, span) = match event {
             Ok(event) => event,
@@ -85,7 +93,7 @@ fn parse(text: &str, nodes: usize) -> Result<Json, ReadError> {
                 if error.info().contains("trailing content after") && reader.frames.is_empty() {
                     let end = text.len() - rest().len();
                     return match &text[..end] {
-                        shorter if shorter.len() < text.len() => parse(shorter, nodes),
+                        shorter if shorter.len() < text.len() => parse(shorter, nodes, reader.budget),
                         _ => Err(plain(format!("yaml: {}", error.info()))),
                     };
                 }
@@ -100,7 +108,7 @@ fn parse(text: &str, nodes: usize) -> Result<Json, ReadError> {
                     line: marker.line(),
                     column: marker.col(),
                     message,
-                    too_large: error.info().contains("recursion limit"),
+                    limit: error.info().contains("recursion limit").then_some(Limit::Document),
                 });
             }
         };
@@ -195,34 +203,44 @@ fn directive(text: &str) -> Option<(usize, &'static str)> {
     })
 }
 
-struct Reader {
+struct Reader<'a> {
     frames: Vec<Frame>,
     anchors: HashMap<usize, (Json, usize)>,
     used: usize,
     nodes: usize,
+    budget: &'a mut DocumentBudget,
     root: Option<Json>,
     /// How many frames were open where a map or a list stands in the place of a key.
     key_at: Option<usize>,
 }
 
 fn plain(message: impl Into<String>) -> ReadError {
-    ReadError { line: 0, column: 0, message: message.into(), too_large: false }
+    ReadError { line: 0, column: 0, message: message.into(), limit: None }
 }
 
-impl Reader {
+impl Reader<'_> {
     fn count(&mut self, nodes: usize) -> Result<(), ReadError> {
         self.used = self.used.saturating_add(nodes);
         if self.used > self.nodes || self.frames.len() > VALUE_DEPTH_MAX {
             let message = "yaml: document is too large or nested too deep".to_string();
-            return Err(ReadError { line: 0, column: 0, message, too_large: true });
+            return Err(ReadError { line: 0, column: 0, message, limit: Some(Limit::Document) });
         }
         Ok(())
+    }
+
+    fn spend(&mut self, bytes: usize) -> Result<(), ReadError> {
+        let too_large = |exceeded| ReadError {
+            limit: Some(Limit::Memory),
+            ..plain(format!("yaml: document is too large: {exceeded}"))
+        };
+        self.budget.spend(bytes).map_err(too_large)
     }
 
     fn event(&mut self, event: Event<'_>) -> Result<(), ReadError> {
         match event {
             Event::Scalar(text, style, anchor, tag) => {
                 self.count(1)?;
+                self.spend(text.len())?;
                 let is_plain = style == ScalarStyle::Plain;
                 if self.wants_key() {
                     let key = key(&text, is_plain, tag.as_deref())?;
@@ -242,6 +260,7 @@ impl Reader {
                     return Err(plain("yaml: an alias refers to a node that contains it"));
                 };
                 self.count(size)?;
+                self.spend(memory_of(&value))?;
                 if self.wants_key() {
                     match value {
                         Json::String(text) => self.set_key(Key::Text(text)),
@@ -263,7 +282,8 @@ impl Reader {
                 self.frames.push(Frame::Map { entries: Map::new(), key: None, anchor, start: self.used });
             }
             Event::SequenceEnd | Event::MappingEnd => match self.frames.pop() {
-                Some(Frame::List { items, anchor, start }) => {
+                Some(Frame::List { mut items, anchor, start }) => {
+                    items.shrink_to_fit();
                     self.value(Json::Array(items), anchor, self.used - start + 1)?;
                 }
                 Some(Frame::Map { entries, anchor, start, .. }) => {
@@ -297,6 +317,7 @@ impl Reader {
     fn value(&mut self, value: Json, anchor: usize, size: usize) -> Result<(), ReadError> {
         if anchor != 0 {
             self.count(size)?;
+            self.spend(memory_of(&value))?;
             self.anchors.insert(anchor, (value.clone(), size));
         }
         if self.key_at == Some(self.frames.len()) {
@@ -304,6 +325,10 @@ impl Reader {
             go_syntax(&value, &mut shown);
             return Err(plain(format!("yaml: invalid map key: {shown}")));
         }
+        self.spend(match self.frames.last() {
+            Some(Frame::Map { entries, .. }) => member_bytes(entries.len(), ""),
+            _ => ITEM_BYTES,
+        })?;
         match self.frames.last_mut() {
             None => self.root = Some(value),
             Some(Frame::List { items, .. }) => items.push(value),
@@ -467,7 +492,7 @@ mod tests {
     fn go_yaml_syntax_gives_the_same_values() {
         let cases: Vec<(String, Json)> = serde_json::from_str(include_str!("../../../yaml/src/go-yaml.json")).unwrap();
         for (text, expected) in cases {
-            assert_eq!(read(&text, 100).expect(&text), expected, "{text}");
+            assert_eq!(read(&text, 100, &mut DocumentBudget::new(1 << 20)).expect(&text), expected, "{text}");
         }
     }
 
@@ -485,13 +510,18 @@ mod tests {
             ("|+\n\n ", "\n"),
             ("|+\n\n\n     ", "\n\n"),
         ] {
-            assert_eq!(read(&format!("a: {scalar}"), 100).unwrap()["a"], expected, "{scalar:?}");
+            assert_eq!(
+                read(&format!("a: {scalar}"), 100, &mut DocumentBudget::new(1 << 20)).unwrap()["a"],
+                expected,
+                "{scalar:?}"
+            );
         }
     }
 
     #[test]
     fn limits_and_line_numbers_apply_to_go_yaml_syntax() {
-        assert!(read("a: [\n1, 2, 3, 4, 5, 6]\n", 5).unwrap_err().too_large);
-        assert_eq!(read("a: [\n1]\nb: c: d\n", 100).unwrap_err().line, 3);
+        let too_large = read("a: [\n1, 2, 3, 4, 5, 6]\n", 5, &mut DocumentBudget::new(1 << 20)).unwrap_err();
+        assert_eq!(too_large.limit, Some(Limit::Document));
+        assert_eq!(read("a: [\n1]\nb: c: d\n", 100, &mut DocumentBudget::new(1 << 20)).unwrap_err().line, 3);
     }
 }

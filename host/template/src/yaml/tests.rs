@@ -3,8 +3,12 @@
 use proptest::prelude::*;
 use serde_json::{Value as Json, json};
 
-use super::{read, write};
+use super::{ReadError, write};
 use crate::value::Value;
+
+fn read(text: &str, nodes: usize) -> Result<Json, ReadError> {
+    super::read(text, nodes, &mut crate::Limits::default().document_budget())
+}
 
 fn written(value: &Json) -> String {
     write(&Value::from_json(value)).ok().expect("writable")
