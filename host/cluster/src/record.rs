@@ -170,7 +170,11 @@ impl Record {
     /// Decodes a Secret or ConfigMap without checking its signature. For fuzzing.
     #[doc(hidden)]
     pub fn decode(application: &ApplicationId, holder: &Value) -> Result<Self, String> {
-        codec::decode(application, holder)
+        codec::decode(
+            application,
+            holder,
+            &mut barbless_domain::json::DocumentBudget::new(crate::limits::RECORD_MEMORY_BYTES),
+        )
     }
 
     /// What it left in the cluster.

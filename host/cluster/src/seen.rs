@@ -8,6 +8,8 @@ use barbless_domain::depends_on::{ApplicationRef, DependencyNode};
 use barbless_domain::event::{Event, Recorded};
 use barbless_domain::gitops;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::json::{DocumentBudget, memory_of};
+use barbless_domain::limits::OBJECT_MEMORY_BYTES;
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::reason::Code;
 use serde::Deserialize as _;
@@ -44,6 +46,9 @@ pub(crate) fn parse(object: &Value) -> Result<SeenApplication, MalformedApplicat
     };
     let id = ApplicationId::new(&text("namespace"), &text("name"));
     let id = id.map_err(|error| bad(Code::BadName, error.to_string()))?;
+    // Every replica keeps several copies of an Application.
+    let memory = DocumentBudget::new(OBJECT_MEMORY_BYTES).spend(memory_of(&object["spec"]));
+    memory.map_err(|exceeded| bad(Code::BadApplication, format!("spec has too many nodes: {exceeded}")))?;
     let application = Application::deserialize(object).map_err(|error| bad(Code::BadApplication, error.to_string()))?;
     let id = id.with_release(application.spec.release.as_ref().and_then(|it| it.name.as_deref()));
     let id = id.map_err(|error| bad(Code::BadName, format!("spec.release.name: {error}")))?;

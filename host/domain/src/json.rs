@@ -11,6 +11,7 @@ mod selector;
 #[cfg(test)]
 mod tests;
 
+pub use barbless_yaml::budget::{self, BudgetExceeded, DocumentBudget, JsonError, memory_of};
 pub use diff::{Difference, FieldPath, KeyOrder, TreeDiff, merge_patch_between};
 pub use length::text_length;
 pub use merge::{merge, merge_maps, merge_owned};

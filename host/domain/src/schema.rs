@@ -22,7 +22,10 @@ use serde_json::{Map, Value};
 
 pub use self::rule::Expression;
 use self::rule::RuleTree;
+use crate::json::DocumentBudget;
+use crate::json::budget::memory_of_paths;
 use crate::json::pointer::push;
+use crate::limits::FILE_MEMORY_BYTES;
 use crate::package::document::{Document, join, on_deep_stack};
 use crate::package::{Problem, nearest};
 use crate::reason::Code;
@@ -167,6 +170,11 @@ impl Schema {
     fn compile_here(schema: &SchemaDocument) -> Result<Self, Vec<Problem>> {
         let mut closed = Value::Object(schema.root.clone());
         expand::close(&mut closed);
+        // The validator keeps the path of each keyword.
+        DocumentBudget::new(FILE_MEMORY_BYTES).spend(memory_of_paths(&closed)).map_err(|exceeded| {
+            let message = format!("its names are too long for the number of nodes below them: {exceeded}");
+            vec![schema.document.problem(Code::SchemaTooLarge.as_str(), "", message)]
+        })?;
         let mut problems = Vec::new();
         let rules = RuleTree::compile(&schema.document, &closed, &mut problems);
         let options = jsonschema::options()

@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use crate::json::DocumentBudget;
+use crate::limits::FILE_MEMORY_BYTES;
 use crate::package::Package;
 use crate::package::document::join;
 
@@ -15,7 +17,9 @@ pub fn marked_paths(package: &Package, settings: &Value) -> Vec<String> {
     if let Some(schema) = &package.settings_schema {
         collect(schema.document(), settings, "", &mut paths);
     }
-    if let Some(schema) = package.source.get("values.schema.json").and_then(|it| serde_json::from_slice(it).ok()) {
+    // A render refuses a larger one.
+    let parse = |bytes| DocumentBudget::new(FILE_MEMORY_BYTES).parse_json_bytes(bytes).ok();
+    if let Some(schema) = package.source.get("values.schema.json").and_then(parse) {
         collect(&schema, settings, "", &mut paths);
     }
     paths

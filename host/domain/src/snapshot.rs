@@ -10,6 +10,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value};
 
 use crate::hook::{Change, KubernetesBinding, Projection, WatchEventType};
+use crate::json::memory_of;
 use crate::run::{ItemChange, Snapshot, SnapshotItem, SnapshotState};
 
 #[cfg(test)]
@@ -46,22 +47,7 @@ impl Projected {
 fn entry_bytes(projection: &Value, object: Option<&Value>) -> u64 {
     // The item with its key, and two copies of the names.
     const ENTRY: usize = 512;
-    (ENTRY + heap_bytes(projection) + object.map_or(0, heap_bytes)) as u64
-}
-
-fn heap_bytes(value: &Value) -> usize {
-    const ALLOCATION: usize = 16;
-    // A node of a `BTreeMap` has room for 11 entries, and usually holds fewer.
-    const NODE: usize = 640;
-    match value {
-        Value::String(text) => ALLOCATION + text.len(),
-        Value::Array(items) => items.iter().map(|it| size_of::<Value>() + heap_bytes(it)).sum(),
-        Value::Object(members) => {
-            let entries = members.iter().map(|(key, it)| ALLOCATION + key.len() + heap_bytes(it));
-            NODE * members.len().div_ceil(8) + entries.sum::<usize>()
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
-    }
+    (ENTRY + memory_of(projection) + object.map_or(0, memory_of)) as u64
 }
 
 /// The snapshot of one binding.

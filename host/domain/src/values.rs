@@ -33,7 +33,9 @@ use std::sync::Arc;
 
 use self::generated::Provenance;
 pub use self::helm::{helm_overrides, without_hook_keys};
-use crate::json::merge;
+use crate::json::budget::memory_of_paths;
+use crate::json::{DocumentBudget, memory_of, merge};
+use crate::limits::VALUES_MEMORY_BYTES;
 use crate::module::values_key;
 use crate::package::document::{join, segments};
 use crate::package::{Package, PackageType, Problem, hex, kind};
@@ -262,7 +264,7 @@ pub fn effective_settings(
 ) -> Result<Value, Vec<Problem>> {
     let mut settings = match settings {
         Value::Null => Value::Object(Map::new()),
-        Value::Object(_) => settings.clone(),
+        Value::Object(_) => check_memory(SETTINGS, settings).map(|()| settings.clone())?,
         other => {
             return Err(vec![Problem::new(
                 Code::BadType.as_str(),
@@ -352,6 +354,7 @@ pub fn for_module_templates(name: &str, mut values: Value, global: Value) -> Val
 }
 
 fn check(package: &Package, values: &Value, old: Option<&Value>, values_bytes: u64) -> Result<(), Vec<Problem>> {
+    check_memory(VALUES, values)?;
     let bytes = values.to_string().len() as u64;
     if bytes > values_bytes {
         let message = format!("the document has {bytes} bytes, over the limit of {values_bytes}");
@@ -362,6 +365,16 @@ fn check(package: &Package, values: &Value, old: Option<&Value>, values_bytes: u
         Some(schema) => schema.validate(VALUES, values, old),
         None => Ok(()),
     }
+}
+
+/// A release has several copies of its settings and values.
+fn check_memory(name: &str, document: &Value) -> Result<(), Vec<Problem>> {
+    // Some comparisons and messages keep the path of each value.
+    let memory = memory_of(document).max(memory_of_paths(document));
+    DocumentBudget::new(VALUES_MEMORY_BYTES).spend(memory).map_err(|exceeded| {
+        let problem = Problem::new(Code::ValuesTooLarge.as_str(), name, "", format!("has too many nodes: {exceeded}"));
+        vec![problem.hint("keep large data in cluster objects, or in a string")]
+    })
 }
 
 fn computed(settings: Arc<Value>, values: Value) -> Computed {

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use barbless_domain::limits::JSON_PATCH_STEPS;
+use barbless_domain::json::{DocumentBudget, memory_of};
+use barbless_domain::limits::{JSON_PATCH_STEPS, OBJECT_MEMORY_BYTES};
 use barbless_domain::reason::Code;
 use json_patch::PatchOperation;
 use serde_json::Value;
@@ -43,7 +44,7 @@ pub(super) fn json(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
             format_args!("more than {JSON_PATCH_STEPS} operations in one JSON patch"),
         ));
     }
-    let mut copied = 0_usize;
+    let (mut copied, mut memory) = (0_usize, DocumentBudget::new(OBJECT_MEMORY_BYTES));
     for (index, operation) in operations.iter().enumerate() {
         // What comes to be at the path, and how deep the path is: a patch must not build a tower that later recursion
         // falls from.
@@ -58,6 +59,9 @@ pub(super) fn json(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
                     let why = format!("its copies add more than {JSON_PATCH_COPY_BYTES} bytes");
                     return Err(unfit(Code::PatchTooLarge.as_str(), why));
                 }
+                memory.spend(value.map_or(0, memory_of)).map_err(|exceeded| {
+                    unfit(Code::PatchTooLarge.as_str(), format_args!("it copies too many nodes: {exceeded}"))
+                })?;
                 (Some(&it.path), value)
             }
             PatchOperation::Remove(_) | PatchOperation::Test(_) => (None, None),
@@ -181,6 +185,13 @@ mod tests {
         let double = json!({"op": "copy", "from": "/a", "path": "/a/-"});
         let patch = Value::Array(vec![double; 40]);
         assert_eq!(json(object, &patch).expect_err("refused").reason, "PatchTooLarge");
+    }
+
+    #[test]
+    fn copies_of_small_maps_are_refused_by_their_memory() {
+        let patch = Value::Array(vec![json!({"op": "copy", "from": "/a", "path": "/a/-"}); 16]);
+        let refused = json(json!({"a": [{"": 0}]}), &patch).expect_err("refused");
+        assert!(refused.why.contains("32 MiB of memory"), "{refused:?}");
     }
 
     #[test]

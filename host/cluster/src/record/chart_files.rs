@@ -2,12 +2,13 @@
 
 use std::io::{Read as _, Write as _};
 
+use barbless_domain::json::DocumentBudget;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use crate::limits::RECORD_UNPACKED_BYTES;
+use crate::limits::{RECORD_MEMORY_BYTES, RECORD_UNPACKED_BYTES};
 
 /// JSON, gzip, base64. Base64 of plain JSON would compress badly inside the record.
 pub(super) fn encode(content: &Value) -> String {
@@ -21,7 +22,9 @@ pub(super) fn decode<T: DeserializeOwned>(data: &Value) -> Option<T> {
     let bytes = STANDARD.decode(data.as_str()?).ok()?;
     let mut text = Vec::new();
     let unpacked = flate2::read::GzDecoder::new(bytes.as_slice()).take(RECORD_UNPACKED_BYTES).read_to_end(&mut text);
-    serde_json::from_slice(if unpacked.is_ok() { &text } else { &bytes }).ok()
+    let content =
+        DocumentBudget::new(RECORD_MEMORY_BYTES).parse_json_bytes(if unpacked.is_ok() { &text } else { &bytes });
+    serde_json::from_value(content.ok()?).ok()
 }
 
 pub(super) fn read<T: DeserializeOwned>(record: &Map<String, Value>, name: &str) -> Option<T> {

@@ -8,6 +8,7 @@ use std::io::{Read, Write};
 
 use barbless_domain::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
 use barbless_domain::identity::{ApplicationId, ObjectRef, dns_label};
+use barbless_domain::json::{DocumentBudget, JsonError};
 use barbless_domain::release::history::Owner;
 use barbless_domain::release::{
     DeletePolicy, HelmHook, HookEvent, MAINTENANCE_LABEL, OBJECTS_MAX, ReleaseObject, ReleaseStatus, digest,
@@ -210,7 +211,7 @@ pub(super) fn pack(document: &Map<String, Value>) -> std::io::Result<String> {
 }
 
 /// The JSON in a Secret or a ConfigMap.
-fn unpack(holder: &Value) -> Result<Map<String, Value>, String> {
+fn unpack(holder: &Value, budget: &mut DocumentBudget) -> Result<Map<String, Value>, String> {
     let data = holder.pointer("/data/release").and_then(Value::as_str).ok_or("it has no data.release")?;
     // A Secret puts its own base64 around that of Helm.
     let packed = match holder.get("kind").and_then(Value::as_str) {
@@ -229,12 +230,18 @@ fn unpack(holder: &Value) -> Result<Map<String, Value>, String> {
     } else {
         unpacked = packed;
     }
-    serde_json::from_slice(&unpacked).map_err(|error| format!("the payload is not a release: {error}"))
+    match budget.parse_json_bytes(&unpacked) {
+        Ok(Value::Object(document)) => Ok(document),
+        Ok(_) => Err("the payload is not a release: it is not a JSON object".to_owned()),
+        Err(JsonError::Invalid(error)) => Err(format!("the payload is not a release: {error}")),
+        Err(JsonError::Exceeded(exceeded)) => Err(format!("the payload is too large: {exceeded}")),
+    }
 }
 
 /// The namespace that a record was written for, if it is a record of this application's name in another namespace.
-pub(super) fn copied_from(application: &ApplicationId, holder: &Value) -> Option<String> {
-    let document = unpack(holder).ok()?;
+pub(super) fn copied_from(application: &ApplicationId, holder: &Value, budget: &mut DocumentBudget) -> Option<String> {
+    budget.check().ok()?;
+    let document = unpack(holder, budget).ok()?;
     let (name, namespace) = (Fields(&document).text("/name"), Fields(&document).text("/namespace"));
     let is_other = namespace != application.namespace() && dns_label("namespace", &namespace).is_ok();
     (name == application.release_name() && is_other).then_some(namespace)
@@ -244,8 +251,12 @@ pub(super) fn copied_from(application: &ApplicationId, holder: &Value) -> Option
 ///
 /// # Errors
 /// Why it cannot be read.
-pub(super) fn decode(application: &ApplicationId, holder: &Value) -> Result<Record, String> {
-    let document = unpack(holder)?;
+pub(super) fn decode(
+    application: &ApplicationId,
+    holder: &Value,
+    budget: &mut DocumentBudget,
+) -> Result<Record, String> {
+    let document = unpack(holder, budget)?;
     let release = Fields(&document);
     let (name, namespace) = (release.text("/name"), release.text("/namespace"));
     if name != application.release_name() || namespace != application.namespace() {
@@ -259,16 +270,15 @@ pub(super) fn decode(application: &ApplicationId, holder: &Value) -> Result<Reco
         return Err(format!("it is revision {revision}, and its name is not {expected:?}"));
     }
     let ours = document.contains_key(OURS);
-    let mut left = manifest::Budget::default();
     let mut objects = Vec::new();
-    for manifest::Document { source, object } in manifest::read(&release.text("/manifest"), ours, &mut left)? {
+    for manifest::Document { source, object } in manifest::read(&release.text("/manifest"), ours, budget)? {
         // What has no name (`generateName`) Helm creates and forgets.
         let Ok(target) = ObjectRef::of(&object) else { continue };
         objects.push(ReleaseObject { target, object, source: source.unwrap_or_default() });
     }
     let mut hooks = Vec::new();
     for (at, entry) in release.list("/hooks").iter().enumerate().take(OBJECTS_MAX) {
-        hooks.extend(read_hook(at, entry, ours, &mut left)?);
+        hooks.extend(read_hook(at, entry, ours, budget)?);
     }
     // Helm itself finds revisions by the label.
     let word = label(holder, "status").map_or_else(|| release.text("/info/status"), str::to_owned);
@@ -323,12 +333,7 @@ pub(super) fn decode(application: &ApplicationId, holder: &Value) -> Result<Reco
 }
 
 /// One hook; nothing if its manifest has no object with a name.
-fn read_hook(
-    at: usize,
-    entry: &Value,
-    ours: bool,
-    left: &mut manifest::Budget,
-) -> Result<Option<RecordedHook>, String> {
+fn read_hook(at: usize, entry: &Value, ours: bool, left: &mut DocumentBudget) -> Result<Option<RecordedHook>, String> {
     let Some(map) = entry.as_object() else { return Ok(None) };
     let fields = Fields(map);
     let Some(document) = manifest::read(&fields.text("/manifest"), ours, left)?.into_iter().next() else {

@@ -4,10 +4,11 @@
 //! quotes only where nobody can take it for anything else, and is a block of lines only where no reader trims anything.
 //! What we write comes back as exactly the same JSON.
 
+use barbless_domain::json::{BudgetExceeded, DocumentBudget, memory_of};
 use barbless_domain::release::OBJECTS_MAX;
 use serde_json::{Map, Value};
 
-use crate::limits::{MANIFEST_BYTES, MANIFEST_DEPTH, MANIFEST_NODES, MANIFEST_STACK};
+use crate::limits::{MANIFEST_DEPTH, MANIFEST_STACK};
 
 mod own;
 
@@ -190,19 +191,18 @@ pub(super) struct Document {
 ///
 /// # Errors
 /// The first document that is no YAML.
-pub(super) fn read(manifest: &str, ours: bool, left: &mut Budget) -> Result<Vec<Document>, String> {
+pub(super) fn read(manifest: &str, ours: bool, left: &mut DocumentBudget) -> Result<Vec<Document>, String> {
     // The parser is recursive, and a record may have been written by anybody in the namespace.
     stacker::grow(MANIFEST_STACK, || {
         let mut documents = Vec::new();
         for text in split(manifest) {
             let source = text.lines().find_map(|line| line.strip_prefix(SOURCE)).map(str::to_owned);
             let value = parse(&text, ours, left).map_err(|why| {
-                format!(
-                    "the manifest of {:?} is not valid YAML: {why}",
-                    source.as_deref().unwrap_or("an unknown template")
-                )
+                let problem = if left.check().is_ok() { "is not valid YAML" } else { "makes the record too large" };
+                format!("the manifest of {:?} {problem}: {why}", source.as_deref().unwrap_or("an unknown template"))
             })?;
-            expand(value, source.as_ref(), &mut documents);
+            expand(value, source.as_ref(), &mut documents, left)
+                .map_err(|it| format!("the manifest is too large: {it}"))?;
             if documents.len() > OBJECTS_MAX {
                 return Err(format!("the manifest has more than {OBJECTS_MAX} objects"));
             }
@@ -212,65 +212,33 @@ pub(super) fn read(manifest: &str, ours: bool, left: &mut Budget) -> Result<Vec<
 }
 
 /// Splits where Helm does: at three dashes at the begin of a line, whatever follows them.
-fn split(manifest: &str) -> Vec<String> {
-    let mut documents = vec![String::new()];
-    for line in manifest.lines() {
-        let body = match line.strip_prefix("---") {
-            Some(rest) => {
-                documents.push(String::new());
-                rest.trim_start()
+fn split(manifest: &str) -> impl Iterator<Item = String> {
+    let (mut lines, mut next) = (manifest.lines(), Some(String::new()));
+    std::iter::from_fn(move || {
+        let mut document = next.take()?;
+        for line in lines.by_ref() {
+            if let Some(rest) = line.strip_prefix("---") {
+                next = Some(format!("{}\n", rest.trim_start()));
+                break;
             }
-            None => line,
-        };
-        if let Some(document) = documents.last_mut() {
-            document.push_str(body);
-            document.push('\n');
+            document.extend([line, "\n"]);
         }
-    }
-    documents
+        Some(document)
+    })
 }
 
-/// What the documents of a record may come to, aliases followed: a short text may repeat itself very often.
-pub(super) struct Budget {
-    nodes: usize,
-    bytes: usize,
-}
-
-impl Default for Budget {
-    fn default() -> Self {
-        Self { nodes: MANIFEST_NODES, bytes: MANIFEST_BYTES }
-    }
-}
-
-impl Budget {
-    /// Takes what a value needs; false if that is too much.
-    fn pay(&mut self, value: &Value) -> bool {
-        let bytes = if let Value::String(text) = value { text.len() } else { 0 };
-        let (Some(nodes), Some(bytes)) = (self.nodes.checked_sub(1), self.bytes.checked_sub(bytes)) else {
-            return false;
-        };
-        *self = Self { nodes, bytes };
-        match value {
-            Value::Array(items) => items.iter().all(|item| self.pay(item)),
-            Value::Object(map) => map.values().all(|item| self.pay(item)),
-            _ => true,
-        }
-    }
-}
-
-fn parse(text: &str, ours: bool, left: &mut Budget) -> Result<Value, String> {
+fn parse(text: &str, ours: bool, left: &mut DocumentBudget) -> Result<Value, String> {
     let content = content(text);
     if content.is_empty() {
         return Ok(Value::Null);
     }
-    if ours && let Some(value) = own::read(content) {
-        return Ok(value);
-    }
+    let mut attempt = left.clone();
+    let own = ours.then(|| own::read(content, &mut attempt)).flatten();
     // JSON is what some charts render, and it is read faster.
-    if content.starts_with('{')
-        && let Ok(value) = serde_json::from_str(content)
-    {
-        return Ok(value);
+    let value = own.or_else(|| content.starts_with('{').then(|| attempt.parse_json(content).ok()).flatten());
+    if value.is_some() || attempt.check().is_err() {
+        *left = attempt;
+        return left.check().map(|()| value.unwrap_or_default()).map_err(|exceeded| exceeded.to_string());
     }
     let mut options = serde_saphyr::Options::default();
     options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::LastWins;
@@ -278,12 +246,13 @@ fn parse(text: &str, ours: bool, left: &mut Budget) -> Result<Value, String> {
     options.with_snippet = false;
     if let Some(budget) = options.budget.as_mut() {
         budget.max_depth = MANIFEST_DEPTH;
-        budget.max_nodes = budget.max_nodes.min(left.nodes);
-        budget.max_total_scalar_bytes = left.bytes;
     }
-    let value = barbless_yaml::from_str(content, options)
-        .map_err(|error| error.without_snippet().to_string().lines().next().unwrap_or_default().to_owned())?;
-    if left.pay(&value) { Ok(value) } else { Err("the documents expand too many YAML aliases".to_owned()) }
+    left.restrict(&mut options);
+    let value = barbless_yaml::from_str(content, options).map_err(|error| match left.check_yaml_error(&error) {
+        Ok(()) => error.without_snippet().to_string().lines().next().unwrap_or_default().to_owned(),
+        Err(exceeded) => exceeded.to_string(),
+    })?;
+    left.spend(memory_of(&value)).map(|()| value).map_err(|exceeded| exceeded.to_string())
 }
 
 /// A document from its first line on that is neither blank nor a comment.
@@ -300,17 +269,24 @@ fn content(text: &str) -> &str {
 }
 
 /// Helm applies the items of lists, whatever the list is called.
-fn expand(value: Value, source: Option<&String>, documents: &mut Vec<Document>) {
-    let Value::Object(mut map) = value else { return };
+fn expand(
+    value: Value,
+    source: Option<&String>,
+    documents: &mut Vec<Document>,
+    left: &mut DocumentBudget,
+) -> Result<(), BudgetExceeded> {
+    let Value::Object(mut map) = value else { return Ok(()) };
     let is_list = map.get("kind").and_then(Value::as_str).is_some_and(|kind| kind.ends_with("List"))
         && map.get("metadata").and_then(|metadata| metadata.get("name")).is_none();
     match map.get_mut("items") {
         Some(Value::Array(items)) if is_list => {
-            for item in std::mem::take(items) {
-                expand(item, source, documents);
-            }
+            std::mem::take(items).into_iter().try_for_each(|item| expand(item, source, documents, left))
         }
-        _ => documents.push(Document { source: source.cloned(), object: Value::Object(map) }),
+        _ => {
+            left.spend(size_of::<Document>() + source.map_or(0, String::len))?;
+            documents.push(Document { source: source.cloned(), object: Value::Object(map) });
+            Ok(())
+        }
     }
 }
 

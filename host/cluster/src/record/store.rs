@@ -5,6 +5,7 @@
 
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::json::DocumentBudget;
 use barbless_domain::operation::Propagation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
@@ -19,7 +20,7 @@ use super::codec::{self, HEARTBEAT_ANNOTATION, OWNER_ANNOTATION, SECRET_TYPE};
 use super::{Record, RecordError, Signature};
 use crate::Cluster;
 use crate::error::{ApiError, Error};
-use crate::limits::RECORDS_READ;
+use crate::limits::{HISTORY_MEMORY_BYTES, RECORD_MEMORY_BYTES, RECORDS_READ};
 use crate::request::{Target, annotation, label, metadata};
 
 pub(super) const MANAGER: &str = "barbless";
@@ -45,7 +46,7 @@ pub(super) struct Stored {
 
 impl Stored {
     /// What is in a Secret or ConfigMap, if that holds a record. What it says is taken in only on demand.
-    fn of(application: &ApplicationId, holder: Value, read: bool) -> Option<Self> {
+    fn of(application: &ApplicationId, holder: Value, read: bool, history: &mut DocumentBudget) -> Option<Self> {
         let is_secret = holder.get("kind").and_then(Value::as_str) != Some("ConfigMap");
         if is_secret && holder.get("type").and_then(Value::as_str) != Some(SECRET_TYPE) {
             return None;
@@ -58,15 +59,18 @@ impl Stored {
             tracing::warn!(%application, name, "the name of a release record has no revision");
             return None;
         };
+        let budget = &mut DocumentBudget::new(history.left().min(RECORD_MEMORY_BYTES));
         let record = read
-            .then(|| codec::decode(application, &holder))
+            .then(|| codec::decode(application, &holder, budget))
             .transpose()
             .inspect_err(|why| tracing::warn!(%application, name, why, "a release record cannot be read"))
             .unwrap_or_default();
         let status = label(&holder, "status").and_then(|word| serde_json::from_value(word.into()).ok());
         let ours = label(&holder, INSTANCE_LABEL).is_some();
         let status = status.unwrap_or(ReleaseStatus::Unknown);
-        let copied_from = (read && record.is_none()).then(|| codec::copied_from(application, &holder)).flatten();
+        let copied_from =
+            (read && record.is_none()).then(|| codec::copied_from(application, &holder, budget)).flatten();
+        history.spend(budget.used()).expect("it is a part of what was left");
         Some(Self { revision, ours, status, record, copied_from, holder: (!ours).then_some(holder) })
     }
 
@@ -204,9 +208,9 @@ impl Cluster {
         let (id, key) = (application.clone(), self.record_key.get());
         let decode = move || {
             holders.sort_by_key(|holder| std::cmp::Reverse(revision_of(holder)));
-            let numbered = holders.into_iter().enumerate();
+            let (numbered, budget) = (holders.into_iter().enumerate(), &mut DocumentBudget::new(HISTORY_MEMORY_BYTES));
             let mut stored: Vec<Stored> =
-                numbered.filter_map(|(index, holder)| Stored::of(&id, holder, index < RECORDS_READ)).collect();
+                numbered.filter_map(|(index, holder)| Stored::of(&id, holder, index < RECORDS_READ, budget)).collect();
             stored.reverse();
             if let Some(key) = key {
                 stored.iter_mut().filter_map(|it| it.record.as_mut()).for_each(|record| record.verify(&key));

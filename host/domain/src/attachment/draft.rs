@@ -11,7 +11,8 @@ use super::references::Rename;
 use super::selector::Identity;
 use super::strategic_merge;
 use crate::failure::Failure;
-use crate::json::{KeyOrder, TreeDiff};
+use crate::json::{KeyOrder, TreeDiff, memory_of};
+use crate::limits::OBJECT_MEMORY_BYTES;
 use crate::manifest::Rendered;
 use crate::manifest::lifecycle::HOOK_ANNOTATION;
 use crate::operation::{Action, Operation, OperationResult};
@@ -21,6 +22,10 @@ use crate::reason::Code;
 const OBJECT_BYTES: usize = 3 * 1024 * 1024;
 /// Bytes of all edited objects of one patch or run. An object counts once for each edit.
 const WORK_BYTES: usize = 128 * 1024 * 1024;
+/// Copying this much memory counts as one byte of that work.
+const MEMORY_PER_WORK_BYTE: usize = 16;
+/// Memory that all patches and hooks of one render can add to its objects.
+const GROWTH_BYTES: usize = 64 * 1024 * 1024;
 /// Nesting of an object. Parsers and serializers recurse.
 const DEPTH_MAX: usize = 100;
 /// Fields that a [`Change`] names.
@@ -41,6 +46,37 @@ pub struct Draft<'a> {
     /// The first positions, which hold the objects of `crds/`.
     crds: usize,
     work_bytes: usize,
+    growth: Growth,
+}
+
+/// Internal. The memory that edits have added to the rendered objects.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Growth {
+    added: usize,
+    removed: usize,
+}
+
+impl Growth {
+    fn replace(&mut self, old: Option<&Value>, new: Option<&Value>) -> Result<(), String> {
+        self.added += new.map_or(0, memory_of);
+        self.removed += old.map_or(0, memory_of);
+        if self.added > self.removed + GROWTH_BYTES {
+            return Err(format!("the edits add more than {} MiB of memory to the objects", GROWTH_BYTES >> 20));
+        }
+        Ok(())
+    }
+
+    /// Adds the edits of one patch or hook.
+    ///
+    /// # Errors
+    /// If all edits so far have added too much.
+    pub fn add(&mut self, objects: &[Rendered], edits: &Edits, by: &str) -> Result<(), Failure> {
+        let mut replace = |(index, new): (&usize, &Option<Value>)| {
+            self.replace(objects.get(*index).map(|it| &it.object), new.as_ref())
+        };
+        edits.iter().try_for_each(&mut replace).map_err(|why| Code::EditFailed.failure(format!("{by}: {why}")))
+    }
 }
 
 /// What a patch or a hook did to one object.
@@ -102,7 +138,16 @@ impl<'a> Draft<'a> {
         for (index, object) in base.iter().enumerate() {
             by_name.entry(Cow::Borrowed(name_of(object))).or_default().insert(index);
         }
-        Self { namespace, count: base.len(), crds: 0, base, by_name, edits: Edits::new(), work_bytes: 0 }
+        Self {
+            namespace,
+            count: base.len(),
+            crds: 0,
+            base,
+            by_name,
+            edits: Edits::new(),
+            work_bytes: 0,
+            growth: Growth::default(),
+        }
     }
 
     /// Says that the first objects are those of `crds/`.
@@ -183,6 +228,9 @@ impl<'a> Draft<'a> {
     fn replace(&mut self, index: usize, new: Result<Option<Value>, String>) -> Result<(), Failure> {
         let new = new.and_then(|new| {
             new.iter().try_for_each(|it| self.charge(it))?;
+            let mut growth = self.growth;
+            growth.replace(self.get(index), new.as_ref())?;
+            self.growth = growth;
             Ok(new)
         });
         let new = new.map_err(|why| self.failure(index, &why))?;
@@ -196,12 +244,20 @@ impl<'a> Draft<'a> {
 
     fn charge(&mut self, object: &Value) -> Result<(), String> {
         let bytes = weight(object, DEPTH_MAX).filter(|it| *it <= OBJECT_BYTES);
-        self.work_bytes += bytes.ok_or_else(|| {
+        let bytes = bytes.ok_or_else(|| {
             format!(
                 "the object would be too large or nested too deeply; the limits are {} MiB and {DEPTH_MAX} levels",
                 OBJECT_BYTES >> 20
             )
         })?;
+        let memory = memory_of(object);
+        if memory > OBJECT_MEMORY_BYTES {
+            return Err(format!(
+                "the object would be too large: more than {} MiB of memory",
+                OBJECT_MEMORY_BYTES >> 20
+            ));
+        }
+        self.work_bytes += bytes.max(memory / MEMORY_PER_WORK_BYTE);
         if self.work_bytes > WORK_BYTES {
             return Err(format!("the edits add up to more than {} MiB; make fewer of them", WORK_BYTES >> 20));
         }
@@ -281,7 +337,7 @@ impl<'a> Draft<'a> {
             | Action::Apply { object }
                 if found.is_empty() =>
             {
-                if let Err(why) = self.charge(object) {
+                if let Err(why) = self.charge(object).and_then(|()| self.growth.replace(None, Some(object))) {
                     return fail(&why);
                 }
                 self.put(self.count, Some(object.clone()));

@@ -245,3 +245,25 @@ fn a_patch_is_removed_if_none_follows_it_for_the_same_objects() {
     assert_eq!(current.removed_in(&spec([targeted("Job", 1), named("web", 1)])), ["a patch"]);
     assert_eq!(current.removed_in(&spec([targeted("Job", 1), named("db", 1)])), ["2 patches"]);
 }
+
+#[test]
+fn edits_are_bounded_by_the_memory_that_they_add() {
+    let object = |name: usize| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": format!("c{name}")}, "a": [{"": 0}]});
+    let objects = Vec::from_iter((0..3).map(object));
+    let double = |object: &Value, times| Operation {
+        target: ObjectRef::of(object).unwrap(),
+        action: Action::JsonPatch { patch: vec![json!({"op": "copy", "from": "/a", "path": "/a/-"}); times].into() },
+        subresource: None,
+        ignore_missing_object: false,
+        on_failure: false,
+    };
+    let mut draft = Draft::new("sky", &objects);
+    assert!(draft.apply(&double(&objects[0], 16)).unwrap_err().message.contains("more than 32 MiB of memory"));
+    draft.apply(&double(&objects[0], 15)).unwrap();
+    draft.apply(&double(&objects[1], 15)).unwrap();
+    assert!(draft.apply(&double(&objects[2], 15)).unwrap_err().message.contains("add more than 64 MiB"));
+
+    let (edits, mut growth) = (draft.into_edits(), super::draft::Growth::default());
+    growth.add(&[], &edits, "the first").unwrap();
+    assert!(growth.add(&[], &edits, "the second").unwrap_err().message.starts_with("the second: the edits add"));
+}

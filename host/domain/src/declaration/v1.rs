@@ -19,7 +19,8 @@ use serde_json::Value;
 
 use super::{Checker, ComponentDeclarations, Place, shown};
 use crate::hook::{Binding, DEFAULT_QUEUE, FailurePolicy, HookDeclaration, RateLimit, ScheduleBinding, Stage};
-use crate::limits::{BINDINGS_PER_HOOK, HOOKS_PER_PACKAGE};
+use crate::json::DocumentBudget;
+use crate::limits::{BINDINGS_PER_HOOK, FILE_MEMORY_BYTES, HOOKS_PER_PACKAGE};
 use crate::package::document::{Document, join};
 use crate::package::reader::{At, Reader};
 use crate::package::{PackageSource, Problem, dotted, nearest};
@@ -61,7 +62,11 @@ impl Configuration {
     /// # Errors
     /// Malformed text or duplicate keys; otherwise all problems in the order of the text, up to a bound.
     pub fn parse(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
-        let document = Document::parse(file, text)?;
+        Self::parse_within(file, text, &mut DocumentBudget::new(FILE_MEMORY_BYTES))
+    }
+
+    fn parse_within(file: &str, text: &str, budget: &mut DocumentBudget) -> Result<Self, Vec<Problem>> {
+        let document = Document::parse_within(file, text, budget)?;
         let mut parser = Parser {
             reader: Reader { document: &document, problems: Vec::new() },
             namespaces: Vec::new(),
@@ -108,6 +113,7 @@ pub fn load(source: &PackageSource) -> (BTreeMap<String, Configuration>, Vec<Pro
         problems.push(Problem::new(Code::TooManyHooks.as_str(), FOLDER, "", message));
         return (configurations, problems);
     }
+    let mut budget = DocumentBudget::new(FILE_MEMORY_BYTES);
     for path in source.below(FOLDER) {
         let hook = path.strip_prefix(FOLDER).and_then(|rest| rest.strip_suffix(ENDING));
         let Some(hook) = hook.filter(|hook| !hook.is_empty()) else {
@@ -117,11 +123,19 @@ pub fn load(source: &PackageSource) -> (BTreeMap<String, Configuration>, Vec<Pro
             continue;
         };
         let Some(text) = source.text(path) else { continue };
-        match text.map_err(|problem| vec![problem]).and_then(|text| Configuration::parse(path, &text)) {
+        match text
+            .map_err(|problem| vec![problem])
+            .and_then(|text| Configuration::parse_within(path, &text, &mut budget))
+        {
             Ok(configuration) => {
                 configurations.insert(hook.to_owned(), configuration);
             }
             Err(more) => problems.extend(more),
+        }
+        if let Err(exceeded) = budget.check() {
+            let message = format!("the files are too large together: {exceeded}");
+            problems.push(Problem::new(Code::FileTooLarge.as_str(), FOLDER, "", message));
+            break;
         }
     }
     (configurations, problems)

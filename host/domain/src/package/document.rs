@@ -2,21 +2,25 @@
 //!
 //! Files of a package are read strictly: a duplicate key is an error with its line, and every later check can say where
 //! the value stands that it does not like. Scalars mean what they mean to Kubernetes (YAML 1.1: `yes` is a boolean,
-//! `0755` is octal). All bounds on aliases, nesting and size are those of the parser's budget and `TEXT_BYTES`.
+//! `0755` is octal). All bounds on aliases, nesting and size are those of the parser, `TEXT_BYTES` and a
+//! [`DocumentBudget`].
 
-use std::collections::BTreeMap;
-use std::fmt;
-
-use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
-use serde_json::{Map, Number, Value};
+use serde_json::{Map, Value};
 use serde_saphyr::budget::BudgetBreach;
 use serde_saphyr::granit_parser::ErrorKind;
 use serde_saphyr::{DuplicateKeyPolicy, ExternalMessageSource, Options, Spanned};
 
-use crate::json::merge_owned;
+use self::node::Node;
+use self::places::Places;
+use crate::json::budget::{ITEM_BYTES, member_bytes};
 use crate::json::pointer::push;
+use crate::json::{BudgetExceeded, DocumentBudget, merge_owned};
+use crate::limits::FILE_MEMORY_BYTES;
 use crate::package::Problem;
 use crate::reason::Code;
+
+mod node;
+mod places;
 
 /// Bytes of one YAML or JSON file of a package. The largest settings schema of the catalogue that we are compatible
 /// with is a tenth of this; a larger one could not be published in an object of the cluster.
@@ -27,6 +31,9 @@ const HELM_FILE_BYTES: usize = 5 * 1024 * 1024;
 
 /// Nesting of one file. The parser is recursive and takes some 45 KB of stack for a level in a build without optimisation.
 const DEPTH: usize = 100;
+
+/// Duplicate keys of one file that are reported.
+const DUPLICATES_MAX: usize = 100;
 
 /// Line and column, both from 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,8 +51,7 @@ pub struct Document {
     pub file: String,
     /// What it says; `null` for an empty file.
     pub value: Value,
-    /// Place by JSON pointer: of the key for members of objects, of the value otherwise.
-    places: BTreeMap<String, Place>,
+    places: Places,
 }
 
 impl Document {
@@ -54,40 +60,45 @@ impl Document {
     /// # Errors
     /// Malformed text ends parsing at the first error; otherwise every duplicate key.
     pub fn parse(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
+        Self::parse_within(file, text, &mut DocumentBudget::new(FILE_MEMORY_BYTES))
+    }
+
+    /// [`Self::parse`] for one of several files that share a budget.
+    pub(crate) fn parse_within(file: &str, text: &str, budget: &mut DocumentBudget) -> Result<Self, Vec<Problem>> {
         check_size(file, text, TEXT_BYTES)?;
-        let mut document = Self::empty(file);
+        let mut builder = Builder::new(file, budget);
         let blank = text.split(['\n', '\r']).all(|line| {
             let line = line.trim();
             line.is_empty() || line.starts_with('#') || line == "---"
         });
         if blank {
-            return Ok(document);
+            return Ok(builder.finish(Value::Null));
         }
-        let node = on_deep_stack(|| barbless_yaml::from_str(text, options()))
-            .map_err(|error| malformed(file, text, &error))?;
-        let mut problems = Vec::new();
-        document.value = document.take(node, &mut String::new(), &mut problems);
-        if problems.is_empty() { Ok(document) } else { Err(problems) }
+        let node = read(file, text, builder.budget, barbless_yaml::from_str, malformed)?;
+        let value = builder.root(node)?;
+        if builder.duplicates.is_empty() { Ok(builder.finish(value)) } else { Err(builder.duplicates) }
     }
 
     /// Parses a file by Helm's rules for `values.yaml`: the last of duplicate keys wins, and documents are merged in order.
     ///
     /// # Errors
-    /// The text is malformed or larger than 5 MiB.
+    /// The text is malformed, larger than 5 MiB, or takes more than 64 MiB once it is parsed.
     pub fn parse_lenient(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
         check_size(file, text, HELM_FILE_BYTES)?;
-        let nodes = on_deep_stack(|| barbless_yaml::from_multiple(text, options()))
-            .map_err(|error| malformed(file, text, &error))?;
-        let mut document = Self::empty(file);
-        for node in nodes {
-            let value = document.take(node, &mut String::new(), &mut Vec::new());
-            if !value.is_object() {
-                // The caller reports the wrong type; a later document must not hide it.
-                return Ok(Self { value, ..document });
-            }
-            merge_owned(&mut document.value, value);
-        }
-        Ok(document)
+        let budget = &mut DocumentBudget::new(FILE_MEMORY_BYTES);
+        let nodes = read(file, text, budget, barbless_yaml::from_multiple, malformed)?;
+        let mut builder = Builder::new(file, budget);
+        let value = merged(nodes.into_iter().map(|node| builder.root(node)))?;
+        Ok(builder.finish(value))
+    }
+
+    /// Internal. The value of [`Self::parse_lenient`], within a budget.
+    ///
+    /// # Errors
+    /// As [`Self::parse_all`].
+    #[doc(hidden)]
+    pub fn lenient_value(file: &str, text: &str, budget: &mut DocumentBudget) -> Result<Value, Vec<Problem>> {
+        merged(Self::parse_all_within(file, text, budget)?.into_iter().map(Ok))
     }
 
     /// Internal. The values of all documents of a text that are not empty.
@@ -96,72 +107,29 @@ impl Document {
     /// As [`Self::parse_lenient`]. A problem about the size or the nesting has the reason `FileTooLarge`, and quotes no text.
     #[doc(hidden)]
     pub fn parse_all(file: &str, text: &str) -> Result<Vec<Value>, Vec<Problem>> {
+        Self::parse_all_within(file, text, &mut DocumentBudget::new(FILE_MEMORY_BYTES))
+    }
+
+    /// Internal. [`Self::parse_all`] within a budget.
+    ///
+    /// # Errors
+    /// The same.
+    #[doc(hidden)]
+    pub fn parse_all_within(file: &str, text: &str, budget: &mut DocumentBudget) -> Result<Vec<Value>, Vec<Problem>> {
         check_size(file, text, HELM_FILE_BYTES)?;
-        let nodes =
-            on_deep_stack(|| barbless_yaml::from_multiple(text, options())).map_err(|error| {
-                match is_too_deep(&error) {
-                    true => vec![Problem::new(Code::FileTooLarge.as_str(), file, "", too_deep())],
-                    false => malformed(file, text, &error),
-                }
-            })?;
-        Ok(nodes.into_iter().map(|node| Self::empty(file).take(node, &mut String::new(), &mut Vec::new())).collect())
-    }
-
-    fn empty(file: &str) -> Self {
-        Self { file: file.to_owned(), value: Value::Null, places: BTreeMap::new() }
-    }
-
-    fn take(&mut self, node: Spanned<Node>, pointer: &mut String, problems: &mut Vec<Problem>) -> Value {
-        self.places.entry(pointer.clone()).or_insert_with(|| place(node.referenced));
-        let length = pointer.len();
-        match node.value {
-            Node::Scalar(value) => value,
-            Node::List(items) => {
-                let mut list = Vec::with_capacity(items.len());
-                for (index, item) in items.into_iter().enumerate() {
-                    push(pointer, &index.to_string());
-                    list.push(self.take(item, pointer, problems));
-                    pointer.truncate(length);
-                }
-                Value::Array(list)
-            }
-            Node::Object(members) => {
-                let mut object = Map::new();
-                for (key, member) in members {
-                    push(pointer, &key.value);
-                    let here = place(key.referenced);
-                    if let Some(first) = self.places.get(pointer.as_str()).filter(|_| object.contains_key(&key.value)) {
-                        let mut problem = Problem::new(
-                            Code::DuplicateKey.as_str(),
-                            &self.file,
-                            pointer,
-                            format!("the key '{}' is already set on line {}", key.value, first.line),
-                        )
-                        .hint("remove one of the two");
-                        problem.line = Some(here.line);
-                        problem.column = Some(here.column);
-                        problems.push(problem);
-                    }
-                    self.places.insert(pointer.clone(), here);
-                    let value = self.take(member, pointer, problems);
-                    object.insert(key.value, value);
-                    pointer.truncate(length);
-                }
-                Value::Object(object)
-            }
-        }
+        let explain = |file: &str, text: &str, error: &serde_saphyr::Error| match is_too_deep(error) {
+            true => vec![Problem::new(Code::FileTooLarge.as_str(), file, "", too_deep())],
+            false => malformed(file, text, error),
+        };
+        let nodes: Vec<Spanned<Node>> = read(file, text, budget, barbless_yaml::from_multiple, explain)?;
+        let values: Result<_, _> = nodes.into_iter().map(|node| node.value.into_value(budget)).collect();
+        values.map_err(|exceeded| too_large(file, exceeded))
     }
 
     /// Place of a JSON pointer, or of the nearest node above it.
     #[must_use]
     pub fn place(&self, pointer: &str) -> Option<Place> {
-        let mut pointer = pointer;
-        loop {
-            if let Some(place) = self.places.get(pointer) {
-                return Some(*place);
-            }
-            pointer = pointer.rsplit_once('/')?.0;
-        }
+        self.places.nearest(pointer)
     }
 
     /// A problem at a JSON pointer.
@@ -174,6 +142,110 @@ impl Document {
         }
         problem
     }
+}
+
+/// Makes the values of a file, and notes their places.
+struct Builder<'a> {
+    file: &'a str,
+    budget: &'a mut DocumentBudget,
+    places: Places,
+    duplicates: Vec<Problem>,
+    /// Of the node that is being read.
+    pointer: String,
+}
+
+impl<'a> Builder<'a> {
+    fn new(file: &'a str, budget: &'a mut DocumentBudget) -> Self {
+        Self { file, budget, places: Places::default(), duplicates: Vec::new(), pointer: String::new() }
+    }
+
+    fn finish(self, value: Value) -> Document {
+        Document { file: self.file.to_owned(), value, places: self.places }
+    }
+
+    fn root(&mut self, node: Spanned<Node>) -> Result<Value, Vec<Problem>> {
+        let id = self.places.root(place(node.referenced));
+        self.take(node.value, id).map_err(|exceeded| too_large(self.file, exceeded))
+    }
+
+    fn take(&mut self, node: Node, id: places::NodeId) -> Result<Value, BudgetExceeded> {
+        let length = self.pointer.len();
+        match node {
+            Node::Scalar(_) => node.into_value(self.budget),
+            Node::List(items) => {
+                let mut list = Vec::with_capacity(items.len());
+                for (index, item) in items.into_iter().enumerate() {
+                    let segment = index.to_string();
+                    self.budget.spend(ITEM_BYTES + Places::bytes(&segment))?;
+                    push(&mut self.pointer, &segment);
+                    let (child, _) = self.places.set(id, segment, place(item.referenced));
+                    list.push(self.take(item.value, child)?);
+                    self.pointer.truncate(length);
+                }
+                Ok(Value::Array(list))
+            }
+            Node::Object(members) => {
+                let mut object = Map::new();
+                for (key, member) in members {
+                    self.budget.spend(member_bytes(object.len(), &key.value) + Places::bytes(&key.value))?;
+                    push(&mut self.pointer, &key.value);
+                    let here = place(key.referenced);
+                    let (child, earlier) = self.places.set(id, key.value.clone(), here);
+                    if let Some(first) = earlier.filter(|_| object.contains_key(&key.value)) {
+                        self.report_duplicate(&key.value, first, here);
+                    }
+                    object.insert(key.value, self.take(member.value, child)?);
+                    self.pointer.truncate(length);
+                }
+                Ok(Value::Object(object))
+            }
+        }
+    }
+
+    fn report_duplicate(&mut self, key: &str, first: Place, here: Place) {
+        if self.duplicates.len() < DUPLICATES_MAX {
+            let message = format!("the key '{key}' is already set on line {}", first.line);
+            let problem = Problem::new(Code::DuplicateKey.as_str(), self.file, &self.pointer, message);
+            let (line, column) = (Some(here.line), Some(here.column));
+            self.duplicates.push(Problem { line, column, ..problem.hint("remove one of the two") });
+        }
+    }
+}
+
+/// Merges documents in order.
+fn merged(documents: impl Iterator<Item = Result<Value, Vec<Problem>>>) -> Result<Value, Vec<Problem>> {
+    let mut all = Value::Null;
+    for value in documents {
+        let value = value?;
+        if !value.is_object() {
+            // The caller reports the wrong type; a later document must not hide it.
+            return Ok(value);
+        }
+        merge_owned(&mut all, value);
+    }
+    Ok(all)
+}
+
+/// Runs the parser, which may expand no more text than the budget has left.
+fn read<T>(
+    file: &str,
+    text: &str,
+    budget: &mut DocumentBudget,
+    parser: fn(&str, Options) -> Result<T, serde_saphyr::Error>,
+    explain: fn(&str, &str, &serde_saphyr::Error) -> Vec<Problem>,
+) -> Result<T, Vec<Problem>> {
+    let mut options = options();
+    budget.restrict(&mut options);
+    on_deep_stack(|| parser(text, options)).map_err(|error| match budget.check_yaml_error(&error) {
+        Ok(()) => explain(file, text, &error),
+        Err(exceeded) => too_large(file, exceeded),
+    })
+}
+
+fn too_large(file: &str, exceeded: BudgetExceeded) -> Vec<Problem> {
+    let problem =
+        Problem::new(Code::FileTooLarge.as_str(), file, "", format!("is too large once it is parsed: {exceeded}"));
+    vec![problem.hint("use fewer nodes; an alias counts each time that it is used")]
 }
 
 fn check_size(file: &str, text: &str, limit: usize) -> Result<(), Vec<Problem>> {
@@ -292,98 +364,6 @@ fn unescape(segment: &str) -> Option<String> {
         }
     }
     Some(plain)
-}
-
-enum Node {
-    Scalar(Value),
-    List(Vec<Spanned<Self>>),
-    Object(Vec<(Spanned<String>, Spanned<Self>)>),
-}
-
-impl<'de> Deserialize<'de> for Node {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(NodeVisitor)
-    }
-}
-
-struct NodeVisitor;
-
-impl<'de> Visitor<'de> for NodeVisitor {
-    type Value = Node;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a value")
-    }
-
-    fn visit_unit<E>(self) -> Result<Node, E> {
-        Ok(Node::Scalar(Value::Null))
-    }
-
-    fn visit_none<E>(self) -> Result<Node, E> {
-        Ok(Node::Scalar(Value::Null))
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Node, D::Error> {
-        Node::deserialize(deserializer)
-    }
-
-    fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<Node, D::Error> {
-        Node::deserialize(deserializer)
-    }
-
-    fn visit_bool<E>(self, value: bool) -> Result<Node, E> {
-        Ok(Node::Scalar(Value::Bool(value)))
-    }
-
-    fn visit_i64<E>(self, value: i64) -> Result<Node, E> {
-        Ok(Node::Scalar(Value::Number(value.into())))
-    }
-
-    fn visit_u64<E>(self, value: u64) -> Result<Node, E> {
-        Ok(Node::Scalar(Value::Number(value.into())))
-    }
-
-    fn visit_i128<E: serde::de::Error>(self, value: i128) -> Result<Node, E> {
-        let number = Number::from_i128(value).ok_or_else(|| E::custom("a number has more than 64 bits"))?;
-        Ok(Node::Scalar(Value::Number(number)))
-    }
-
-    fn visit_u128<E: serde::de::Error>(self, value: u128) -> Result<Node, E> {
-        let number = Number::from_u128(value).ok_or_else(|| E::custom("a number has more than 64 bits"))?;
-        Ok(Node::Scalar(Value::Number(number)))
-    }
-
-    fn visit_f64<E: serde::de::Error>(self, value: f64) -> Result<Node, E> {
-        let number = Number::from_f64(value).ok_or_else(|| E::custom("a number must be finite"))?;
-        Ok(Node::Scalar(Value::Number(number)))
-    }
-
-    fn visit_str<E>(self, value: &str) -> Result<Node, E> {
-        Ok(Node::Scalar(Value::String(value.to_owned())))
-    }
-
-    fn visit_string<E>(self, value: String) -> Result<Node, E> {
-        Ok(Node::Scalar(Value::String(value)))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Node, A::Error> {
-        let mut list = Vec::new();
-        while let Some(item) = items.next_element()? {
-            list.push(item);
-        }
-        Ok(Node::List(list))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Node, A::Error> {
-        let mut object = Vec::new();
-        while let Some(key) = members.next_key::<Spanned<String>>()? {
-            if key.value.len() > 1024 {
-                return Err(A::Error::custom("a key is longer than 1024 bytes"));
-            }
-            object.push((key, members.next_value()?));
-        }
-        Ok(Node::Object(object))
-    }
 }
 
 #[cfg(test)]

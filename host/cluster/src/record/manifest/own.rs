@@ -3,13 +3,15 @@
 //! A history is read at every reconciliation, and a parser of all of YAML takes some forty times as long as one of JSON.
 //! What deviates from our form in anything is left to that parser.
 
+use barbless_domain::json::DocumentBudget;
+use barbless_domain::json::budget::{ITEM_BYTES, member_bytes, text_bytes};
 use serde_json::{Map, Value};
 
 use super::{MANIFEST_DEPTH, is_plain};
 
-/// The object of a document; nothing if it is not in our form.
-pub(super) fn read(text: &str) -> Option<Value> {
-    let mut reader = Reader { rest: text, depth: 0 };
+/// The object of a document; nothing if it is not in our form, or exceeds the budget.
+pub(super) fn read(text: &str, budget: &mut DocumentBudget) -> Option<Value> {
+    let mut reader = Reader { rest: text, depth: 0, budget };
     let value = reader.map(0)?;
     reader.rest.trim().is_empty().then_some(value)
 }
@@ -18,6 +20,7 @@ pub(super) fn read(text: &str) -> Option<Value> {
 struct Reader<'a> {
     rest: &'a str,
     depth: usize,
+    budget: &'a mut DocumentBudget,
 }
 
 impl<'a> Reader<'a> {
@@ -63,6 +66,7 @@ impl<'a> Reader<'a> {
                 } else {
                     return None;
                 };
+                reader.budget.spend(member_bytes(map.len(), &key) + value.as_str().map_or(0, text_bytes)).ok()?;
                 map.insert(key, value);
                 if !reader.next_is(indent, false) {
                     return Some(Value::Object(map));
@@ -85,7 +89,9 @@ impl<'a> Reader<'a> {
                 } else {
                     reader.scalar(indent + 2)?
                 });
+                reader.budget.spend(ITEM_BYTES + items.last().and_then(Value::as_str).map_or(0, text_bytes)).ok()?;
                 if !reader.next_is(indent, true) {
+                    items.shrink_to_fit();
                     return Some(Value::Array(items));
                 }
                 reader.skip(indent)?;

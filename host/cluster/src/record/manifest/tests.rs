@@ -3,18 +3,22 @@ use serde_json::{Number, json};
 
 use super::*;
 
+fn budget() -> DocumentBudget {
+    DocumentBudget::new(crate::limits::RECORD_MEMORY_BYTES)
+}
+
 fn through(object: &Value) -> Value {
     let mut manifest = String::new();
     write(&mut manifest, "templates/a.yaml", object);
     write(&mut manifest, "templates/b.yaml", &json!({"kind": "End"}));
-    let documents = read(&manifest, false, &mut Budget::default()).unwrap_or_else(|why| panic!("{why}\n{manifest}"));
-    let own = read(&manifest, true, &mut Budget::default()).unwrap_or_else(|why| panic!("{why}\n{manifest}"));
+    let documents = read(&manifest, false, &mut budget()).unwrap_or_else(|why| panic!("{why}\n{manifest}"));
+    let own = read(&manifest, true, &mut budget()).unwrap_or_else(|why| panic!("{why}\n{manifest}"));
     assert_eq!(own, documents, "{manifest}");
     assert_eq!(documents.len(), 2, "{manifest}");
     assert_eq!(documents[0].source.as_deref(), Some("templates/a.yaml"));
     // As Helm cuts it: no document keeps the white space at its end.
     let first = manifest.strip_prefix("---\n").and_then(|rest| rest.split("\n---").next()).expect("a document");
-    let trimmed = read(first.trim(), false, &mut Budget::default()).unwrap_or_else(|why| panic!("{why}\n{manifest}"));
+    let trimmed = read(first.trim(), false, &mut budget()).unwrap_or_else(|why| panic!("{why}\n{manifest}"));
     assert_eq!(trimmed[0].object, documents[0].object, "{manifest}");
     documents[0].object.clone()
 }
@@ -181,8 +185,8 @@ fn long_keys_and_deep_objects_come_back() {
 #[test]
 fn what_helm_writes_is_read() {
     let manifest = "---\n# Source: shop/templates/cm.yaml\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata:\n  mode: 0755\n  b: |\n    ---x\n\n---\n# Source: shop/templates/none.yaml\n# only a comment\n---apiVersion: v1\nkind: Secret\nmetadata:\n  name: b\n--- # Source: x\napiVersion: v1\nkind: List\nitems:\n- &one\n  kind: A\n- <<: *one\n  more: yes\n---\n{\"kind\": \"J\"}\n";
-    let documents = read(manifest, false, &mut Budget::default()).expect("documents");
-    assert_eq!(read(manifest, true, &mut Budget::default()).expect("documents"), documents);
+    let documents = read(manifest, false, &mut budget()).expect("documents");
+    assert_eq!(read(manifest, true, &mut budget()).expect("documents"), documents);
     let found: Vec<(Option<&str>, Value)> =
         documents.iter().map(|it| (it.source.as_deref(), it.object.clone())).collect();
     assert_eq!(
@@ -202,22 +206,29 @@ fn what_helm_writes_is_read() {
 
 #[test]
 fn what_is_no_yaml_is_an_error_and_a_bomb_is_refused() {
-    let error = read("# Source: t/a.yaml\na: [", true, &mut Budget::default()).expect_err("malformed");
+    let error = read("# Source: t/a.yaml\na: [", true, &mut budget()).expect_err("malformed");
     assert!(error.contains("t/a.yaml"), "{error}");
-    read(&format!("a: {}", "[".repeat(100_000)), true, &mut Budget::default()).expect_err("too deep");
+    read(&format!("a: {}", "[".repeat(100_000)), true, &mut budget()).expect_err("too deep");
     let bomb: String = std::iter::once("a0: &a0 [x, x]\n".to_owned())
         .chain((1..40).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]\n", n - 1)))
         .collect();
-    read(&bomb, true, &mut Budget::default()).expect_err("too large");
+    read(&bomb, true, &mut budget()).expect_err("too large");
     // Each of them is small enough, and all together are not.
     let small = "a: &a [x, x]\nb: &b [*a, *a, *a]\nc: [*b, *b, *b]\n";
-    let mut left = Budget { nodes: 60, bytes: 50 };
+    let mut left = DocumentBudget::new(3000);
     parse(small, false, &mut left).expect("small");
     parse(small, false, &mut left).expect_err("too many nodes");
-    let mut left = Budget { nodes: 60, bytes: 20 };
-    parse(small, false, &mut left).expect_err("too much text");
+    parse(small, false, &mut DocumentBudget::new(20)).expect_err("too much text");
+    // In our own form, as JSON, and as other YAML.
+    for maps in [format!("a:\n{}", "- b: 1\n".repeat(10)), format!("{{\"a\": [{}1]}}", "{\"b\": 1},".repeat(10))] {
+        for ours in [true, false] {
+            read(&maps, ours, &mut DocumentBudget::new(8000)).expect("it fits");
+            let error = read(&maps, ours, &mut DocumentBudget::new(7000)).expect_err("too many maps");
+            assert!(error.contains("makes the record too large"), "{error}");
+        }
+    }
     let many = "---\na: b\n".repeat(6_000);
-    let error = read(&many, true, &mut Budget::default()).expect_err("too many");
+    let error = read(&many, true, &mut budget()).expect_err("too many");
     assert!(error.contains("5000 objects"), "{error}");
 }
 
@@ -229,7 +240,7 @@ fn our_own_form_is_read_by_the_fast_reader_and_no_other_is() {
         "text": "a\nb\n", "\u{1}": "\u{1f600}\u{85}", "last": "c\n",
     });
     body(&mut manifest, &object);
-    assert_eq!(own::read(&manifest), Some(object), "{manifest}");
+    assert_eq!(own::read(&manifest, &mut budget()), Some(object), "{manifest}");
     for other in [
         "a: 'b'\n",
         "a: b # c\n",
@@ -260,7 +271,7 @@ fn our_own_form_is_read_by_the_fast_reader_and_no_other_is() {
         "a: \"b\" c\n",
         "",
     ] {
-        assert_eq!(own::read(other), None, "{other:?}");
+        assert_eq!(own::read(other, &mut budget()), None, "{other:?}");
     }
 }
 
@@ -325,14 +336,14 @@ proptest! {
         let (start, character) = characters[at.index(characters.len())];
         let end = if replaced { start + character.len_utf8() } else { start };
         text.replace_range(start..end, with);
-        if let Some(own) = own::read(&text) {
-            let other = parse(&text, false, &mut Budget { nodes: 1_000_000, bytes: 1_000_000 }).unwrap_or_else(|why| panic!("{why}\n{text}"));
+        if let Some(own) = own::read(&text, &mut budget()) {
+            let other = parse(&text, false, &mut budget()).unwrap_or_else(|why| panic!("{why}\n{text}"));
             prop_assert_eq!(own.to_string(), other.to_string(), "{}", text);
         }
     }
 
     #[test]
     fn no_text_breaks_the_reader(text in any::<String>()) {
-        let _ = read(&text, true, &mut Budget::default());
+        let _ = read(&text, true, &mut budget());
     }
 }

@@ -5,6 +5,8 @@ use serde_json::Value;
 
 use super::{Configuration, kinds};
 use crate::hook::HookDeclaration;
+use crate::json::DocumentBudget;
+use crate::limits::FILE_MEMORY_BYTES;
 use crate::package::Problem;
 use crate::package::document::Document;
 
@@ -13,7 +15,20 @@ use crate::package::document::Document;
 /// # Errors
 /// The problems, with the hook's name as their file.
 pub fn declaration(name: &str, text: &str) -> Result<HookDeclaration, Vec<Problem>> {
-    let mut value = Document::parse_lenient(name, text)?.value;
+    declaration_within(name, text, &mut DocumentBudget::new(FILE_MEMORY_BYTES))
+}
+
+/// Internal. [`declaration`] for one of several hooks that share a budget.
+///
+/// # Errors
+/// The same.
+#[doc(hidden)]
+pub fn declaration_within(
+    name: &str,
+    text: &str,
+    budget: &mut DocumentBudget,
+) -> Result<HookDeclaration, Vec<Problem>> {
+    let mut value = Document::lenient_value(name, text, budget)?;
     let sections =
         value.as_object_mut().into_iter().flatten().filter(|(key, _)| *key == "schedule" || *key == "kubernetes");
     for binding in sections.filter_map(|(_, it)| it.as_array_mut()).flatten().filter_map(Value::as_object_mut) {

@@ -116,3 +116,29 @@ fn lenient_parsing_replaces_duplicate_keys_and_merges_documents() {
     assert_eq!(lenient("# nothing\n"), Value::Null);
     assert_eq!(lenient("[1]\n---\na: 1\n"), json!([1]));
 }
+
+#[test]
+fn a_long_path_is_stored_once_for_all_nodes_below_it() {
+    let text = format!("{}[{}]{}", format!("{{{}: ", "k".repeat(1000)).repeat(90), "0,".repeat(10_000), "}".repeat(90));
+    let mut budget = DocumentBudget::new(2 << 20);
+    let document = Document::parse_within("a.yaml", &text, &mut budget).unwrap();
+    let last = format!("{}/9999", format!("/{}", "k".repeat(1000)).repeat(90));
+    assert_eq!(document.place(&last), Some(Place { line: 1, column: 90 * 1003 + 2 * 10_000 }));
+}
+
+#[test]
+fn aliases_and_small_maps_count_with_the_memory_that_they_take() {
+    let aliases = format!("a: &a {}\nb: &b [{}]\nc: [{}]", "x".repeat(7000), "*a,".repeat(100), "*b,".repeat(100));
+    let maps = format!("a: [{}]", format!("{}0{},", "{a: ".repeat(50), "}".repeat(50)).repeat(2200));
+    for text in [aliases, maps] {
+        let results = [
+            Document::parse("a.yaml", &text).map(drop),
+            Document::parse_lenient("a.yaml", &text).map(drop),
+            Document::parse_all("a.yaml", &text).map(drop),
+        ];
+        for problems in results.map(Result::unwrap_err) {
+            assert_eq!(problems[0].reason, "FileTooLarge");
+            assert!(problems[0].message.contains("64 MiB of memory"), "{problems:?}");
+        }
+    }
+}

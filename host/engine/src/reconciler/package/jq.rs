@@ -11,7 +11,8 @@ use barbless_domain::declaration::Hook;
 use barbless_domain::declaration::v1::Configuration;
 use barbless_domain::event::Failure;
 use barbless_domain::hook::{Binding, KubernetesBinding, Projection};
-use barbless_domain::limits::JQ_FILTERS_PER_PACKAGE;
+use barbless_domain::json::{DocumentBudget, JsonError};
+use barbless_domain::limits::{JQ_FILTERS_PER_PACKAGE, OBJECT_MEMORY_BYTES};
 use barbless_domain::package::Problem;
 use barbless_domain::reason::Code;
 use barbless_sandbox::{JqError, JqFilter, Sandbox};
@@ -168,7 +169,13 @@ pub(crate) async fn evaluate(filter: &JqFilter, turns: &Arc<Semaphore>, object: 
             work.await.map_err(|error| unavailable(&error.to_string()))??
         }
     };
-    let read = |text: &Vec<u8>| serde_json::from_slice(text).map_err(|error| unavailable(&error.to_string()));
+    let mut budget = DocumentBudget::new(OBJECT_MEMORY_BYTES);
+    let read = |text: &Vec<u8>| {
+        budget.parse_json_bytes(text).map_err(|error| match error {
+            JsonError::Exceeded(it) => JqError::TooLarge { what: "bytes of parsed output", limit: it.limit as u64 },
+            JsonError::Invalid(error) => unavailable(&error.to_string()),
+        })
+    };
     outputs.iter().map(read).collect()
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use barbless_domain::application::Intent;
-use barbless_domain::attachment::draft::{Change, Draft, Edits, commit};
+use barbless_domain::attachment::draft::{Change, Draft, Edits, Growth, commit};
 use barbless_domain::attachment::patch::Patch;
 use barbless_domain::attachment::{Attachment, Content};
 use barbless_domain::hook::Stage;
@@ -48,7 +48,7 @@ pub(crate) async fn apply(
     input: &RenderInput<'_>,
     mut objects: Editable,
 ) -> Result<(Editable, Vec<Change>), EditError> {
-    let mut changes = Vec::new();
+    let (mut changes, mut growth) = (Vec::new(), Growth::default());
     for step in steps {
         let (edits, by) = match *step {
             Step::Hook(package, hook) => {
@@ -61,6 +61,7 @@ pub(crate) async fn apply(
                 (edits, attachment.name.clone())
             }
         };
+        growth.add(&objects.all, &edits, &by).map_err(EditError::Rejected)?;
         release.env.instance.redactor.add_rendered(edits.values().flatten());
         objects.crd_count -= edits.range(..objects.crd_count).filter(|(_, it)| it.is_none()).count();
         changes.extend(commit(&mut objects.all, edits, &by));
