@@ -81,6 +81,26 @@ struct Known {
     rendered: Arc<revisions::RenderedLines>,
 }
 
+impl Known {
+    /// Lists are not entered, since their items move.
+    fn add_rendered_paths(&mut self, value: &Value, path: &mut String) {
+        match value {
+            Value::Object(map) => {
+                let length = path.len();
+                for (key, value) in map {
+                    path.extend(["/", &key.replace('~', "~0").replace('/', "~1")]);
+                    self.add_rendered_paths(value, path);
+                    path.truncate(length);
+                }
+            }
+            Value::String(text) if self.contents.added_at.contains_key(text) => {
+                self.rendered_paths.add(path);
+            }
+            _ => {}
+        }
+    }
+}
+
 /// The secrets of one application.
 #[derive(Default)]
 pub struct Redactor {
@@ -176,20 +196,7 @@ impl Redactor {
     /// secret before they are rendered.
     pub(crate) fn add_revision<'a>(&self, settings: &Value, objects: impl IntoIterator<Item = &'a Value>) {
         self.add_objects(objects);
-        let (mut known, mut left) = (self.known(), vec![(String::new(), settings)]);
-        // Lists are not entered, since their items move.
-        while let Some((path, value)) = left.pop() {
-            match value {
-                Value::Object(map) => {
-                    let escaped = |key: &str| key.replace('~', "~0").replace('/', "~1");
-                    left.extend(map.iter().map(|(key, value)| (format!("{path}/{}", escaped(key)), value)));
-                }
-                Value::String(text) if known.contents.added_at.contains_key(text) => {
-                    known.rendered_paths.add(&path);
-                }
-                _ => {}
-            }
-        }
+        self.known().add_rendered_paths(settings, &mut String::new());
     }
 
     /// Marks the settings at these JSON pointers as secret.

@@ -9,9 +9,9 @@ use barbless_domain::limits::RUN_RECORDS;
 use barbless_domain::run::{LogLine, RunEnd, RunRecord, ValuesChange};
 use serde_json::Value;
 
-use super::Redactor;
 use super::secrets::output::RunOutput;
 use super::secrets::{self, Secrets};
+use super::{BYTES_MAX, Redactor, TEXTS_MAX};
 
 /// What a [`Redactor`] knows about the values of hooks.
 #[derive(Default)]
@@ -33,6 +33,10 @@ pub(crate) struct ProvisionalRun {
 }
 
 impl ProvisionalRun {
+    fn bytes(&self) -> usize {
+        self.committed.iter().chain(&self.withheld).map(|it| size_of::<String>() + it.len()).sum()
+    }
+
     /// Corrects the secrets that its record lists, and returns whether they have changed.
     pub(crate) fn correct(&self, record: &mut RunRecord, verdict: &Classification) -> bool {
         let mut told = BTreeSet::from_iter(record.told.iter().cloned());
@@ -63,7 +67,9 @@ fn texts_in<'a>(values: impl IntoIterator<Item = &'a Value>) -> BTreeSet<String>
     for value in values {
         secrets::texts(value, &mut |text| {
             secrets::forms(text, &mut |form| {
-                found.insert(form.to_owned());
+                if found.len() < TEXTS_MAX {
+                    found.insert(form.to_owned());
+                }
             });
         });
     }
@@ -96,10 +102,11 @@ impl Redactor {
             return;
         }
         let runs = &mut self.known().hook_values.runs;
-        if runs.len() >= RUN_RECORDS {
-            runs.pop_front();
-        }
         runs.push_back(run);
+        let mut bytes: usize = runs.iter().map(ProvisionalRun::bytes).sum();
+        while runs.len() > RUN_RECORDS || (runs.len() > 1 && bytes > BYTES_MAX) {
+            bytes -= runs.pop_front().map_or(0, |it| it.bytes());
+        }
     }
 
     /// The runs that a render classifies if it begins now.

@@ -6,6 +6,8 @@
 //! Secrets travel: a hook makes a password, puts it into the values, and a template puts it into a Secret. So the texts
 //! of everything sensitive are learnt first, and then masked in all other documents, messages and log lines too.
 
+use std::borrow::Borrow;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use barbless_domain::release::Directives;
@@ -90,22 +92,36 @@ impl Secrets {
         objects: impl IntoIterator<Item = &'a Value>,
         documents: impl IntoIterator<Item = &'a Value>,
     ) -> Self {
+        Self::of_each(objects, documents)
+    }
+
+    /// [`Self::of`] for documents that are made one at a time.
+    pub(crate) fn of_each(
+        objects: impl IntoIterator<Item: Borrow<Value>>,
+        documents: impl IntoIterator<Item: Borrow<Value>>,
+    ) -> Self {
         let mut texts = BTreeSet::new();
         let mut names = BTreeSet::new();
         let mut learn = |text: &str| {
             forms(text, &mut |form| {
-                texts.insert(form.to_owned());
+                texts.insert((Reverse(form.len()), form.to_owned()));
+                // Only the longest are kept. The rest is room for those that turn out to be names.
+                if texts.len() > 2 * LEARNT_MAX {
+                    texts.pop_last();
+                }
             });
         };
         for object in objects {
+            let object = object.borrow();
             let name = object.pointer("/metadata/name").and_then(Value::as_str);
             names.extend(name.map(str::to_owned));
             places(object).iter().for_each(|place| place.read(object, &mut learn));
         }
-        documents.into_iter().for_each(|document| Place::SecretNames.read(document, &mut learn));
+        documents.into_iter().for_each(|document| Place::SecretNames.read(document.borrow(), &mut learn));
         // A user or a database is often called as the application is: masked, no name would be left in the plan.
-        texts.retain(|text| !names.iter().any(|name| name.contains(text.as_str())));
-        Self { learnt: longest_first(texts), ..Self::default() }
+        let texts =
+            texts.into_iter().map(|(_, text)| text).filter(|text| !names.iter().any(|name| name.contains(text)));
+        Self { learnt: texts.take(LEARNT_MAX).collect(), ..Self::default() }
     }
 
     /// Learns further texts, see `output::told`.
@@ -269,7 +285,7 @@ pub(super) fn tell_apart(before: &Value, after: &Value, old: &mut Value, new: &m
 /// The longest first, and not too many.
 fn longest_first(texts: BTreeSet<String>) -> Vec<String> {
     let mut learnt: Vec<String> = texts.into_iter().collect();
-    learnt.sort_by_key(|text| std::cmp::Reverse(text.len()));
+    learnt.sort_by_key(|text| Reverse(text.len()));
     learnt.truncate(LEARNT_MAX);
     learnt
 }

@@ -1,5 +1,7 @@
 //! What came of a run, as documents: for people, for comparisons, and as test cases expect it.
 
+use std::borrow::Cow;
+
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::{Action, Operation};
 use barbless_domain::run::{Measurement, RunEnd, RunRecord, ValuesChange};
@@ -141,23 +143,23 @@ pub fn secrets<'a>(
     if show {
         return Secrets::shown();
     }
-    let mut objects: Vec<Value> = Vec::new();
+    let mut objects = Vec::new();
     for operation in operations {
         match object_of(operation) {
-            Some(object) => objects.push(object.clone()),
+            Some(object) => objects.push(Cow::Borrowed(object)),
             None if operation.target.gvk.kind == "Secret" => {
                 let patch = match &operation.action {
                     Action::MergePatch { patch } | Action::JsonPatch { patch } => patch.clone(),
                     Action::JqPatch { program } => json!(assigned_literals(program)),
                     _ => continue,
                 };
-                objects.push(json!({"kind": "Secret", "data": {"patch": patch}}));
+                objects.push(Cow::Owned(json!({"kind": "Secret", "data": {"patch": patch}})));
             }
             None => {}
         }
     }
-    let changes: Vec<Value> = values.into_iter().map(nested).collect();
-    Secrets::of(&objects, changes.iter().chain(documents.iter().copied()))
+    let changes = values.into_iter().map(|change| Cow::Owned(nested(change)));
+    Secrets::of_each(objects, changes.chain(documents.iter().copied().map(Cow::Borrowed)))
 }
 
 /// The strings of a jq program that follow `=` or `:`. Others are keys or conditions.

@@ -7,10 +7,12 @@
 //! Nothing is looked at unless the run said something, and a text is searched for only if its first bytes occur there.
 
 use std::collections::BTreeSet;
-use std::io::{BufReader, Read};
+use std::io::Read;
 
 use barbless_domain::external::{Exchange, HTTP_RESPONSE_BYTES, Request, Response};
 use barbless_domain::hook::{HookDeclaration, Trigger};
+use barbless_domain::json::DocumentBudget;
+use barbless_domain::limits::FILE_MEMORY_BYTES;
 use barbless_domain::operation::Action;
 use barbless_domain::run::{LogLine, RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
 use flate2::read::{GzDecoder, ZlibDecoder};
@@ -21,6 +23,8 @@ use super::{CUT, LEARNT_BYTES_MIN, LEARNT_MAX, Place, Secrets, forms, patterns, 
 /// Texts that are searched for in one run. A hook that wants to hide a secret from us can, in any number of ways; what
 /// it may not do is make the host search for ever.
 const SEARCHES_MAX: usize = 20_000;
+/// Bytes that all searches in one output read. Beyond that, a text counts as found if its first bytes occur.
+const SEARCHED_BYTES: usize = 1 << 30;
 
 /// Every text that came out of a run.
 #[derive(Debug, Default)]
@@ -85,7 +89,8 @@ impl RunOutput {
     pub(crate) fn matches(&self, secrets: &Secrets) -> Vec<String> {
         let heads = std::cell::LazyCell::new(|| Heads::of(&self.texts));
         let candidates = secrets.texts().iter().filter(|text| text.len() < LEARNT_BYTES_MIN || heads.may_have(text));
-        candidates.filter(|text| occurs(&self.texts, text)).cloned().collect()
+        let found = candidates.enumerate().filter(|(searches, text)| is_found(&self.texts, text, *searches));
+        found.map(|(_, text)| text.clone()).collect()
     }
 
     /// How it ended.
@@ -180,10 +185,13 @@ pub fn told_of_responses(exchanges: &[Exchange], said: &RunOutput) -> Vec<String
 
 /// The JSON in the body of a response, which a hook may have decompressed.
 fn document_of(body: &[u8]) -> Option<Value> {
-    let decoded =
-        |decoder: &mut dyn Read| serde_json::from_reader(BufReader::new(decoder.take(HTTP_RESPONSE_BYTES as u64))).ok();
-    let plain = serde_json::from_slice(body).ok();
-    plain.or_else(|| decoded(&mut GzDecoder::new(body))).or_else(|| decoded(&mut ZlibDecoder::new(body)))
+    let parse = |text: &[u8]| DocumentBudget::new(FILE_MEMORY_BYTES).parse_json_bytes(text).ok();
+    let decoded = |decoder: &mut dyn Read| {
+        let mut text = Vec::new();
+        decoder.take(HTTP_RESPONSE_BYTES as u64).read_to_end(&mut text).ok()?;
+        parse(&text)
+    };
+    parse(body).or_else(|| decoded(&mut GzDecoder::new(body))).or_else(|| decoded(&mut ZlibDecoder::new(body)))
 }
 
 struct Search<'a> {
@@ -201,7 +209,7 @@ impl Search<'_> {
                 return;
             }
             *left -= 1;
-            if occurs(said, form) {
+            if is_found(said, form, SEARCHES_MAX - *left) {
                 found.insert(form.to_owned());
             }
         });
@@ -246,6 +254,11 @@ fn secret_places(item: &SnapshotItem, of_secret: bool) -> (Option<&Value>, Vec<P
 /// Whether [`told`] has to search an object of a binding that is not on Secrets.
 pub(crate) fn is_sensitive(item: &SnapshotItem) -> bool {
     !secret_places(item, false).1.is_empty()
+}
+
+/// [`occurs`], after this many other searches.
+fn is_found(said: &str, text: &str, searches: usize) -> bool {
+    searches.saturating_mul(said.len()) > SEARCHED_BYTES || occurs(said, text)
 }
 
 /// Whether a text stands in another, or its beginning does where that was cut.
