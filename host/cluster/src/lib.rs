@@ -13,6 +13,7 @@ use barbless_domain::release::prune_protection::PruneProtection;
 
 mod application;
 mod approval;
+mod bounded_list;
 mod capabilities;
 mod catalogue;
 mod crd_owner;
@@ -65,6 +66,8 @@ pub use approval::{approval_object, attachment_approval_object};
 pub use barbless_api::crd;
 #[doc(inline)]
 pub use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
+#[doc(hidden)]
+pub use bounded_list::ListBound;
 pub use capabilities::Capabilities;
 pub use crd::{Application, ApplicationSpec, ApplicationStatus, FINALIZER, crds};
 pub use diagnosis::LeaseHolder;

@@ -17,6 +17,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use crate::Cluster;
+use crate::bounded_list::{ListBound, PageReader};
 use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::{LISTS_ANEW, PAGE, PAGES_MAX, REQUEST_WAIT};
@@ -154,12 +155,27 @@ impl Cluster {
         &self,
         gvk: &Gvk,
         namespace: Option<&str>,
+        selectors: &Selectors,
+    ) -> Result<Vec<Value>, Error> {
+        self.list_within(gvk, namespace, selectors, None).await
+    }
+
+    /// Internal. [`Self::list_selected`] for a package, which may choose objects that are costly to parse.
+    ///
+    /// # Errors
+    /// The same, and if the objects exceed the bound.
+    #[doc(hidden)]
+    pub async fn list_within(
+        &self,
+        gvk: &Gvk,
+        namespace: Option<&str>,
         Selectors { labels, fields }: &Selectors,
+        bound: Option<ListBound<'_>>,
     ) -> Result<Vec<Value>, Error> {
         let resource = self.resolve(gvk).await?;
         let selection =
             Selection { labels, metadata_only: false, managed_fields: false, only: None, page: PAGE, pages: 20 };
-        let listed = self.list_by_fields(&resource, namespace, &selection, fields).await?;
+        let listed = self.list_by_fields(&resource, namespace, &selection, fields, bound).await?;
         let why = "there are too many objects; use a selector".to_owned();
         let too_many = Error::BadRequest { action: "list", object: collection(&resource, namespace), why };
         if listed.whole { Ok(listed.objects) } else { Err(too_many) }
@@ -189,7 +205,7 @@ impl Cluster {
         namespace: Option<&str>,
         selection: &Selection<'_>,
     ) -> Result<Listed, Error> {
-        self.list_by_fields(resource, namespace, selection, "").await
+        self.list_by_fields(resource, namespace, selection, "", None).await
     }
 
     async fn list_by_fields(
@@ -198,6 +214,7 @@ impl Cluster {
         namespace: Option<&str>,
         selection: &Selection<'_>,
         fields: &str,
+        bound: Option<ListBound<'_>>,
     ) -> Result<Listed, Error> {
         const ACTION: &str = "list";
         let what = collection(resource, namespace);
@@ -216,6 +233,7 @@ impl Cluster {
         let mut listed = Listed { objects: Vec::new(), whole: false };
         let mut anew = 0;
         let mut page = 0;
+        let mut reader = bound.map(PageReader::new);
         while page < selection.pages {
             page += 1;
             let request = match selection.metadata_only {
@@ -227,12 +245,16 @@ impl Cluster {
                 object: what.clone(),
                 why: crate::error::chain(&error),
             })?;
-            let answer: Result<Value, Error> = answered(ACTION, &what, self.client().request(request)).await;
+            let answer: Result<Value, Error> = match &mut reader {
+                Some(reader) => Box::pin(reader.read(self.client(), request, &what)).await,
+                None => answered(ACTION, &what, self.client().request(request)).await,
+            };
             let mut answer = match answer {
                 // It took so long that the API server no longer knows the state that the list was of.
                 Err(error) if error.code() == Some(410) && page > 1 && anew < LISTS_ANEW => {
                     (page, anew, params) = (0, anew + 1, first.clone());
                     listed.objects.clear();
+                    reader = bound.map(PageReader::new);
                     continue;
                 }
                 answer => answer?,

@@ -264,7 +264,7 @@ pub enum RunEnd {
     },
     /// Memory, tables or stack were used up.
     OutOfMemory {
-        /// What: `memory`, `table`, `stack`, `handles`.
+        /// What: `memory`, `table`, `stack`, `handles`, `output memory`.
         what: String,
         /// The limit in bytes, elements or handles.
         limit: u64,
@@ -343,6 +343,10 @@ pub struct Panic {
 }
 
 impl RunEnd {
+    /// Internal. The `what` of a run that has exceeded [`Limit::OutputMemory`].
+    #[doc(hidden)]
+    pub const OUTPUT_MEMORY: &str = "output memory";
+
     /// Whether the hook succeeded.
     #[must_use]
     pub fn is_ok(&self) -> bool {
@@ -401,6 +405,9 @@ impl fmt::Display for RunEnd {
             }
             Self::OutOfMemory { what, limit } if what == "memory" || what == "stack" => {
                 write!(f, "used more {what} than allowed (limit {})", Limit::Memory.format(*limit))
+            }
+            Self::OutOfMemory { what, limit } if what == Self::OUTPUT_MEMORY => {
+                write!(f, "its output needs more memory than {}, {}", Limit::OutputMemory, Limit::Memory.format(*limit))
             }
             Self::OutOfMemory { what, limit } => write!(f, "used more {what} than allowed (limit {limit})"),
             Self::TooManyCalls { limit } => write!(f, "called the host more than {limit} times"),

@@ -1,39 +1,34 @@
 //! Compiling: the place where a hostile component costs most.
 //!
-//! The compiler runs in a child process with limits on its processor time, address space and wall-clock time, without
-//! environment and files. What it makes is kept in the cache folder.
+//! The host only walks over the sections of a component. Validation and compilation happen in a [`child`] process, whose
+//! machine code goes straight into the cache folder.
 
 use std::borrow::Cow;
-use std::io::{Read as _, Write as _};
 use std::path::PathBuf;
-use std::process::{ExitCode, ExitStatus, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::share::MemoryBudget;
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
-use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
+use wasmtime::Engine;
 use wasmtime::component::Component;
-use wasmtime::{Engine, Strategy};
 
 use crate::config::Compiler;
-use crate::error::{LoadError, SandboxError, seconds};
+use crate::error::{LoadError, SandboxError};
 use crate::inspect::{self, Scan};
 use crate::javascript;
-use crate::machine;
 use crate::script;
 use crate::share::Share;
-use crate::text::shown;
 
 mod cache;
+mod checked;
+mod child;
 mod precompiled;
 mod shared;
 pub(crate) mod transfer;
 
 use cache::Cache;
+pub use child::compile_main;
 pub(crate) use shared::Code;
 use shared::Interpreters;
 use transfer::{MachineCode, MachineCodeSource};
@@ -42,21 +37,8 @@ use transfer::{MachineCode, MachineCodeSource};
 const SMALL_COMPONENT_BYTES: usize = 4 << 20;
 /// CPU time of that attempt, in seconds.
 const SMALL_CPU_S: u64 = 30;
-/// Threads of one compiler.
-const THREADS: &str = "4";
-/// Bytes of machine code for one byte of the largest component. Measured: 2 to 5 for real components, more for tiny ones
-/// and for bombs; what exceeds it does not fit into memory in useful numbers.
-const GROWTH: u64 = 6;
-/// Bytes of machine code that even a tiny component may have.
-const ARTEFACT_MIN: u64 = 16 * 1024 * 1024;
-/// Bytes of an error of the compiler.
-const ERROR_BYTES: u64 = 4096;
-/// Exit code of a compiler that refuses the component.
-const REFUSED: u8 = 3;
-/// Exit code of a Rust program that panicked.
-const PANICKED: i32 = 101;
-/// Exit code of a compiler that could not do its work.
-const BROKEN: u8 = 4;
+/// Bytes of a component and of its machine code from another replica, which are in memory together. A larger one is compiled.
+const FETCHED_BYTES: u64 = 240 << 20;
 
 /// Makes components.
 pub(crate) struct ComponentCompiler {
@@ -91,14 +73,6 @@ struct Job {
     digest: String,
     code: Code,
     source: Option<Arc<dyn MachineCodeSource>>,
-}
-
-/// The order to a child, one line of JSON before the component.
-#[derive(Debug, Serialize, Deserialize)]
-struct Order {
-    limits: GuestLimits,
-    #[serde(default)]
-    winch: bool,
 }
 
 impl ComponentCompiler {
@@ -180,122 +154,49 @@ impl ComponentCompiler {
 
     /// Callers hold a compiler slot. So a load waits only for a running compiler, never for another namespace's queue.
     async fn compile_once(&self, job: &Job, limits: &GuestLimits, share: &Share) -> Result<Component, LoadError> {
-        let admit = |artefact: Vec<u8>| {
-            let (tools, digest) = (Arc::clone(&self.tools), job.digest.clone());
-            off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact))
-        };
         let compile = || async {
+            let bytes_max = checked::machine_code_max(limits).min(FETCHED_BYTES.saturating_sub(job.wasm.len() as u64));
             if let Some(source) = &job.source
                 && let name = cache::entry_name(&job.digest, &cache::fingerprint(&self.tools.engine))
-                && let Some(artefact) = source.fetch(&name, artefact_max(limits)).await
+                && let Some(artefact) = source.fetch(&name, bytes_max).await
             {
-                match admit(artefact).await {
+                match self.admit(job, artefact, share).await {
                     Ok(component) => return Ok(component),
                     Err(error) => tracing::warn!(%error, name, "fetched machine code does not load; compiling"),
                 }
             }
-            admit(self.attempt(&job.wasm, limits, share).await?).await
+            self.attempt(job, limits, share).await
         };
         job.code.get_or_try_init(compile).await.cloned()
     }
 
-    async fn attempt(&self, wasm: &Wasm, limits: &GuestLimits, share: &Share) -> Result<Vec<u8>, LoadError> {
-        match &self.compiler {
-            Compiler::InProcess => {
-                let (tools, wasm) = (Arc::clone(&self.tools), Arc::clone(wasm));
-                off_thread(share, move || {
-                    tools.engine.precompile_component(&wasm).map_err(|error| LoadError::Compile { what: told(&error) })
-                })
-                .await
-            }
-            Compiler::Child { program, args } => {
-                let mut command = tokio::process::Command::new(program);
-                command.args(args);
-                self.in_child(command, wasm, limits).await
-            }
-        }
-    }
-
-    async fn in_child(
-        &self,
-        mut command: tokio::process::Command,
-        wasm: &[u8],
-        limits: &GuestLimits,
-    ) -> Result<Vec<u8>, LoadError> {
-        let broken = |source| LoadError::Compiler { source };
-        let component_bytes = limits.component_bytes.max(wasm.len() as u64);
-        let winch = self.tools.engine.get_strategy() == Some(Strategy::Winch);
-        let order = Order { limits: GuestLimits { component_bytes, ..GuestLimits::clone(limits) }, winch };
-        let mut order = serde_json::to_vec(&order).map_err(|error| broken(std::io::Error::other(error)))?;
-        order.push(b'\n');
-        let mut child = command
-            .env_clear()
-            .env("RAYON_NUM_THREADS", THREADS)
-            // Each arena of the allocator reserves address space, which is limited.
-            .env("MALLOC_ARENA_MAX", "2")
-            .current_dir("/")
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .map_err(broken)?;
-        let (Some(mut stdin), Some(stdout), Some(stderr)) =
-            (child.stdin.take(), child.stdout.take(), child.stderr.take())
-        else {
-            return Err(broken(std::io::Error::other("a pipe to the compiler is missing")));
+    async fn attempt(&self, job: &Job, limits: &GuestLimits, share: &Share) -> Result<Component, LoadError> {
+        let tools = Arc::clone(&self.tools);
+        let Compiler::Child { program, args } = &self.compiler else {
+            let (wasm, limits) = (Arc::clone(&job.wasm), limits.clone());
+            let artefact = off_thread(share, move || Ok(checked::compile(&tools.engine, &wasm, &limits)?)).await?;
+            return self.admit(job, artefact, share).await;
         };
-        let artefact_max = artefact_max(limits);
-        let talk = async {
-            let feed = async {
-                // A child that dies early closes the pipe; its exit status tells more than that.
-                let _ = stdin.write_all(&order).await;
-                let _ = stdin.write_all(wasm).await;
-                drop(stdin);
+        let child = child::Child { program, args, engine: &self.tools.engine, wasm: &job.wasm, limits };
+        if let Some(entry) = tools.cache.as_ref().and_then(Cache::new_entry) {
+            let (compiled, digest) = (child.compile_into(entry.file()).await, job.digest.clone());
+            let loaded = match compiled {
+                Ok(()) => off_thread(share, move || entry.commit_and_load(&tools.engine, &digest)).await,
+                Err(error) => Err(error),
             };
-            let ((), artefact, complaint) =
-                tokio::join!(feed, read(stdout, artefact_max.saturating_add(1)), read(stderr, ERROR_BYTES));
-            Ok::<_, std::io::Error>((artefact?, complaint?, child.wait().await?))
-        };
-        let wall = Duration::from_millis(limits.compile_wall_ms);
-        let talked = tokio::time::timeout(wall, talk).await;
-        let (artefact, complaint, status) = match talked {
-            Ok(result) => result.map_err(broken)?,
-            Err(_elapsed) => {
-                // Also when the future is dropped instead: `kill_on_drop`.
-                let _ = child.kill().await;
-                return Err(LoadError::CompileTime { clock: "wall-clock", limit_s: seconds(wall) });
+            match loaded {
+                Err(LoadError::Compiler { source }) if barbless_domain::error::is_out_of_space(&source) => {
+                    tracing::warn!(error = %source, "a compiled component cannot be cached");
+                }
+                result => return result,
             }
-        };
-        Self::judge(limits, artefact, &complaint, status, artefact_max)
+        }
+        self.admit(job, child.compile().await?, share).await
     }
 
-    fn judge(
-        limits: &GuestLimits,
-        artefact: Vec<u8>,
-        complaint: &[u8],
-        status: ExitStatus,
-        artefact_max: u64,
-    ) -> Result<Vec<u8>, LoadError> {
-        use std::os::unix::process::ExitStatusExt as _;
-        if let Some(signal) = status.signal() {
-            if signal == Signal::XCPU.as_raw() {
-                return Err(LoadError::CompileTime { clock: "CPU", limit_s: limits.compile_cpu_s });
-            }
-            return Err(LoadError::CompilerDied { signal, limit_bytes: limits.compile_memory_bytes });
-        }
-        let what = shown(String::from_utf8_lossy(complaint).trim(), 1024);
-        match status.code() {
-            Some(0) if artefact.len() as u64 > artefact_max => Err(LoadError::TooLarge {
-                what: "bytes of machine code",
-                actual: artefact.len() as u64,
-                limit: artefact_max,
-            }),
-            Some(0) => Ok(artefact),
-            // A panic is a defect of the compiler, and this component meets it.
-            Some(code) if code == i32::from(REFUSED) || code == PANICKED => Err(LoadError::Compile { what }),
-            _ => Err(LoadError::Compiler { source: std::io::Error::other(format!("{status}: {what}")) }),
-        }
+    async fn admit(&self, job: &Job, artefact: Vec<u8>, share: &Share) -> Result<Component, LoadError> {
+        let (tools, digest) = (Arc::clone(&self.tools), job.digest.clone());
+        off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await
     }
 }
 
@@ -320,7 +221,7 @@ impl Tools {
         if let Some(script) = javascript::bare_script(&wasm) {
             let scan = inspect::scan_with_script(javascript::INTERPRETER, script, limits)?;
             let code = self.interpreters.code(&precompiled::DIGEST);
-            let job = self.job(javascript::INTERPRETER.into(), precompiled::DIGEST.clone(), code)?;
+            let job = self.job(javascript::INTERPRETER.into(), precompiled::DIGEST.clone(), code);
             return Ok(Looked { scan, digest: digest_of(&wasm), script: script.into(), job });
         }
         let scan = inspect::scan(&wasm, limits)?;
@@ -333,92 +234,24 @@ impl Tools {
             scan,
             digest: format!("sha256:{}", hex::encode(hasher.chain_update(section).finalize())),
             script: split.map(|(_, source)| source).unwrap_or_default(),
-            job: self.job(wasm.into(), digest, code)?,
+            job: self.job(wasm.into(), digest, code),
         })
     }
 
-    /// Takes machine code that is built in or cached, if it is not in memory. Bytes that have to be compiled are validated.
-    fn job(&self, wasm: Cow<'static, [u8]>, digest: String, code: Code) -> Result<Job, LoadError> {
+    /// Takes machine code that is built in or cached, if it is not in memory. It was validated when it was compiled.
+    fn job(&self, wasm: Cow<'static, [u8]>, digest: String, code: Code) -> Job {
         if !code.initialized() {
             let built_in = precompiled::load(&self.engine, self.cache.as_ref(), &wasm);
-            match built_in.or_else(|| self.cache.as_ref()?.load(&self.engine, &digest)) {
-                // It was valid when it was cached. If another load was faster, its code is used.
-                Some(kept) => drop(code.set(kept)),
-                None => inspect::validate(&wasm)?,
+            if let Some(kept) = built_in.or_else(|| self.cache.as_ref()?.load(&self.engine, &digest)) {
+                // If another load was faster, its code is used.
+                drop(code.set(kept));
             }
         }
-        Ok(Job { wasm: Arc::new(wasm), digest, code, source: None })
+        Job { wasm: Arc::new(wasm), digest, code, source: None }
     }
-}
-
-fn artefact_max(limits: &GuestLimits) -> u64 {
-    limits.component_bytes.saturating_mul(GROWTH).max(ARTEFACT_MIN)
-}
-
-async fn read(from: impl AsyncRead + Unpin, max: u64) -> std::io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    from.take(max).read_to_end(&mut bytes).await?;
-    Ok(bytes)
-}
-
-fn told(error: &wasmtime::Error) -> String {
-    shown(&format!("{error:#}"), 1024)
 }
 
 /// `sha256:…` of bytes.
 pub(crate) fn digest_of(bytes: &[u8]) -> String {
     format!("sha256:{}", hex::encode(Sha256::digest(bytes)))
-}
-
-/// The compiler: what the child process of [`Compiler::Child`] does and nothing else.
-///
-/// Limits itself, reads an order and a component from standard input, and writes machine code to standard output. Words
-/// go to standard error. The caller should return the exit code at once.
-#[must_use]
-pub fn compile_main() -> ExitCode {
-    match compile() {
-        Ok(()) => ExitCode::SUCCESS,
-        Err((code, what)) => {
-            // There is nobody else to tell.
-            let _ = writeln!(std::io::stderr(), "{what}");
-            ExitCode::from(code)
-        }
-    }
-}
-
-fn compile() -> Result<(), (u8, String)> {
-    let broken = |error: &dyn std::fmt::Display| (BROKEN, error.to_string());
-    let mut stdin = std::io::stdin().lock();
-    let mut order = Vec::new();
-    std::io::BufRead::read_until(&mut stdin.by_ref().take(64 * 1024), b'\n', &mut order).map_err(|e| broken(&e))?;
-    let Order { limits, winch } = serde_json::from_slice(&order).map_err(|error| broken(&error))?;
-    bound(&limits).map_err(|error| broken(&error))?;
-    let mut wasm = Vec::new();
-    stdin.take(limits.component_bytes.saturating_add(1)).read_to_end(&mut wasm).map_err(|error| broken(&error))?;
-    let strategy = if winch { Strategy::Winch } else { Strategy::Cranelift };
-    let engine = Engine::new(&machine::settings(&limits, strategy)).map_err(|error| broken(&error))?;
-    let artefact = engine.precompile_component(&wasm).map_err(|error| (REFUSED, told(&error)))?;
-    let mut stdout = std::io::stdout().lock();
-    stdout.write_all(&artefact).and_then(|()| stdout.flush()).map_err(|error| broken(&error))
-}
-
-/// Limits this process.
-fn bound(limits: &GuestLimits) -> rustix::io::Result<()> {
-    // A process cannot raise the hard limit that it inherits.
-    let lower = |resource, soft: u64, hard: u64| {
-        let hard = hard.min(getrlimit(resource).maximum.unwrap_or(u64::MAX));
-        setrlimit(resource, Rlimit { current: Some(soft.min(hard)), maximum: Some(hard) })
-    };
-    // Apple Silicon rejects every useful value, so there the compiler is bounded by CPU time and component size only.
-    #[cfg(not(target_os = "macos"))]
-    lower(Resource::As, limits.compile_memory_bytes, limits.compile_memory_bytes)?;
-    // The soft limit sends a signal of its own, by which the parent knows the cause; the hard one kills.
-    let cpu = limits.compile_cpu_s.max(1);
-    lower(Resource::Cpu, cpu, cpu.saturating_add(2))?;
-    lower(Resource::Core, 0, 0)?;
-    lower(Resource::Fsize, 0, 0)?;
-    lower(Resource::Nofile, 16, 16)?;
-    // Hooks that run come before hooks that are compiled; it is no harm if the system refuses.
-    let _ = rustix::process::nice(10);
-    Ok(())
 }

@@ -28,7 +28,7 @@ use crate::outcome;
 use crate::prepared::{Exports, Linked, Prepared};
 use crate::process;
 use crate::share::{Pools, Resources, Share};
-use crate::state::{Access, State};
+use crate::state::{Access, DocumentLimits, State};
 use crate::text::shown;
 
 pub(crate) mod local;
@@ -338,8 +338,8 @@ impl Sandbox {
         };
         // Not by a lane: a component belongs to no application yet. An application loads one at a time.
         let _slot = self.share.slot(|pools| &pools.runs).await;
-        let (sandbox, state) =
-            (self.clone(), State::new(Access::Log, Arc::clone(&self.limits), &self.share, &loaded.script));
+        let (sandbox, documents) = (self.clone(), DocumentLimits::new(&self.overrides, &self.limits));
+        let state = State::new(Access::Log, Arc::clone(&self.limits), documents, &self.share, &loaded.script);
         let clock = Arc::clone(&state.clock);
         let describe = async move { sandbox.describe(&mut loaded, state).await.map(|()| Component(Arc::new(loaded))) };
         self.share.run(clock, describe).await
@@ -377,7 +377,8 @@ impl Sandbox {
         let machine = Arc::clone(&self.inner.machine);
         let lane = self.inner.lanes.of(application, machine.in_flight());
         let share = self.share.pools().share(application.namespace());
-        let linked = Linked { machine, lane, share, component: component.clone(), pre, exports, denied };
+        let documents = DocumentLimits::new(&self.overrides, &self.limits);
+        let linked = Linked { machine, lane, share, component: component.clone(), pre, exports, denied, documents };
         Ok(Prepared::new(linked, Arc::clone(&self.limits)))
     }
 
@@ -410,7 +411,7 @@ impl Sandbox {
                     printed.map(|(printed,)| {
                         loaded.process_names = process::names(&printed);
                         loaded.declares_hooks = !printed.is_empty();
-                        process::declarations(&printed)
+                        process::declarations(&printed, &mut store.data_mut().memory.output)
                     })
                 } else if loaded.worlds.contains(&World::Hooks) && exports.contract == Contract::V0_1 {
                     let describe = v0_1::Describe::new(&mut store, &instance).map_err(|error| misfit(&error))?;

@@ -11,6 +11,7 @@ type Source = Box<dyn std::error::Error + Send + Sync>;
 
 // The values of `what` in `LoadError::TooLarge` whose limit can be set.
 pub(crate) const FUNCTIONS: &str = "functions";
+pub(crate) const METADATA: &str = "bytes of types, names and initialisers";
 pub(crate) const INITIAL_MEMORY: &str = "bytes of initial memory";
 pub(crate) const INITIAL_TABLES: &str = "initial table elements";
 
@@ -218,7 +219,7 @@ impl LoadError {
 
     fn limit(&self) -> Option<Limit> {
         match self {
-            Self::TooLarge { what: FUNCTIONS, .. } => Some(Limit::Functions),
+            Self::TooLarge { what: FUNCTIONS | METADATA, .. } => Some(Limit::Functions),
             Self::TooLarge { what: INITIAL_MEMORY, .. } => Some(Limit::Memory),
             Self::TooLarge { what: INITIAL_TABLES, .. } => Some(Limit::TableElements),
             Self::CompileTime { clock: "CPU", .. } => Some(Limit::CompilerCpuTime),
@@ -262,6 +263,9 @@ impl LoadError {
             Self::Compiler { .. } => "check that this host can start its own executable".to_owned(),
             Self::Describe { end: RunEnd::Trap { panic: Some(_), .. }, .. } => {
                 "correct the code; everything outside of a hook's function runs when it is loaded".to_owned()
+            }
+            Self::Describe { end: RunEnd::HostFault { .. }, .. } => {
+                "the component is not at fault; correct the limits of this process, or try again".to_owned()
             }
             Self::Describe { .. } => {
                 "`describe` must return quickly and use nothing but `log`; check the hook's logs"

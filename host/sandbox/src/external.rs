@@ -1,10 +1,13 @@
 //! Carries the requests of `cluster` and `http` out of the store, within their limits, and records the responses.
 
 use std::pin::Pin;
+use std::sync::LazyLock;
 
 use barbless_domain::external::{
     CLUSTER_REQUESTS, Exchange, HTTP_REQUESTS, HttpRequest, RECORDED_BYTES, REQUEST_BYTES, Request, Response,
 };
+use barbless_domain::json::memory_of;
+use barbless_domain::limits::Limit;
 use barbless_domain::run::{LogLevel, Sum};
 use tokio::sync::{mpsc, oneshot};
 
@@ -13,6 +16,9 @@ use crate::outcome::Stop;
 use crate::state::State;
 
 pub(crate) mod dispatcher;
+
+static UNAVAILABLE: LazyLock<Response> =
+    LazyLock::new(|| Response::Failed("requests can be made only while a hook runs".to_owned()));
 
 /// A response that is on its way.
 pub type PendingResponse<'a> = Pin<Box<dyn Future<Output = Response> + Send + 'a>>;
@@ -63,16 +69,18 @@ pub(crate) struct Requests {
 
 impl State {
     /// Waits for the response. Outside a run, that is an error which the guest can handle.
-    pub(crate) async fn request(&mut self, request: Request) -> Result<Response, Stop> {
+    pub(crate) async fn request(&mut self, request: Request) -> Result<&Response, Stop> {
         self.count()?;
-        let Some(outbox) = self.requests.outbox.clone() else { return Ok(unavailable()) };
+        let Some(outbox) = self.requests.outbox.clone() else { return Ok(&UNAVAILABLE) };
         self.requests.admit(&request)?;
         let (sender, receiver) = oneshot::channel();
         // If the run has ended, the receiver says so.
         let _ = outbox.send(Message::Ask(request.clone(), sender)).await;
-        let response = self.accept(receiver.await.unwrap_or_else(|_| unavailable()));
-        self.requests.exchanges.push(Exchange { request, response: response.clone() });
-        Ok(response)
+        let response = self.accept(receiver.await.unwrap_or_else(|_| UNAVAILABLE.clone()));
+        if let Some(wait) = self.memory.wait_for_documents() {
+            wait.await;
+        }
+        Ok(&self.requests.exchanges.push_mut(Exchange { request, response }).response)
     }
 
     /// Returns the position of its exchange, which is followed by that of its duration.
@@ -117,6 +125,18 @@ impl State {
         if self.requests.bytes + Sum::of(&response).bytes > RECORDED_BYTES {
             response = Response::Failed(format!("the responses of this run exceed {} MiB", RECORDED_BYTES >> 20));
         }
+        if let Response::Objects(documents) | Response::Values(documents) = &response {
+            // A smaller response may still fit afterwards.
+            let mut budget = self.memory.responses.clone();
+            match budget.spend(documents.iter().map(memory_of).sum()) {
+                Ok(()) => self.memory.responses = budget,
+                Err(exceeded) => {
+                    let (key, limit) = (Limit::ResponseMemory, exceeded.limit as u64);
+                    let why = format!("the responses of this run need more memory than {key}, {}", key.format(limit));
+                    response = Response::Failed(why);
+                }
+            }
+        }
         self.requests.bytes += Sum::of(&response).bytes;
         // Many hooks take any error for absence, so a missing grant would go unnoticed.
         if let Response::Denied(why) = &response {
@@ -127,15 +147,11 @@ impl State {
 }
 
 /// Why a response has no result.
-pub(crate) fn refusal(response: Response) -> String {
+pub(crate) fn refusal(response: &Response) -> String {
     match response {
-        Response::Denied(why) | Response::Failed(why) | Response::KindNotServed(why) => why,
+        Response::Denied(why) | Response::Failed(why) | Response::KindNotServed(why) => why.clone(),
         _ => "the response does not belong to the request".to_owned(),
     }
-}
-
-fn unavailable() -> Response {
-    Response::Failed("requests can be made only while a hook runs".to_owned())
 }
 
 impl Requests {

@@ -1,12 +1,15 @@
 //! What can be told of a component without compiling or running it: whether it is one, how large it is, what it wants
 //! and what it has. Everything that is wrong with its outside is found here, before it costs anything.
+//!
+//! This runs in the host, so it is one pass over the headers of sections, and looks into no type and no function.
 
 use std::collections::BTreeSet;
 
 use barbless_domain::grant::Interface;
-use barbless_domain::limits::GuestLimits;
+use barbless_domain::json::DocumentBudget;
+use barbless_domain::limits::{GuestLimits, OBJECT_MEMORY_BYTES};
 use semver::Version;
-use wasmparser::{Chunk, Encoding, Parser, Payload, Validator, WasmFeatures};
+use wasmparser::{Chunk, Encoding, Parser, Payload};
 
 use crate::capability::{GRANT_FREE, SCRIPT, grant_of};
 use crate::component::World;
@@ -19,6 +22,8 @@ use crate::trace;
 
 /// Modules and components inside of a component; interpreters have about fifty.
 const NESTED_MAX: u64 = 500;
+/// Sections of all of them; interpreters have a few thousand.
+const SECTIONS_MAX: u64 = 100_000;
 /// Imports and exports of a component; the contract and WASI have fewer than fifty.
 const NAMES_MAX: u64 = 500;
 /// Bytes of a page of linear memory.
@@ -96,7 +101,7 @@ pub struct Facts {
 pub fn facts(wasm: &[u8], limits: &GuestLimits) -> Result<Facts, LoadError> {
     let Scan { imports, exports, interfaces, worlds, .. } = scan(wasm, limits)?;
     let mut declared = Vec::new();
-    let mut bytes = 0;
+    let (mut bytes, mut budget) = (0, DocumentBudget::new(OBJECT_MEMORY_BYTES));
     for payload in Parser::new(0).parse_all(wasm) {
         let Payload::CustomSection(section) = payload.map_err(|error| malformed(&error))? else { continue };
         if section.name() != DECLARED_SECTION {
@@ -107,7 +112,7 @@ pub fn facts(wasm: &[u8], limits: &GuestLimits) -> Result<Facts, LoadError> {
             break;
         }
         let lines = section.data().split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
-        declared.extend(lines.filter_map(|line| serde_json::from_slice::<serde_json::Value>(line).ok()));
+        declared.extend(lines.filter_map(|line| budget.parse_json_bytes(line).ok()));
     }
     Ok(Facts { digest: crate::compile::digest_of(wasm), imports, exports, interfaces, worlds, declared })
 }
@@ -124,6 +129,7 @@ struct Walk {
     memory: u64,
     tables: u64,
     nested: u64,
+    sections: u64,
     source_lines: String,
 }
 
@@ -161,6 +167,8 @@ impl Walk {
     }
 
     fn section(&mut self, payload: Payload<'_>, top: bool, limits: &GuestLimits) -> Result<(), LoadError> {
+        self.sections += u64::from(!matches!(payload, Payload::CodeSectionEntry(_)));
+        bounded("sections", self.sections, SECTIONS_MAX)?;
         match payload {
             Payload::FunctionSection(section) => {
                 self.functions = self.functions.saturating_add(u64::from(section.count()));
@@ -206,17 +214,6 @@ impl Walk {
 
 fn malformed(error: &wasmparser::BinaryReaderError) -> LoadError {
     LoadError::Malformed { offset: error.offset() as u64, what: shown(error.message(), 512) }
-}
-
-/// Checks the whole component against the features that are switched on.
-pub(crate) fn validate(wasm: &[u8]) -> Result<(), LoadError> {
-    // The engine has no garbage collector, so that references to host objects do not exist either.
-    let features = WasmFeatures::WASM2
-        .difference(WasmFeatures::GC_TYPES)
-        .union(WasmFeatures::COMPONENT_MODEL)
-        .union(WasmFeatures::EXTENDED_CONST)
-        .union(WasmFeatures::MULTI_MEMORY);
-    Validator::new_with_features(features).validate_all(wasm).map(|_types| ()).map_err(|error| malformed(&error))
 }
 
 /// Names that a user reads, in text that is safe to show.

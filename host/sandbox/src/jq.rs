@@ -24,7 +24,7 @@ use crate::error::LoadError;
 use crate::machine::{CallClock, Machine};
 use crate::outcome;
 use crate::share::{self, BlockingTask, Reservation, Share};
-use crate::state::{Access, State};
+use crate::state::{Access, DocumentLimits, State};
 use crate::text::shown;
 
 mod contract;
@@ -241,8 +241,9 @@ impl Filter {
     /// An instance with the program compiled.
     fn fresh(&self, task: &BlockingTask) -> Result<Warm, JqError> {
         let evaluator = &*self.evaluator;
+        let (limits, documents) = (Arc::clone(&self.guest), DocumentLimits::default());
         let mut store =
-            evaluator.machine.store(State::new(Access::Log, Arc::clone(&self.guest), &self.share, &Arc::default()));
+            evaluator.machine.store(State::new(Access::Log, limits, documents, &self.share, &Arc::default()));
         let clock = Arc::clone(&store.data().clock);
         let made = evaluator.machine.drive_here(task, &clock, evaluator.pre.instantiate_async(&mut store));
         let jq = match made {

@@ -51,6 +51,8 @@ pub use crate::external::{PendingResponse, Recorded, Responder};
 pub use crate::inspect::{Facts, facts};
 pub use crate::jq::{JqError, JqFilter};
 pub use crate::preinitialize::preinitialize;
+#[doc(hidden)]
+pub use crate::prepared::EndedRun;
 pub use crate::prepared::{AssessedStatus, CallOutcome, Health, Prepared, Verdict};
 #[doc(hidden)]
 pub use crate::process::ProcessOptions;

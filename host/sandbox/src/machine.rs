@@ -53,10 +53,11 @@ fn pool(config: &Config) -> PoolingAllocationConfig {
         slot(config.limits.table_elements, Limit::TableElements).saturating_mul(32).saturating_add(1 << 20);
     let scan = PoolingAllocationConfig::is_pagemap_scan_available();
     let mut pool = PoolingAllocationConfig::default();
+    // Namespaces share the number of instances. There is room for each to be of the largest kind.
     pool.total_component_instances(instances)
-        .total_core_instances(instances * 8)
-        .total_memories(instances * 3)
-        .total_tables(instances * 4)
+        .total_core_instances(instances * INSTANCES_MAX)
+        .total_memories(instances * MEMORIES_MAX)
+        .total_tables(instances * TABLES_MAX)
         .total_stacks(instances)
         .max_core_instances_per_component(INSTANCES_MAX)
         .max_memories_per_component(MEMORIES_MAX)
@@ -143,7 +144,10 @@ impl Machine {
         store.set_epoch_deadline(1);
         store.epoch_deadline_callback(|store| {
             store.data().clock.check()?;
-            Ok(UpdateDeadline::Yield(1))
+            Ok(match store.data().memory.wait_for_documents() {
+                Some(wait) => UpdateDeadline::YieldCustom(1, Box::pin(wait)),
+                None => UpdateDeadline::Yield(1),
+            })
         });
         store
     }

@@ -1,7 +1,9 @@
 //! From what the engine says to how a call ended. Decided by types, once, here.
 
+use barbless_domain::json::BudgetExceeded;
 use barbless_domain::limits::{GuestLimits, Limit};
 use barbless_domain::run::{Clock, HookError, Panic, RunEnd};
+use rustix::io::Errno;
 use wasmtime::{PoolConcurrencyLimitError, Trap, WasmBacktrace};
 
 use crate::text::shown;
@@ -29,6 +31,9 @@ pub(crate) enum Stop {
     /// Memory and tables together.
     #[error("memory limit exceeded")]
     Memory,
+    /// The documents that the guest has handed over.
+    #[error("output memory limit exceeded")]
+    Output(#[from] BudgetExceeded),
     /// Elements of tables.
     #[error("table element limit exceeded")]
     Tables,
@@ -66,6 +71,11 @@ pub(crate) fn failed(error: &wasmtime::Error, limits: &GuestLimits, panic: Optio
     if error.is::<PoolConcurrencyLimitError>() {
         return RunEnd::HostFault { what: "no free slot for an instance".to_owned() };
     }
+    if error.is::<wasmtime::OutOfMemory>() || error.downcast_ref::<Errno>() == Some(&Errno::NOMEM) {
+        let what = "the host lacks address space or memory; each memory of a hook reserves 4 GiB of address space, so \
+                    remove `ulimit -v` and do not set vm.overcommit_memory to 2";
+        return RunEnd::HostFault { what: what.to_owned() };
+    }
     if let Some(exit) = error.downcast_ref::<wasmtime_wasi::I32Exit>() {
         let message = format!("the guest called exit with status {}", exit.0);
         return RunEnd::Trap { message, panic, backtrace: Vec::new() };
@@ -88,6 +98,9 @@ fn stopped(stop: &Stop, limits: &GuestLimits) -> RunEnd {
         Stop::Cpu => RunEnd::TimedOut { clock: Clock::Cpu, limit_ms: limits.cpu_ms },
         Stop::Wall => RunEnd::TimedOut { clock: Clock::Wall, limit_ms: limits.wall_ms },
         Stop::Memory => RunEnd::OutOfMemory { what: "memory".to_owned(), limit: limits.memory_bytes },
+        Stop::Output(exceeded) => {
+            RunEnd::OutOfMemory { what: RunEnd::OUTPUT_MEMORY.to_owned(), limit: exceeded.limit as u64 }
+        }
         Stop::Tables => RunEnd::OutOfMemory { what: "table".to_owned(), limit: limits.table_elements },
         Stop::Handles => RunEnd::OutOfMemory { what: "handles".to_owned(), limit: u64::from(limits.handles) },
         Stop::Calls => RunEnd::TooManyCalls { limit: limits.host_calls },

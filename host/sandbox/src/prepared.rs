@@ -7,6 +7,7 @@ use barbless_domain::attachment::declared_name;
 use barbless_domain::external::Exchange;
 use barbless_domain::grant::{Denial, Interface};
 use barbless_domain::hook::{Binding, READINESS, Trigger};
+use barbless_domain::json::JsonError;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{Instance, LogLine, RunEnd, RunInput, RunOutcome, Usage};
 use serde_json::Value;
@@ -25,10 +26,10 @@ use crate::external::dispatcher::{Dispatcher, Message};
 use crate::external::{Recorded, Responder};
 use crate::lane::{Lane, Permit};
 use crate::machine::Machine;
-use crate::outcome;
+use crate::outcome::{self, Stop};
 use crate::process;
-use crate::share::Share;
-use crate::state::{Access, State};
+use crate::share::{Reservation, Share};
+use crate::state::{Access, DocumentLimits, State};
 use crate::text::shown;
 use crate::trace;
 
@@ -55,6 +56,19 @@ pub(crate) struct Linked {
     pub(crate) exports: Exports,
     /// The imports of an interpreter that are not granted.
     pub(crate) denied: BTreeMap<Interface, Denial>,
+    pub(crate) documents: DocumentLimits,
+}
+
+/// Internal. A run that has ended.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct EndedRun {
+    /// What came out of it.
+    pub outcome: RunOutcome,
+    /// Its requests with their responses.
+    pub exchanges: Vec<Exchange>,
+    /// Counts the memory of both towards the namespace until it is dropped.
+    pub memory: Option<Arc<Reservation>>,
 }
 
 /// Places of the functions of the component.
@@ -166,13 +180,21 @@ impl Prepared {
     /// Runs a hook whose `cluster` and `http` requests go to a responder, and returns them with their responses. The run
     /// holds no permit while it waits for one, and that time counts towards its wall-clock limit.
     pub async fn run_with(&self, input: &Arc<RunInput>, responder: &dyn Responder) -> (RunOutcome, Vec<Exchange>) {
-        let Linked { lane, share, component, denied, .. } = &*self.linked;
+        let EndedRun { outcome, exchanges, .. } = self.run_reserved(input, responder).await;
+        (outcome, exchanges)
+    }
+
+    /// Internal. [`Self::run_with`] for a caller that keeps the output for a while.
+    #[doc(hidden)]
+    pub async fn run_reserved(&self, input: &Arc<RunInput>, responder: &dyn Responder) -> EndedRun {
+        let Linked { lane, share, component, denied, documents, .. } = &*self.linked;
         let makes_requests = component.makes_requests();
         let may_wait =
             makes_requests && [Interface::Cluster, Interface::Http].iter().any(|it| !denied.contains_key(it));
         let _waiting = if may_wait { Some(lane.waiting_permit(share).await) } else { None };
         let mut permit = Some(lane.permit(share).await);
-        let mut state = State::new(Access::Run(Arc::clone(input)), Arc::clone(&self.limits), share, component.script());
+        let access = Access::Run(Arc::clone(input));
+        let mut state = State::new(access, Arc::clone(&self.limits), *documents, share, component.script());
         let (outbox, inbox) = makes_requests.then(|| mpsc::channel(1)).unzip();
         state.requests.outbox = outbox;
         let serve = async {
@@ -210,10 +232,17 @@ impl Prepared {
         result
     }
 
-    async fn run_in_store(self, state: State, input: Arc<RunInput>) -> (RunOutcome, Vec<Exchange>) {
+    async fn run_in_store(self, state: State, input: Arc<RunInput>) -> EndedRun {
         let (machine, clock) = (&self.linked.machine, Arc::clone(&state.clock));
         let mut store = machine.store(state);
-        let returned = machine.drive(&clock, self.call_hook(&mut store, &input)).await;
+        let call = async {
+            let returned = self.call_hook(&mut store, &input).await;
+            if let Some(wait) = store.data().memory.wait_for_documents() {
+                wait.await;
+            }
+            returned
+        };
+        let returned = machine.drive(&clock, call).await;
         let mut state = store.into_data();
         let usage = state.usage();
         let end = returned.unwrap_or_else(|error| {
@@ -224,7 +253,7 @@ impl Prepared {
         });
         let mut outcome = RunOutcome::new(end, usage);
         capability::record(&mut state, &mut outcome);
-        (outcome, state.requests.exchanges)
+        EndedRun { outcome, exchanges: state.requests.exchanges, memory: state.memory.into_reservation() }
     }
 
     async fn call_hook(&self, store: &mut Store<State>, input: &RunInput) -> wasmtime::Result<RunEnd> {
@@ -306,13 +335,19 @@ impl Prepared {
         const EXPORT: &str = "filter";
         let text = object.to_string();
         let params = (declared_name(hook).to_owned(), binding.to_owned(), text);
-        let outcome = self.call::<_, ProjectResults>(EXPORT, self.linked.exports.project, Access::Log, params).await;
-        outcome.and_then(|(projection,)| match projection {
-            Ok(text) => serde_json::from_str(&text).map_err(|error| CallError::Ended {
-                export: EXPORT,
-                end: RunEnd::BadOutput { what: format!("the projection is not valid JSON: {error}") },
-            }),
-            Err(message) => Err(CallError::Refused { export: EXPORT, message: shown(&message, MESSAGE_BYTES) }),
+        let read = |(projection,): ProjectResults, state: &mut State| {
+            let text = match projection {
+                Ok(text) => text,
+                Err(message) => return Ok(Err(message)),
+            };
+            state.memory.output.parse_json(&text).map(Ok).map_err(|error| match error {
+                JsonError::Exceeded(exceeded) => exceeded.into(),
+                JsonError::Invalid(error) => Stop::BadOutput(format!("the projection is not valid JSON: {error}")),
+            })
+        };
+        let outcome = self.call_and_read(EXPORT, self.linked.exports.project, Access::Log, params, read).await;
+        outcome.and_then(|projection| {
+            projection.map_err(|message| CallError::Refused { export: EXPORT, message: shown(&message, MESSAGE_BYTES) })
         })
     }
 
@@ -347,13 +382,30 @@ impl Prepared {
         P: ComponentNamedList + Lower + Send + Sync + 'static,
         R: ComponentNamedList + Lift + Send + Sync + 'static,
     {
+        self.call_and_read(export, index, access, params, |result: R, _| Ok(result)).await
+    }
+
+    /// `read` is a part of the call: it counts as its CPU time.
+    async fn call_and_read<P, R, T>(
+        &self,
+        export: &'static str,
+        index: Option<ComponentExportIndex>,
+        access: Access,
+        params: P,
+        read: fn(R, &mut State) -> Result<T, Stop>,
+    ) -> CallOutcome<T>
+    where
+        P: ComponentNamedList + Lower + Send + Sync + 'static,
+        R: ComponentNamedList + Lift + Send + Sync + 'static,
+        T: Send + 'static,
+    {
         let Some(index) = index else {
             let answer = Err(CallError::NotExported { export });
             return CallOutcome { answer, log: Vec::new(), usage: Usage::default() };
         };
-        let Linked { lane, share, component, .. } = &*self.linked;
+        let Linked { lane, share, component, documents, .. } = &*self.linked;
         let _permit = lane.permit(share).await;
-        let state = State::new(access, Arc::clone(&self.limits), share, component.script());
+        let state = State::new(access, Arc::clone(&self.limits), *documents, share, component.script());
         let (Self { linked, limits, .. }, clock) = (self.clone(), Arc::clone(&state.clock));
         let work = async move {
             let clock = Arc::clone(&state.clock);
@@ -361,7 +413,8 @@ impl Prepared {
             let call = async {
                 let instance = linked.pre.instantiate_async(&mut store).await?;
                 let function = instance.get_typed_func::<P, R>(&mut store, index)?;
-                function.call_async(&mut store, params).await
+                let result = function.call_async(&mut store, params).await?;
+                Ok(read(result, store.data_mut())?)
             };
             let returned = linked.machine.drive(&clock, call).await;
             let mut state = store.into_data();

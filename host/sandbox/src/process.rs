@@ -3,6 +3,7 @@
 use barbless_domain::declaration::v1::printed;
 use barbless_domain::grant::Interface;
 use barbless_domain::hook::HookDeclaration;
+use barbless_domain::json::DocumentBudget;
 use barbless_domain::limits::HOOKS_PER_PACKAGE;
 use barbless_domain::reason::Code;
 use barbless_domain::run::{RunEnd, RunInput};
@@ -54,10 +55,13 @@ pub(crate) fn config(
 }
 
 /// The hooks that have a binding. addon-operator accepts the others too, and never runs them.
-pub(crate) fn declarations(hooks: &[HookConfig]) -> Result<Vec<HookDeclaration>, LoadError> {
+pub(crate) fn declarations(
+    hooks: &[HookConfig],
+    budget: &mut DocumentBudget,
+) -> Result<Vec<HookDeclaration>, LoadError> {
     let mut declarations = Vec::new();
     for hook in hooks.iter().take(HOOKS_PER_PACKAGE + 1) {
-        match printed::declaration(&hook.name, &hook.config) {
+        match printed::declaration_within(&hook.name, &hook.config, budget) {
             Ok(declaration) => declarations.push(declaration),
             Err(problems) if problems.iter().all(|it| it.reason == Code::NoBindings) => {
                 tracing::warn!("hook '{}' has no binding and never runs", shown(&hook.name, 253));

@@ -12,6 +12,7 @@ use barbless_domain::share::{CpuCredit, MemoryBudget, Sharing};
 use tokio::runtime::Runtime;
 
 use crate::config::Config;
+use crate::machine::thread_cpu_time;
 
 mod blocking;
 mod pool;
@@ -137,6 +138,16 @@ impl Share {
     #[must_use]
     pub fn snapshot_memory(&self) -> Reservation {
         self.reservation(|pools| &pools.snapshots)
+    }
+
+    /// Internal. Does brief work for the namespace on this thread, and returns the CPU time that it has charged.
+    #[doc(hidden)]
+    pub fn charged<T>(&self, work: impl FnOnce() -> T) -> (T, Duration) {
+        let before = thread_cpu_time();
+        let output = work();
+        let used = thread_cpu_time().saturating_sub(before);
+        self.charge(used);
+        (output, used)
     }
 
     pub(crate) fn pools(&self) -> &Arc<Pools> {

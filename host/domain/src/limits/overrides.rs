@@ -63,6 +63,10 @@ pub enum Limit {
     ReadsPerMinute,
     /// CPU time of all hooks of one application.
     CpuTimePerMinute,
+    /// [`LimitOverrides::output_bytes`]
+    OutputMemory,
+    /// [`LimitOverrides::response_bytes`]
+    ResponseMemory,
 }
 
 #[derive(Clone, Copy)]
@@ -98,6 +102,8 @@ impl Limit {
         Self::WriteSizePerMinute,
         Self::ReadsPerMinute,
         Self::CpuTimePerMinute,
+        Self::OutputMemory,
+        Self::ResponseMemory,
     ];
 
     /// Key, unit, lowest and highest value. The lowest values reject a forgotten unit, as in `memory: 128`.
@@ -126,6 +132,8 @@ impl Limit {
             Self::WriteSizePerMinute => ("writeSizePerMinute", Unit::Bytes, 1024, 1024 * MIB),
             Self::ReadsPerMinute => ("readsPerMinute", Unit::Count, 1, 1_000_000),
             Self::CpuTimePerMinute => ("cpuTimePerMinute", Unit::Milliseconds, 1, HOUR_MS),
+            Self::OutputMemory => ("outputMemory", Unit::Bytes, MIB, 4096 * MIB),
+            Self::ResponseMemory => ("responseMemory", Unit::Bytes, MIB, 4096 * MIB),
         }
     }
 
@@ -192,6 +200,8 @@ impl Limit {
             Self::CompilerWallTime => limits.compile_wall_ms = value,
             Self::CompilerMemory => limits.compile_memory_bytes = value,
             Self::SnapshotMemory
+            | Self::OutputMemory
+            | Self::ResponseMemory
             | Self::RunsPerMinute
             | Self::OperationsPerMinute
             | Self::ReconciliationsPerMinute
@@ -285,6 +295,20 @@ impl LimitOverrides {
         self.0.get(&Limit::SnapshotMemory).copied().unwrap_or(256 * MIB)
     }
 
+    /// The memory that all documents of one run may take in the host once they are parsed: its operations, its changes to
+    /// values and its answer. Unless it is set, it grows with a raised [`GuestLimits::operations_bytes`].
+    #[must_use]
+    pub fn output_bytes(&self, limits: &GuestLimits) -> u64 {
+        self.get(Limit::OutputMemory).unwrap_or(limits.operations_bytes.saturating_mul(4).max(32 * MIB))
+    }
+
+    /// The memory that the objects which one run has read may take in the host. Unless it is set, it grows with a raised
+    /// [`GuestLimits::memory_bytes`].
+    #[must_use]
+    pub fn response_bytes(&self, limits: &GuestLimits) -> u64 {
+        self.get(Limit::ResponseMemory).unwrap_or(limits.memory_bytes.max(64 * MIB))
+    }
+
     pub(crate) fn get(&self, limit: Limit) -> Option<u64> {
         self.0.get(&limit).copied()
     }
@@ -320,6 +344,23 @@ mod tests {
     }
 
     #[test]
+    fn the_memory_of_documents_follows_a_raised_limit_unless_it_is_set() {
+        let memory = |settings: &[(&str, &str)]| {
+            let layers = Vec::from_iter(settings.iter().map(|(key, value)| LimitOverrides::parse(key, value).unwrap()));
+            let overrides = LimitOverrides::merged(&layers);
+            let limits = overrides.apply(GuestLimits::default());
+            (overrides.output_bytes(&limits) / MIB, overrides.response_bytes(&limits) / MIB)
+        };
+        assert_eq!(memory(&[]), (32, 64));
+        assert_eq!(memory(&[("totalOperationSize", "1Mi"), ("memory", "8Mi")]), (32, 64));
+        assert_eq!(memory(&[("totalOperationSize", "64Mi"), ("memory", "512Mi")]), (256, 512));
+        assert_eq!(
+            memory(&[("totalOperationSize", "64Mi"), ("outputMemory", "2Mi"), ("responseMemory", "3Mi")]),
+            (2, 3)
+        );
+    }
+
+    #[test]
     fn an_invalid_limit_says_what_is_valid() {
         for text in ["128", "128MB", "128m", "5Gi", "-1Gi", "", "Mi", "1.2.3Gi", "99999999999999999999Gi"] {
             let error = limits("memory", text).unwrap_err();
@@ -346,6 +387,13 @@ mod tests {
             changed.extend(fields.filter(|(name, it)| it.as_u64() > defaults[name].as_u64()).map(|it| it.0.clone()));
             if overrides.snapshot_bytes() > LimitOverrides::default().snapshot_bytes() {
                 changed.insert("snapshotBytes".to_owned());
+            }
+            let usual = GuestLimits::default();
+            if overrides.output_bytes(&usual) > LimitOverrides::default().output_bytes(&usual) {
+                changed.insert("outputBytes".to_owned());
+            }
+            if overrides.response_bytes(&usual) > LimitOverrides::default().response_bytes(&usual) {
+                changed.insert("responseBytes".to_owned());
             }
             for resource in
                 [Resource::Runs, Resource::Reconciliations, Resource::LogBytes].into_iter().chain(Resource::COSTS)

@@ -70,6 +70,10 @@ impl RunEnd {
             }
             Self::Trap { .. } => "the log lines before the trap are in the run record",
             Self::OutOfMemory { what, .. } if what == "stack" => "reduce the recursion; the stack size is fixed",
+            Self::OutOfMemory { what, .. } if what == Self::OUTPUT_MEMORY => {
+                "hand over fewer or smaller objects and values in one run; each map takes 640 bytes, and a YAML alias \
+                 counts each time that it is used"
+            }
             Self::TimedOut { clock: Clock::Cpu, .. } => {
                 "look for an endless loop, starting at the end of the run's log; if the work is needed, reduce the data \
                  of one run"
@@ -99,6 +103,7 @@ impl RunEnd {
             Self::TimedOut { clock: Clock::Cpu, .. } => Some(Limit::CpuTime),
             Self::TimedOut { clock: Clock::Wall, .. } => Some(Limit::WallTime),
             Self::OutOfMemory { what, .. } if what == "memory" => Some(Limit::Memory),
+            Self::OutOfMemory { what, .. } if what == Self::OUTPUT_MEMORY => Some(Limit::OutputMemory),
             Self::OutOfMemory { what, .. } if what == "table" => Some(Limit::TableElements),
             Self::OutOfMemory { what, .. } if what == "handles" => Some(Limit::Handles),
             Self::TooManyCalls { .. } => Some(Limit::HostCalls),
@@ -184,6 +189,7 @@ mod tests {
             (RunEnd::TimedOut { clock: Clock::Cpu, limit_ms: 1 }, "cpuTime"),
             (RunEnd::TimedOut { clock: Clock::Wall, limit_ms: 1 }, "wallTime"),
             (out_of("memory"), "memory"),
+            (out_of(RunEnd::OUTPUT_MEMORY), "outputMemory"),
             (out_of("table"), "tableElements"),
             (out_of("handles"), "handles"),
             (RunEnd::TooManyCalls { limit: 1 }, "hostCalls"),

@@ -15,14 +15,15 @@ use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::limits::SETTLING;
 use barbless_domain::operation::{AfterFailure, Operation, OperationResult, PartialResult};
 use barbless_domain::outage;
-use barbless_domain::reason::Code;
+use barbless_domain::reason::{Code, ExitClass};
 use barbless_domain::run::facts::RunTask;
 use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
 use barbless_domain::values::Computed;
 use barbless_domain::values::derived::Derived;
 use barbless_domain::values::unfinished::UnfinishedRun;
+use barbless_sandbox::EndedRun;
 use serde_json::json;
-use std::borrow::Cow;
+use std::borrow::{Borrow, Cow};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -158,8 +159,8 @@ pub(crate) async fn run(
     let begun = Instant::now();
     let responder = Granted::new(&runner.env, &package);
     let inputs = RunInputs::new(&runner.packages, &package, task, &responder);
-    let (outcome, exchanges) = tokio::select! {
-        ran = component.prepared.run_with(&input, &inputs) => ran,
+    let EndedRun { outcome, exchanges, memory: _memory } = tokio::select! {
+        ran = component.prepared.run_reserved(&input, &inputs) => ran,
         // The store goes with the future; nothing of the run is kept but that it was.
         () = stop.token.cancelled() => {
             let wall_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
@@ -369,8 +370,8 @@ impl Refusal {
     }
 }
 
-fn skipped(operations: &[Operation]) -> Results {
-    operations.iter().map(|operation| (operation.clone(), OperationResult::Skipped)).collect()
+fn skipped(operations: &[impl Borrow<Operation>]) -> Results {
+    operations.iter().map(|operation| (operation.borrow().clone(), OperationResult::Skipped)).collect()
 }
 
 /// Validates and carries out; the results of all operations, and whether values changed.
@@ -382,10 +383,9 @@ async fn settle(
     storage: ValueStorage,
     stop: &Stop,
 ) -> (Results, Result<bool, Refusal>) {
-    let RunEffects { operations, values, failure: failed, .. } = outcome.effects(hook);
+    let RunEffects { operations: wanted, values, failure: failed, .. } = outcome.effects(hook);
     // The operations of a hook that waits have to succeed like any others.
     let (failed, not_yet) = if outcome.end.is_not_yet() { (None, failed) } else { (failed, None) };
-    let wanted: Vec<Operation> = operations.into_iter().cloned().collect();
 
     if let Err(failure) = check_placeholders(&runner.env, package, hook, outcome) {
         return (skipped(&wanted), Err(failed.map_or(Refusal::Denied(failure), Refusal::Run)));
@@ -419,6 +419,17 @@ async fn settle(
                 }
                 return (results, Err(Refusal::Denied(failure)));
             }
+        }
+    }
+    if let Some(failed) = failed.as_ref().filter(|_| !wanted.is_empty()) {
+        let denial = tokio::select! {
+            denial = Box::pin(discarded_denial(&runner.env, package, outcome)) => denial,
+            _ = until.reached() => Some(failed.clone()),
+        };
+        if let Some(denial) = denial {
+            let hint = format!("no operation is applied, because one is denied: {}", denial.message);
+            let hint = Vec::from_iter(failed.hint.iter().cloned().chain([hint])).join("; ");
+            return (skipped(&wanted), Err(Refusal::Run(failed.clone().hint(hint))));
         }
     }
     let writer = policy::hook_writer(&runner.gate, package.origin());
@@ -554,6 +565,21 @@ async fn settle(
     (results, verdict)
 }
 
+/// The first denial of an operation that a failed run discards. It spoils those for the case of failure too.
+pub(crate) async fn discarded_denial(
+    env: &Environment,
+    package: &LoadedPackage,
+    outcome: &RunOutcome,
+) -> Option<Failure> {
+    for operation in outcome.operations.iter().filter(|it| outcome.end.is_failure() && !it.on_failure) {
+        match check(env, package, operation).await {
+            Err(failure) if ExitClass::of(&failure.reason) == ExitClass::Denied => return Some(failure),
+            _ => {}
+        }
+    }
+    None
+}
+
 /// Asks the grant, and puts the namespace of the application where the guest left it out.
 pub(crate) async fn check(
     env: &Environment,
@@ -589,23 +615,9 @@ pub(crate) fn record(
     operations: Results,
 ) -> Arc<RunRecord> {
     let env = &runner.env;
-    let mut said = RunOutput::of(&outcome);
-    if let Trigger::Action(call) = &input.trigger {
-        said.add(&json!(call.parameters).to_string());
-    }
-    if end != outcome.end {
-        said.end(&end);
-    }
-    for (_, result) in &operations {
-        if let OperationResult::Failed { message, .. } = result {
-            said.add(message);
-        }
-    }
-    let mut told = told(input, package.declaration(&input.hook), &said);
-    told.extend(told_of_responses(&exchanges, &said));
-    told.extend(said.matches(&env.instance.redactor.secrets()));
-    told.sort_unstable();
-    told.dedup();
+    let search = || secrets_told(env, package, (input, &exchanges), (&outcome, &end), &operations);
+    let (told, search_time) = env.services.sandbox.share().charged(search);
+    let cpu_us = outcome.usage.cpu_us.saturating_add(search_time.as_micros().try_into().unwrap_or(u64::MAX));
     let mut record = RunRecord {
         id: 0,
         application: env.id.to_string(),
@@ -626,7 +638,7 @@ pub(crate) fn record(
         values: outcome.values,
         metrics: outcome.metrics,
         told,
-        usage: outcome.usage,
+        usage: Usage { cpu_us, ..outcome.usage },
     };
     // A webhook sees the objects of others, and a render registers the edits of an `afterRender` hook itself.
     if !matches!(input.trigger, Trigger::Review(_) | Trigger::Lifecycle(Stage::AfterRender)) {
@@ -648,6 +660,34 @@ pub(crate) fn record(
     }
     env.instance.redactor.add_provisional_run(ProvisionalRun { id: record.id, committed: new_texts, withheld });
     record
+}
+
+/// The secrets that occur in what came out of a run.
+fn secrets_told(
+    env: &Environment,
+    package: &LoadedPackage,
+    (input, exchanges): (&RunInput, &[Exchange]),
+    (outcome, end): (&RunOutcome, &RunEnd),
+    operations: &Results,
+) -> Vec<String> {
+    let mut said = RunOutput::of(outcome);
+    if let Trigger::Action(call) = &input.trigger {
+        said.add(&json!(call.parameters).to_string());
+    }
+    if *end != outcome.end {
+        said.end(end);
+    }
+    for (_, result) in operations {
+        if let OperationResult::Failed { message, .. } = result {
+            said.add(message);
+        }
+    }
+    let mut told = told(input, package.declaration(&input.hook), &said);
+    told.extend(told_of_responses(exchanges, &said));
+    told.extend(said.matches(&env.instance.redactor.secrets()));
+    told.sort_unstable();
+    told.dedup();
+    told
 }
 
 /// Lists as secret what the log or the error of a run has of the provisionally secret values, and returns those texts.

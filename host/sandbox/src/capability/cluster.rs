@@ -16,11 +16,11 @@ pub(super) const CAPABILITY: Capability = Capability {
 
 type Read<T> = Result<std::result::Result<T, ReadError>>;
 
-fn error(response: Response) -> ReadError {
+fn error(response: &Response) -> ReadError {
     match response {
-        Response::Denied(why) => ReadError::Forbidden(why),
-        Response::KindNotServed(why) => ReadError::KindNotServed(why),
-        Response::Failed(why) => ReadError::Failed(why),
+        Response::Denied(why) => ReadError::Forbidden(why.clone()),
+        Response::KindNotServed(why) => ReadError::KindNotServed(why.clone()),
+        Response::Failed(why) => ReadError::Failed(why.clone()),
         _ => ReadError::Failed("the response does not belong to the request".to_owned()),
     }
 }
@@ -56,16 +56,16 @@ impl wit::Host for State {
 
     async fn api_versions(&mut self) -> Read<Vec<String>> {
         Ok(match self.request(Request::ApiVersions).await? {
-            Response::ApiVersions(versions) => Ok(versions),
+            Response::ApiVersions(versions) => Ok(versions.clone()),
             other => Err(error(other)),
         })
     }
 
     async fn kinds(&mut self, api_version: String) -> Read<Vec<wit::Kind>> {
         Ok(match self.request(Request::Kinds(api_version)).await? {
-            Response::Kinds(kinds) => Ok(Vec::from_iter(kinds.into_iter().map(|it| wit::Kind {
-                name: it.name,
-                plural: it.plural,
+            Response::Kinds(kinds) => Ok(Vec::from_iter(kinds.iter().map(|it| wit::Kind {
+                name: it.name.clone(),
+                plural: it.plural.clone(),
                 namespaced: it.namespaced,
             }))),
             other => Err(error(other)),

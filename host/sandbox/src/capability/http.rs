@@ -20,7 +20,7 @@ pub(super) type HttpResult = std::result::Result<wit::Response, HttpError>;
 
 impl wit::Host for State {
     async fn send(&mut self, request: wit::Request) -> Result<HttpResult> {
-        Ok(result_of(self.request(Request::Http(request_of(request))).await?))
+        Ok(result_of(self.request(Request::Http(request_of(request))).await?.clone()))
     }
 }
 

@@ -1,10 +1,11 @@
-//! `patch-collector`: operations are kept as the guest wrote them, and read as a whole after the run.
+//! `patch-collector`: operations are parsed as they arrive, within the run's time and its budget for output.
 
 use barbless_domain::identity::{BadName, Gvk, ObjectRef};
+use barbless_domain::json::{DocumentBudget, text_length};
 use barbless_domain::limits::Limit;
 use barbless_domain::operation::{Action, Operation, Propagation, Subresource};
 use barbless_domain::package::document::Document;
-use barbless_domain::run::{RunEnd, RunOutcome};
+use barbless_domain::run::{LogLevel, RunEnd, RunOutcome};
 use serde_json::Value;
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Resource};
@@ -22,18 +23,25 @@ pub(super) const CAPABILITY: Capability = Capability {
     record,
 };
 
+/// A malformed operation spoils all others, however the run has ended.
 fn record(state: &mut State, outcome: &mut RunOutcome) {
-    let (operations, malformed) = std::mem::take(&mut state.patches).read();
-    outcome.operations = operations;
-    if let (RunEnd::Ok, Some(what)) = (&outcome.end, malformed) {
-        outcome.end = RunEnd::BadOutput { what };
+    let Patches { operations, malformed, .. } = std::mem::take(&mut state.patches);
+    match malformed {
+        None => outcome.operations = operations,
+        Some(what) if outcome.end.is_failure() => {
+            state.log.write(LogLevel::Warn, &format!("no operation is applied: {what}"), &[]);
+        }
+        Some(what) => outcome.end = RunEnd::BadOutput { what },
     }
 }
 
 /// What was collected.
 #[derive(Debug, Default)]
 pub(crate) struct Patches {
-    asked: Vec<Asked>,
+    operations: Vec<Operation>,
+    /// What is wrong with the first operation that is not well-formed. Later ones are only counted.
+    malformed: Option<String>,
+    count: u32,
     bytes: u64,
     /// Whether short kinds and YAML are accepted. Contract 0.1 has neither.
     pub(crate) accepts_short_forms: bool,
@@ -73,6 +81,19 @@ impl Act {
         }
     }
 
+    /// The object or the patch.
+    fn document_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Self::Create(text)
+            | Self::CreateIfNotExists(text)
+            | Self::CreateOrUpdate(text)
+            | Self::Apply(text)
+            | Self::MergePatch(text)
+            | Self::JsonPatch(text) => Some(text),
+            Self::JqPatch(_) | Self::Delete(_) => None,
+        }
+    }
+
     fn text(&self) -> &str {
         match self {
             Self::Create(text)
@@ -96,23 +117,70 @@ impl State {
         let bytes = (act.text().len() + names) as u64;
         let (limits, patches) = (&self.limits, &mut self.patches);
         let refuse = |what: String, limit: Limit| Err(Stop::BadOutput(format!("{what} ({limit})")).into());
-        if patches.asked.len() >= usize::try_from(limits.operations).unwrap_or(usize::MAX) {
+        if patches.count >= limits.operations {
             return refuse(format!("more than {} operations", limits.operations), Limit::Operations);
         }
         if bytes > limits.operation_bytes {
-            let (number, max) = (patches.asked.len() + 1, limits.operation_bytes);
-            return refuse(
-                format!("operation {number} ({}) has {bytes} bytes, more than {max}", act.verb()),
-                Limit::OperationSize,
-            );
+            return Err(self.operation_too_large(act.verb(), bytes).into());
         }
         if patches.bytes.saturating_add(bytes) > limits.operations_bytes {
             let what = format!("all operations together have more than {} bytes", limits.operations_bytes);
             return refuse(what, Limit::TotalOperationSize);
         }
         patches.bytes += bytes;
-        patches.asked.push(Asked { target, act, options });
+        if patches.malformed.is_none() {
+            let verb = act.verb();
+            match self.read_operation(Asked { target, act, options })? {
+                Ok(operation) => self.patches.operations.push(operation),
+                Err(what) => {
+                    self.patches.malformed = Some(format!("operation {} ({verb}): {what}", self.patches.count + 1))
+                }
+            }
+        }
+        self.patches.count += 1;
         Ok(())
+    }
+
+    /// The outer error ends the run. The inner one says why the operation is malformed.
+    fn read_operation(&mut self, mut asked: Asked) -> Result<Result<Operation, String>, Stop> {
+        if self.patches.accepts_short_forms {
+            if let Some(target) = &mut asked.target {
+                match full_kind(&target.api_version, &target.kind) {
+                    Ok(full) => (target.api_version, target.kind) = full,
+                    Err(why) => return Ok(Err(why)),
+                }
+            }
+            let verb = asked.act.verb();
+            if let Some(text) = asked.act.document_mut().filter(|it| it.starts_with('"'))
+                && let Ok(yaml) = serde_json::from_str::<String>(text)
+            {
+                *text = self.yaml_as_json(verb, &yaml)?;
+            }
+        }
+        let operation = asked.read(&mut self.memory.output);
+        self.memory.output.check()?;
+        Ok(operation)
+    }
+
+    /// The document of the next operation, which was given as YAML. It is `null` if that is malformed.
+    pub(crate) fn yaml_as_json(&self, verb: &str, yaml: &str) -> Result<String, Stop> {
+        let mut budget = self.memory.output.clone();
+        let value = Document::lenient_value("", yaml, &mut budget).unwrap_or_default();
+        budget.check()?;
+        self.operation_text(verb, &value)
+    }
+
+    /// The document of the next operation as text. Its size is checked first, because escapes can make it six times as long.
+    pub(crate) fn operation_text(&self, verb: &str, document: &Value) -> Result<String, Stop> {
+        match text_length(document) as u64 {
+            bytes if bytes > self.limits.operation_bytes => Err(self.operation_too_large(verb, bytes)),
+            _ => Ok(document.to_string()),
+        }
+    }
+
+    fn operation_too_large(&self, verb: &str, bytes: u64) -> Stop {
+        let (number, max, limit) = (self.patches.count + 1, self.limits.operation_bytes, Limit::OperationSize);
+        Stop::BadOutput(format!("operation {number} ({verb}) has {bytes} bytes, more than {max} ({limit})"))
     }
 }
 
@@ -190,63 +258,26 @@ impl wit::HostPatchCollector for State {
     }
 }
 
-impl Patches {
-    /// Reads all operations: those that are well-formed, in order, and what is wrong with the first that is not.
-    fn read(self) -> (Vec<Operation>, Option<String>) {
-        let mut wrong = None;
-        let mut operations = Vec::with_capacity(self.asked.len());
-        for (number, asked) in (1..).zip(self.asked) {
-            let verb = asked.act.verb();
-            let asked = if self.accepts_short_forms { asked.expanded() } else { Ok(asked) };
-            match asked.and_then(Asked::read) {
-                Ok(operation) => operations.push(operation),
-                Err(what) => {
-                    wrong.get_or_insert_with(|| format!("operation {number} ({verb}): {what}"));
-                }
-            }
-        }
-        (operations, wrong)
-    }
-}
-
 impl Asked {
-    fn expanded(mut self) -> std::result::Result<Self, String> {
-        if let Some(target) = &mut self.target {
-            (target.api_version, target.kind) = full_kind(&target.api_version, &target.kind)?;
-        }
-        if let Act::Create(text)
-        | Act::CreateIfNotExists(text)
-        | Act::CreateOrUpdate(text)
-        | Act::Apply(text)
-        | Act::MergePatch(text)
-        | Act::JsonPatch(text) = &mut self.act
-            && text.starts_with('"')
-            && let Ok(yaml) = serde_json::from_str::<String>(text)
-        {
-            *text = Document::parse_lenient("", &yaml).map_or(Value::Null, |it| it.value).to_string();
-        }
-        Ok(self)
-    }
-
-    fn read(self) -> std::result::Result<Operation, String> {
+    fn read(self, budget: &mut DocumentBudget) -> std::result::Result<Operation, String> {
         let (target, action) = match self.act {
-            Act::Create(text) => object(&text).map(|(target, object)| (target, Action::Create { object }))?,
+            Act::Create(text) => object(&text, budget).map(|(target, object)| (target, Action::Create { object }))?,
             Act::CreateIfNotExists(text) => {
-                object(&text).map(|(target, object)| (target, Action::CreateIfNotExists { object }))?
+                object(&text, budget).map(|(target, object)| (target, Action::CreateIfNotExists { object }))?
             }
             Act::CreateOrUpdate(text) => {
-                object(&text).map(|(target, object)| (target, Action::CreateOrUpdate { object }))?
+                object(&text, budget).map(|(target, object)| (target, Action::CreateOrUpdate { object }))?
             }
-            Act::Apply(text) => object(&text).map(|(target, object)| (target, Action::Apply { object }))?,
+            Act::Apply(text) => object(&text, budget).map(|(target, object)| (target, Action::Apply { object }))?,
             Act::MergePatch(text) => {
-                let patch = json("patch", &text)?;
+                let patch = json("patch", &text, budget)?;
                 if !patch.is_object() {
                     return Err("the patch is not a JSON object".to_owned());
                 }
                 (reference(self.target)?, Action::MergePatch { patch })
             }
             Act::JsonPatch(text) => {
-                let patch = json("patch", &text)?;
+                let patch = json("patch", &text, budget)?;
                 if !patch.as_array().is_some_and(|steps| steps.iter().all(Value::is_object)) {
                     return Err("the patch is not a JSON array of objects".to_owned());
                 }
@@ -281,12 +312,12 @@ impl Asked {
     }
 }
 
-fn json(what: &str, text: &str) -> std::result::Result<Value, String> {
-    serde_json::from_str(text).map_err(|error| format!("the {what} is not valid JSON: {error}"))
+fn json(what: &str, text: &str, budget: &mut DocumentBudget) -> std::result::Result<Value, String> {
+    budget.parse_json(text).map_err(|error| format!("the {what} is not valid JSON: {error}"))
 }
 
-fn object(text: &str) -> std::result::Result<(ObjectRef, Value), String> {
-    let value = json("object", text)?;
+fn object(text: &str, budget: &mut DocumentBudget) -> std::result::Result<(ObjectRef, Value), String> {
+    let value = json("object", text, budget)?;
     if !value.is_object() {
         return Err("the object is not a JSON object".to_owned());
     }

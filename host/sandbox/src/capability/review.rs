@@ -1,6 +1,7 @@
 //! `review`: the request of a webhook run, and its answer.
 
 use barbless_domain::hook::Trigger;
+use barbless_domain::json::DocumentBudget;
 use barbless_domain::limits::{STATUS_MESSAGE_BYTES, WEBHOOK_ANSWER_BYTES, WEBHOOK_WARNINGS};
 use barbless_domain::run::{RunEnd, RunOutcome};
 use barbless_domain::webhook::{Reply, Review};
@@ -53,19 +54,20 @@ impl Host for State {
         self.reply = Some(match answer {
             Answer::Allow(Allowed { warnings, object }) => Reply::Allow {
                 warnings: warnings.iter().take(WEBHOOK_WARNINGS).map(text).collect(),
-                object: parse(object.as_slice())?.pop(),
+                object: parse(object.as_slice(), &mut self.memory.output)?.pop(),
             },
             Answer::Deny(reason) => Reply::Deny(text(&reason)),
-            Answer::Converted(objects) => Reply::Converted(parse(&objects)?),
+            Answer::Converted(objects) => Reply::Converted(parse(&objects, &mut self.memory.output)?),
         });
         Ok(())
     }
 }
 
-fn parse(objects: &[String]) -> Result<Vec<Value>, Stop> {
+fn parse(objects: &[String], budget: &mut DocumentBudget) -> Result<Vec<Value>, Stop> {
     if objects.iter().map(String::len).sum::<usize>() > WEBHOOK_ANSWER_BYTES {
         return Err(Stop::BadOutput(format!("the objects in its response exceed {WEBHOOK_ANSWER_BYTES} bytes")));
     }
-    let parsed: Result<_, _> = objects.iter().map(|text| serde_json::from_str(text)).collect();
+    let parsed: Result<_, _> = objects.iter().map(|text| budget.parse_json(text)).collect();
+    budget.check()?;
     parsed.map_err(|error| Stop::BadOutput(format!("an object in its response is not valid JSON: {error}")))
 }

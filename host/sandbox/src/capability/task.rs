@@ -16,7 +16,7 @@ pub(super) fn link(linker: &mut Linker<State>) -> Result<()> {
 impl wit::Host for State {
     async fn current(&mut self) -> Result<Option<wit::Identity>> {
         let Response::Task(task) = self.request(Request::Task).await? else { return Ok(None) };
-        Ok(task.map(|it| wit::Identity { id: it.id, start_unix_ms: it.start_unix_ms }))
+        Ok(task.as_ref().map(|it| wit::Identity { id: it.id.clone(), start_unix_ms: it.start_unix_ms }))
     }
 
     async fn job(&mut self, name: String) -> Result<Result<Option<String>, String>> {

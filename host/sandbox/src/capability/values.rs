@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use barbless_domain::hook::{Stage, Trigger};
+use barbless_domain::json::budget::MAP_BYTES;
+use barbless_domain::json::{DocumentBudget, JsonError, text_length};
 use barbless_domain::run::ValuesChange;
 use serde_json::{Map, Value};
 use wasmtime::Result;
@@ -59,7 +61,7 @@ impl wit::Host for State {
     fn set(&mut self, pointer: String, json: String) -> Result<std::result::Result<(), wit::ValuesError>> {
         self.begin_change("values.set")?;
         let max = self.limits.values_bytes;
-        answer(self.values.set(pointer, &json, max))
+        answer(self.values.set(pointer, &json, max, &mut self.memory.output))
     }
 
     fn remove(&mut self, pointer: String) -> Result<std::result::Result<(), wit::ValuesError>> {
@@ -111,12 +113,23 @@ impl Document {
         std::mem::take(&mut self.changes)
     }
 
-    fn set(&mut self, pointer: String, json: &str, max: u64) -> std::result::Result<(), Refusal> {
+    fn set(
+        &mut self,
+        pointer: String,
+        json: &str,
+        max: u64,
+        budget: &mut DocumentBudget,
+    ) -> std::result::Result<(), Refusal> {
         let tokens = tokens(&pointer)?;
         if json.len() as u64 > max {
             return Err(Refusal::TooLarge);
         }
-        let new: Value = serde_json::from_str(json).map_err(|error| Refusal::Json(error.to_string()))?;
+        // A change that is refused costs nothing.
+        let mut spent = budget.clone();
+        let new = spent.parse_json(json).map_err(|error| match error {
+            JsonError::Exceeded(exceeded) => Refusal::Stop(exceeded.into()),
+            JsonError::Invalid(error) => Refusal::Json(error.to_string()),
+        })?;
         if tokens.len() + depth(&new) > DEPTH_MAX {
             return Err(Refusal::Path(format!("the document would be deeper than {DEPTH_MAX} levels")));
         }
@@ -130,6 +143,8 @@ impl Document {
         if after > max && added > removed {
             return Err(Refusal::TooLarge);
         }
+        spent.spend(new_parents(&self.value, &tokens) * MAP_BYTES).map_err(|it| Refusal::Stop(it.into()))?;
+        *budget = spent;
         self.record(pointer, Some(&new), json.len() as u64, max)?;
         put(Arc::make_mut(&mut self.value), &tokens, new);
         self.bytes = Some(after);
@@ -258,6 +273,18 @@ fn plan(root: &Value, tokens: &[String], new: &Value) -> std::result::Result<(u6
     Ok((length(new), length(at)))
 }
 
+/// The maps that are made on the way to a new value.
+fn new_parents(root: &Value, tokens: &[String]) -> usize {
+    let existing = tokens.iter().scan(root, |at, token| {
+        *at = match *at {
+            Value::Array(list) => list.get(index(token)?)?,
+            other => other.get(token)?,
+        };
+        Some(())
+    });
+    tokens.len().saturating_sub(existing.count() + 1)
+}
+
 /// Carries out what [`plan`] has found possible.
 fn put(root: &mut Value, tokens: &[String], new: Value) {
     let mut at = root;
@@ -318,20 +345,7 @@ fn find_mut<'a>(root: &'a mut Value, tokens: &[String]) -> Option<&'a mut Value>
 
 /// Bytes of the JSON text.
 fn length(value: &Value) -> u64 {
-    struct Count(u64);
-    impl std::io::Write for Count {
-        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-            self.0 = self.0.saturating_add(bytes.len() as u64);
-            Ok(bytes.len())
-        }
-        fn flush(&mut self) -> std::io::Result<()> {
-            Ok(())
-        }
-    }
-    let mut count = Count(0);
-    // A value has text keys only, and counting does not fail; a text that could not be written would count too little.
-    let _ = serde_json::to_writer(&mut count, value);
-    count.0
+    text_length(value) as u64
 }
 
 fn key_length(key: &str) -> u64 {

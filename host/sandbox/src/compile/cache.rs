@@ -5,6 +5,7 @@
 //! settings of the engine. A file that is damaged, foreign or of another engine is compiled again, never trusted.
 //! The entry of the built-in interpreter is compared with the code in this program instead.
 //! Files are made under another name and renamed, and never changed afterwards: they are mapped into memory.
+//! The time of modification is that of the last use.
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::hash::{Hash as _, Hasher};
@@ -12,6 +13,7 @@ use std::io::{self, Read, Seek as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::{Digest as _, Sha256};
@@ -25,10 +27,15 @@ use crate::error::{LoadError, SandboxError};
 const KEY_BYTES: usize = 32;
 /// Name of the key file.
 const KEY_NAME: &str = "key";
-/// Entries that are kept; beyond that the oldest go.
-const ENTRIES_MAX: usize = 4096;
+/// Disk space of all entries: half of the chart's volume.
+const BYTES_MAX: u64 = 4 << 30;
+/// The least that an entry counts, which bounds their number.
+const ENTRY_BYTES_MIN: u64 = 1 << 20;
+/// No compiler may run this long, so an older temporary file is that of a process that was killed.
+const ABANDONED_AFTER: Duration = Duration::from_secs(2 * 3600);
 
 /// A folder of compiled components.
+#[derive(Clone)]
 pub(crate) struct Cache {
     folder: PathBuf,
     key: [u8; KEY_BYTES],
@@ -66,7 +73,8 @@ impl Cache {
         let name = entry_name(digest, &self.engine);
         let path = self.folder.join(&name);
         match self.verified(&name) {
-            Ok(Some(_)) => {}
+            // If this fails, the entry is only evicted earlier.
+            Ok(Some(entry)) => drop(entry.get_ref().set_modified(SystemTime::now())),
             Ok(None) => {
                 tracing::warn!(file = name, "a cached component is corrupt or has a foreign signature; recompiling");
                 return None;
@@ -104,52 +112,87 @@ impl Cache {
         let Some(content) = meta.len().checked_sub(KEY_BYTES as u64).filter(|_| meta.is_file()) else {
             return Ok(None);
         };
-        let mut mac = self.mac(name);
-        let mut buffer = vec![0; 64 * 1024];
-        let mut reader = Read::by_ref(&mut file).take(content);
-        loop {
-            match reader.read(&mut buffer)? {
-                0 => break,
-                read => mac.update(buffer.get(..read).unwrap_or_default()),
-            }
-        }
+        let mac = self.mac_of(name, Read::by_ref(&mut file).take(content))?;
         let mut found = [0; KEY_BYTES];
         file.read_exact(&mut found)?;
         file.rewind()?;
         Ok(mac.verify_slice(&found).is_ok().then(|| file.take(content)))
     }
 
-    /// Writes an entry.
-    fn store(&self, digest: &str, artefact: &[u8]) -> io::Result<PathBuf> {
-        let name = entry_name(digest, &self.engine);
-        let mut mac = self.mac(&name);
-        mac.update(artefact);
-        let path = self.folder.join(name);
-        let temporary = Temporary::new(&self.folder);
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary.0)?;
-        file.write_all(artefact)?;
-        file.write_all(&mac.finalize().into_bytes())?;
-        // A power failure must not leave a name without content; the digest would find it, at the price of a warning.
-        file.sync_all()?;
-        std::fs::rename(&temporary.0, &path)?;
-        self.prune();
-        Ok(path)
+    fn mac_of(&self, name: &str, mut content: impl Read) -> io::Result<Hmac<Sha256>> {
+        let mut mac = self.mac(name);
+        let mut buffer = vec![0; 64 * 1024];
+        loop {
+            match content.read(&mut buffer)? {
+                0 => return Ok(mac),
+                read => mac.update(buffer.get(..read).unwrap_or_default()),
+            }
+        }
     }
 
-    /// Removes the oldest entries when there are too many. Mapped files live on until they are unmapped.
-    fn prune(&self) {
-        let Ok(folder) = std::fs::read_dir(&self.folder) else { return };
-        let mut entries: Vec<_> = folder
-            .filter_map(Result::ok)
-            .filter(|entry| entry.path().extension().is_some_and(|extension| extension == "cwasm"))
-            .filter_map(|entry| Some((entry.metadata().ok()?.modified().ok()?, entry.path())))
-            .collect();
-        if entries.len() <= ENTRIES_MAX {
-            return;
+    /// An empty file for machine code, unless the folder cannot be written.
+    pub(super) fn new_entry(&self) -> Option<NewEntry> {
+        let temporary = Temporary::new(&self.folder);
+        let file = OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(&temporary.0);
+        let file = file.inspect_err(|error| tracing::warn!(%error, "a compiled component cannot be cached")).ok()?;
+        Some(NewEntry { cache: self.clone(), temporary, file })
+    }
+}
+
+/// An entry that is being written. It is deleted unless it is committed.
+pub(super) struct NewEntry {
+    cache: Cache,
+    temporary: Temporary,
+    file: File,
+}
+
+impl NewEntry {
+    pub(super) fn file(&self) -> &File {
+        &self.file
+    }
+
+    /// Signs what our own compiler has written to the file, and loads it. What does not load is not kept.
+    pub(super) fn commit_and_load(self, engine: &Engine, digest: &str) -> Result<Component, LoadError> {
+        let name = entry_name(digest, &self.cache.engine);
+        let not_written = |source| LoadError::Compiler { source };
+        self.sign(&name).map_err(not_written)?;
+        #[expect(unsafe_code, reason = "the file comes from our own compiler")]
+        // SAFETY: our own compiler has made the content and has ended. The folder is writable by this user only, and the
+        // file is not written again.
+        let loaded = unsafe { Component::deserialize_file(engine, &self.temporary.0) };
+        let component = loaded.map_err(|error| LoadError::Engine { source: error.into() })?;
+        std::fs::rename(&self.temporary.0, self.cache.folder.join(name)).map_err(not_written)?;
+        prune(&self.cache.folder, BYTES_MAX);
+        Ok(component)
+    }
+
+    fn sign(&self, name: &str) -> io::Result<()> {
+        let mut file = &self.file;
+        file.rewind()?;
+        let mac = self.cache.mac_of(name, file)?;
+        file.write_all(&mac.finalize().into_bytes())?;
+        // A power failure must not leave a name without content; the digest would find it, at the price of a warning.
+        file.sync_all()
+    }
+}
+
+/// Deletes the entries that were used least recently, until the rest fit. A mapped file lives on until it is unmapped.
+fn prune(folder: &Path, bytes_max: u64) {
+    let mut entries = Vec::new();
+    for file in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+        let Ok((used, blocks)) = file.metadata().and_then(|it| Ok((it.modified()?, it.blocks()))) else { continue };
+        let path = file.path();
+        if path.extension().is_some_and(|extension| extension == "cwasm") {
+            entries.push((used, (blocks * 512).max(ENTRY_BYTES_MIN), path));
+        } else if Temporary::is_name(&file.file_name()) && used.elapsed().is_ok_and(|age| age > ABANDONED_AFTER) {
+            let _ = std::fs::remove_file(path);
         }
-        entries.sort();
-        let excess = entries.len() - ENTRIES_MAX;
-        for (_, path) in entries.into_iter().take(excess) {
+    }
+    entries.sort_unstable_by(|a, b| b.cmp(a));
+    let mut total = 0;
+    for (_, bytes, path) in entries {
+        total += bytes;
+        if total > bytes_max {
             // Another process may have been faster.
             let _ = std::fs::remove_file(path);
         }
@@ -184,15 +227,12 @@ pub(crate) fn admit(
     digest: &str,
     artefact: &[u8],
 ) -> Result<Component, LoadError> {
-    if let Some(cache) = cache {
-        match cache.store(digest, artefact) {
-            // From the file, so that its pages are shared and can be dropped.
-            Ok(_) => {
-                if let Some(component) = cache.load(engine, digest) {
-                    return Ok(component);
-                }
-            }
-            Err(error) => tracing::warn!(%error, "a compiled component cannot be cached"),
+    // From a file, so that its pages are shared and can be dropped.
+    if let Some(entry) = cache.and_then(Cache::new_entry) {
+        let written = entry.file().write_all(artefact).map_err(|source| LoadError::Compiler { source });
+        match written.and_then(|()| entry.commit_and_load(engine, digest)) {
+            Ok(component) => return Ok(component),
+            Err(error) => tracing::warn!(?error, "a compiled component cannot be cached"),
         }
     }
     #[expect(unsafe_code, reason = "the bytes come from our own compiler")]
@@ -264,13 +304,19 @@ fn random(bytes: &mut [u8]) -> io::Result<()> {
 struct Temporary(PathBuf);
 
 impl Temporary {
+    const PREFIX: &str = ".tmp-";
+
+    fn is_name(name: &std::ffi::OsStr) -> bool {
+        name.as_encoded_bytes().starts_with(Self::PREFIX.as_bytes())
+    }
+
     fn new(folder: &Path) -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         // Two containers that share the folder may have the same process number.
         let mut unique = [0; 8];
         let unique = random(&mut unique).map_or(number, |()| u64::from_le_bytes(unique));
-        Self(folder.join(format!(".tmp-{}-{number}-{unique:016x}", std::process::id())))
+        Self(folder.join(format!("{}{}-{number}-{unique:016x}", Self::PREFIX, std::process::id())))
     }
 }
 
@@ -295,4 +341,34 @@ pub(super) fn fingerprint(engine: &Engine) -> String {
     let mut sha = Sha(Sha256::new());
     engine.precompile_compatibility_hash().hash(&mut sha);
     hex::encode(sha.0.finalize().get(..16).unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_entries_that_were_used_last_stay_within_the_size() {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, mebibytes, hours) in [
+            ("new.cwasm", 2, 1),
+            ("tiny.cwasm", 0, 2),
+            ("old.cwasm", 2, 3),
+            ("oldest.cwasm", 0, 4),
+            (".tmp-running", 2, 0),
+            (".tmp-abandoned", 2, 3),
+            (KEY_NAME, 0, 9),
+        ] {
+            // Random bytes, because a file system may compress others.
+            let mut content = vec![0; mebibytes << 20];
+            random(&mut content).unwrap();
+            let mut file = File::create(folder.path().join(name)).unwrap();
+            file.write_all(&content).and_then(|()| file.sync_all()).unwrap();
+            file.set_modified(SystemTime::now() - Duration::from_secs(hours * 3600)).unwrap();
+        }
+        prune(folder.path(), 4 << 20);
+        let mut names = Vec::from_iter(std::fs::read_dir(folder.path()).unwrap().map(|it| it.unwrap().file_name()));
+        names.sort();
+        assert_eq!(names, [".tmp-running", KEY_NAME, "new.cwasm", "tiny.cwasm"]);
+    }
 }

@@ -44,7 +44,8 @@ pub enum JqError {
     /// Program, input or output exceed a bound.
     #[error("the jq program has more than {limit} {what}")]
     TooLarge {
-        /// What: `bytes of the program`, `bytes of the input`, `levels of the input`, `bytes of output`, `outputs`.
+        /// What: `bytes of the program`, `bytes of the input`, `levels of the input`, `bytes of output`, `outputs`,
+        /// `bytes of parsed output`.
         what: &'static str,
         /// The bound.
         limit: u64,

@@ -1,14 +1,15 @@
 //! The output files of a hook. They pass through the same capabilities, and limits, as the calls of any other hook.
 
-use std::borrow::Cow;
 use std::time::Duration;
 
 use barbless_domain::declaration::v1::printed::target_kind;
+use barbless_domain::json::JsonError;
 use barbless_domain::package::document::Document;
 use barbless_domain::reason::Code;
 use barbless_domain::run::{MetricKind, RunInput};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use wasmtime::Result;
 use wasmtime::component::{ComponentType, Lift, Resource};
@@ -94,31 +95,56 @@ fn bad<T>(what: impl AsRef<str>) -> Result<T> {
 }
 
 /// Calls `each` for every item of a sequence of JSON objects, or of arrays of them.
-fn for_each<T: DeserializeOwned>(what: &str, text: &str, mut each: impl FnMut(T) -> Result<()>) -> Result<()> {
-    for value in serde_json::Deserializer::from_str(text).into_iter() {
-        let items = match value {
-            Ok(Value::Array(items)) => items,
-            Ok(value) => vec![value],
-            Err(error) => return bad(format!("the {what} are not valid JSON: {error}")),
-        };
-        for item in items {
-            // serde's message would quote the value, which may be secret.
-            let Ok(item) = T::deserialize(item) else {
-                return bad(format!("one of the {what} has a missing or mistyped field"));
-            };
-            each(item)?;
+fn for_each<T: DeserializeOwned>(
+    state: &mut State,
+    what: &str,
+    text: &str,
+    mut each: impl FnMut(&mut State, T) -> Result<()>,
+) -> Result<()> {
+    for raw in serde_json::Deserializer::from_str(text).into_iter::<&RawValue>() {
+        // The capabilities spend the budget for what is kept.
+        let mut budget = state.memory.output.clone();
+        match raw.map_err(JsonError::Invalid).and_then(|raw| budget.parse_json(raw.get())) {
+            Ok(document) => for_each_in(state, what, document, &mut each)?,
+            Err(JsonError::Exceeded(exceeded)) => return Err(Stop::from(exceeded).into()),
+            Err(JsonError::Invalid(error)) => return bad(format!("the {what} are not valid JSON: {error}")),
         }
     }
     Ok(())
 }
 
-/// shell-operator reads operations as YAML documents if they are not JSON.
-fn operations_as_json(text: &str) -> Result<Cow<'_, str>> {
-    if serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>().all(|it| it.is_ok()) {
-        return Ok(text.into());
+fn for_each_in<T: DeserializeOwned>(
+    state: &mut State,
+    what: &str,
+    document: Value,
+    each: &mut impl FnMut(&mut State, T) -> Result<()>,
+) -> Result<()> {
+    let items = if let Value::Array(items) = document { items } else { vec![document] };
+    for item in items {
+        // serde's message would quote the value, which may be secret.
+        let Ok(item) = T::deserialize(item) else {
+            return bad(format!("one of the {what} has a missing or mistyped field"));
+        };
+        each(state, item)?;
     }
-    match Document::parse_all("", text) {
-        Ok(documents) => Ok(documents.iter().map(|it| format!("{it}\n")).collect()),
+    Ok(())
+}
+
+/// shell-operator reads operations as YAML documents if they are not JSON.
+fn for_each_operation(
+    state: &mut State,
+    text: &str,
+    mut each: impl FnMut(&mut State, Operation) -> Result<()>,
+) -> Result<()> {
+    const WHAT: &str = "operations";
+    if serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>().all(|it| it.is_ok()) {
+        return for_each(state, WHAT, text, each);
+    }
+    let mut budget = state.memory.output.clone();
+    let parsed = Document::parse_all_within("", text, &mut budget);
+    budget.check().map_err(Stop::from)?;
+    match parsed {
+        Ok(documents) => documents.into_iter().try_for_each(|it| for_each_in(state, WHAT, it, &mut each)),
         Err(problems) => {
             // The parser's message can quote the text, which may be secret.
             let line = problems.first().and_then(|it| it.line).map(|line| format!(" (line {line})"));
@@ -137,9 +163,8 @@ impl Response {
     ) -> Result<Option<HookError>> {
         let has_prefix = !input.instance.is_module && !options.keeps_object_names;
         let name_prefix = if has_prefix { format!("d8a-{}-", input.instance.name) } else { String::new() };
-        let operations = operations_as_json(&self.operations)?;
         let mut not_yet = None;
-        for_each("operations", &operations, |it: Operation| {
+        for_each_operation(state, &self.operations, |state, it| {
             if it.operation != "NotYet" {
                 return it.prefixed(&name_prefix).collect(state);
             }
@@ -152,15 +177,15 @@ impl Response {
         if self.error.is_some() || not_yet.is_some() {
             return Ok(not_yet);
         }
-        for_each("settings patches", &self.config_values, |it: ValuesPatch| {
+        for_each(state, "settings patches", &self.config_values, |_, it: ValuesPatch| {
             bad(format!("it changes the setting {}, but settings belong to the user: set a value instead", it.path))
         })?;
         let prefix = super::values_key(input).map(|key| format!("/{key}")).unwrap_or_default();
-        for_each("values patches", &self.values, |it: ValuesPatch| {
+        for_each(state, "values patches", &self.values, |state, it: ValuesPatch| {
             it.collect(state, &prefix, options.has_root_values)
         })?;
-        for_each("metrics", &self.metrics, |it: Metric| it.collect(state))?;
-        for_each("webhook responses", &self.review, |it: Review| it.collect(state))?;
+        for_each(state, "metrics", &self.metrics, |state, it: Metric| it.collect(state))?;
+        for_each(state, "webhook responses", &self.review, |state, it: Review| it.collect(state))?;
         Ok(None)
     }
 }
@@ -198,18 +223,19 @@ impl Operation {
             None => bad(format!("{operation}: the kind '{}' needs an apiVersion", self.kind)),
         };
         // An object or a patch can also be a string of YAML.
-        let json = || match &content {
-            Value::String(text) => Document::parse_lenient("", text).map_or(Value::Null, |it| it.value).to_string(),
-            other => other.to_string(),
+        let json = match &content {
+            _ if operation == "JQPatch" || operation.starts_with("Delete") => String::new(),
+            Value::String(text) => state.yaml_as_json(&operation, text)?,
+            other => state.operation_text(&operation, other)?,
         };
         let this = Resource::new_borrow(0);
         match operation.as_str() {
-            "Create" => state.create(this, json(), options),
-            "CreateIfNotExists" => state.create_if_not_exists(this, json(), options),
-            "CreateOrUpdate" => state.create_or_update(this, json(), options),
-            "Apply" => state.apply(this, json(), options),
-            "MergePatch" => state.merge_patch(this, target()?, json(), options),
-            "JSONPatch" => state.json_patch(this, target()?, json(), options),
+            "Create" => state.create(this, json, options),
+            "CreateIfNotExists" => state.create_if_not_exists(this, json, options),
+            "CreateOrUpdate" => state.create_or_update(this, json, options),
+            "Apply" => state.apply(this, json, options),
+            "MergePatch" => state.merge_patch(this, target()?, json, options),
+            "JSONPatch" => state.json_patch(this, target()?, json, options),
             "JQPatch" => state.jq_patch(this, target()?, content.as_str().unwrap_or_default().to_owned(), options),
             "Delete" => state.delete(this, target()?, Propagation::Foreground, options),
             "DeleteInBackground" => state.delete(this, target()?, Propagation::Background, options),

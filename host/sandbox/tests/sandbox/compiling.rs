@@ -68,6 +68,37 @@ fn a_compile_bomb_is_killed_within_its_limits() {
 }
 
 #[test]
+fn a_component_is_validated_by_the_compiler_and_not_before() {
+    let wasm = Guest::run("").extra("(func (result i32) (return_call 0))").module();
+    let wasm = [b"\0asm\x0d\0\x01\0\x01", &leb128(wasm.len())[..], &wasm, &Guest::run("").component()[8..]].concat();
+    let load = |compiler| wait(sandbox(compiler, limits(), None).load(wasm.clone())).expect_err("it is not valid");
+    assert_eq!(load(program("/bin/false", &[])).reason(), "CompilerUnavailable");
+    let (of_child, of_host) = (load(child()), load(Compiler::InProcess));
+    assert!(
+        matches!(of_child, LoadError::Malformed { .. }) && of_child.to_string().contains("tail call"),
+        "{of_child}"
+    );
+    assert_eq!(of_child.to_string(), of_host.to_string());
+}
+
+fn leb128(number: usize) -> [u8; 3] {
+    [0x80 | (number % 128) as u8, 0x80 | (number / 128 % 128) as u8, (number >> 14) as u8]
+}
+
+#[test]
+fn the_gaps_of_a_memory_image_take_no_disk_space() {
+    use std::os::unix::fs::MetadataExt as _;
+    let folder = tempfile::tempdir().expect("a folder");
+    let wasm =
+        Guest::run("").pages(60).extra(r#"(data (i32.const 1000) "x") (data (i32.const 3900000) "x")"#).component();
+    assert!(wait(sandbox(child(), limits(), Some(folder.path())).load(wasm.clone())).is_ok());
+    let file = std::fs::metadata(entry(folder.path())).expect("it is there");
+    // Other file systems fill small holes.
+    assert!(file.len() > 3_800_000 && (file.blocks() * 512 < 1_000_000 || !cfg!(target_os = "linux")), "{file:?}");
+    assert!(wait(sandbox(program("/bin/false", &[]), limits(), Some(folder.path())).load(wasm)).is_ok());
+}
+
+#[test]
 fn a_compiler_that_is_broken_is_no_fault_of_the_component() {
     for compiler in
         [program("/nonexistent/compiler", &[]), program("/bin/false", &[]), program("/bin/sh", &["-c", "exit 7"])]

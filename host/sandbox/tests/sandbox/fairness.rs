@@ -175,3 +175,62 @@ fn a_run_waits_for_memory_that_other_work_holds() {
     drop(render);
     assert!(run(&grows, 60_000).is_ok());
 }
+
+#[test]
+fn the_output_of_a_run_is_memory_of_its_namespace_until_it_is_dropped() {
+    let mut resources = Resources::default();
+    resources.memory = "48Mi".parse().unwrap();
+    let sandbox = Sandbox::with_resources(Config { pooling: false, ..config(Compiler::InProcess) }, resources).unwrap();
+    let object = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "a": vec![json!({"": 0}); 2000]});
+    let apply = "local.get $patches {object} i32.const 0 i32.const 0 i32.const 0 i32.const 0 call $apply";
+    let component = wait(sandbox.load(Guest::run(apply).text("object", &object.to_string()).component())).unwrap();
+    let run = |wall_ms| {
+        let limits =
+            GuestLimits { wall_ms, cpu_ms: 60_000, operation_bytes: 1 << 20, operations_bytes: 1 << 20, ..limits() };
+        let prepared = in_namespace(&sandbox, &component, "hog", "web", &limits);
+        wait(prepared.run_reserved(&Arc::new(input()), &barbless_sandbox::Recorded::default()))
+    };
+    let first = run(60_000);
+    assert!(first.outcome.end.is_ok(), "{}", first.outcome.end);
+    assert_eq!(run(100).outcome.end.reason(), "HookTimedOut", "twice 5 MiB do not fit into 8");
+    drop(first);
+    assert!(run(60_000).outcome.end.is_ok());
+}
+
+#[test]
+fn waiting_runs_of_the_largest_kind_leave_instances_for_others() {
+    struct Silent(AtomicUsize);
+    impl barbless_sandbox::Responder for Silent {
+        fn respond<'a>(&'a self, _: &'a barbless_domain::external::Request) -> barbless_sandbox::PendingResponse<'a> {
+            self.0.fetch_add(1, Ordering::Relaxed);
+            Box::pin(std::future::pending())
+        }
+    }
+    const WAITING: usize = 32;
+    let sandbox = Sandbox::new(config(Compiler::InProcess)).unwrap();
+    let mut wasm = Guest::run("i32.const 64 call $api_versions").current().component();
+    // A nested component with 46 core instances, and one instance of that. The SDK's adapters have the other three.
+    let nested =
+        wat::parse_str(format!("(component (core module $m) {})", "(core instance (instantiate $m))".repeat(46)))
+            .unwrap();
+    let count = |payload| matches!(payload, Ok(wasmparser::Payload::ComponentSection { .. }));
+    let index = wasmparser::Parser::new(0).parse_all(&wasm).map(count).filter(|it| *it).count();
+    wasm.extend([4, 0x80 | (nested.len() % 128) as u8, (nested.len() / 128) as u8].into_iter().chain(nested));
+    wasm.extend([5, 4, 1, 0, index as u8, 0]);
+    let component = wait(sandbox.load(wasm)).unwrap();
+    let grant = Grant { interfaces: barbless_domain::grant::Interface::ALL.into(), ..Grant::with(Vec::new()) };
+    let silent = Arc::new(Silent(AtomicUsize::new(0)));
+    wait(async {
+        let mut runs = tokio::task::JoinSet::new();
+        for number in 0..=WAITING {
+            let namespace = if number < WAITING { "hog" } else { "other" };
+            let application = ApplicationId::new(namespace, &format!("a{number}")).unwrap();
+            let (prepared, silent) = (sandbox.prepare(&component, &application, &grant).unwrap(), Arc::clone(&silent));
+            runs.spawn(async move { prepared.run_with(&Arc::new(input()), &*silent).await.0.end });
+        }
+        while silent.0.load(Ordering::Relaxed) < WAITING {
+            assert_eq!(runs.try_join_next().map(Result::unwrap), None);
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    });
+}

@@ -171,21 +171,30 @@ fn a_malformed_operation_spoils_the_run_and_is_named() {
         let outcome = run(&guest);
         let RunEnd::BadOutput { what } = &outcome.end else { panic!("{text}: {:?}", outcome.end) };
         assert!(what.starts_with(expected), "{text}: {what}");
-        assert_eq!(outcome.operations.len(), 1);
+        assert_eq!(outcome.operations, []);
     }
 }
 
 #[test]
 fn operations_for_the_case_of_failure_survive_a_trap() {
-    let broken = APPLY_ON_FAILURE.replace("object", "broken");
-    let guest = Guest::run("")
-        .raw(&format!("{APPLY} {broken} {APPLY_ON_FAILURE} unreachable"))
-        .text("object", OBJECT)
-        .text("broken", "{");
+    let guest = Guest::run("").raw(&format!("{APPLY} {APPLY_ON_FAILURE} unreachable")).text("object", OBJECT);
     let outcome = run(&guest);
     assert!(matches!(outcome.end, RunEnd::Trap { .. }));
     let flags: Vec<bool> = outcome.operations.iter().map(|operation| operation.on_failure).collect();
     assert_eq!(flags, [false, true]);
+}
+
+#[test]
+fn a_failed_run_with_a_malformed_operation_keeps_its_error_and_no_operation() {
+    let broken = APPLY.replace("object", "broken");
+    let guest = Guest::run("")
+        .raw(&format!("{APPLY_ON_FAILURE} {broken} {APPLY_ON_FAILURE} unreachable"))
+        .text("object", OBJECT)
+        .text("broken", "{");
+    let outcome = run(&guest);
+    assert!(matches!(outcome.end, RunEnd::Trap { .. }));
+    assert_eq!(outcome.operations, []);
+    assert!(outcome.log[0].message.starts_with("no operation is applied: operation 2 (apply)"), "{:?}", outcome.log);
 }
 
 #[test]

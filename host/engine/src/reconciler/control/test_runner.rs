@@ -186,6 +186,9 @@ impl HookTestRunner {
                 }
             }
         }
+        if refused.is_none() && !operations.is_empty() {
+            refused = Box::pin(hooks::discarded_denial(env, package, &outcome)).await;
+        }
         if let Some(failure) = refused.as_mut().filter(|it| it.reason == Code::NotGranted) {
             let all = hooks::denial::of_run(env, package, hook, &operations, Vec::new()).await;
             failure.hint = all.and_then(|it| it.hint).or(failure.hint.take());

@@ -18,7 +18,7 @@ use barbless_domain::reason::{Code, ExitClass};
 use barbless_domain::release::{Rendered, assumed_scope, defined_kinds, without_lists};
 use barbless_domain::run::{InputOutline, LogLevel, RunEnd, RunOutcome, Snapshot, SnapshotItem, SnapshotState};
 use barbless_domain::values::Computed;
-use barbless_sandbox::{PendingResponse, Responder};
+use barbless_sandbox::{EndedRun, PendingResponse, Responder};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -121,8 +121,8 @@ pub(crate) async fn run(
     (input.now_unix_ms, input.seed) = (render.now_unix_ms, Sha256::digest(format!("{} {hook}", render.seed)).into());
     let (outline, input) = (InputOutline::of(&input, outline.values, outline.settings), Arc::new(input));
     let crds = CrdsOnly(objects.crds());
-    let (outcome, exchanges) =
-        component.prepared.run_with(&input, &RunInputs::new(&runner.packages, package, None, &crds)).await;
+    let EndedRun { outcome, exchanges, memory: _memory } =
+        component.prepared.run_reserved(&input, &RunInputs::new(&runner.packages, package, None, &crds)).await;
     let mut results = Results::from_iter(outcome.operations.iter().map(|it| (it.clone(), OperationResult::Skipped)));
     let edits = match outcome.effects(hook).failure {
         Some(failure) if is_synchronised && matches!(outcome.end, RunEnd::HookError(_) | RunEnd::Trap { .. }) => {

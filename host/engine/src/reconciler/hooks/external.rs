@@ -4,10 +4,12 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
+use barbless_cluster::ListBound;
 use barbless_domain::external::http::{Destination, HttpGrant, MissingGrant, check_request, requested_hosts};
 use barbless_domain::external::{Collection, HttpRequest, Request, Response};
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Interface, Scope};
+use barbless_domain::limits::Limit;
 use barbless_domain::outage::is_outage;
 use barbless_domain::run::{Clock, RunEnd};
 use barbless_sandbox::{PendingResponse, Responder};
@@ -73,7 +75,10 @@ impl<'a> Granted<'a> {
         }
         self.is_read_unanswered.store(true, Ordering::Relaxed);
         let begun = Instant::now();
-        let response = read(&self.env.cluster, request).await;
+        let sandbox = &self.env.services.sandbox;
+        let name = Limit::ResponseMemory.to_string();
+        let bound = ListBound { bytes: sandbox.overrides().response_bytes(sandbox.limits()), name: &name };
+        let response = read(&self.env.cluster, request, Some(bound)).await;
         self.longest_read_ms.fetch_max(elapsed_ms(begun), Ordering::Relaxed);
         let has_met_outage = matches!(&response, Err(ReadError::Api(error)) if is_outage(error.reason()));
         self.is_read_unanswered.store(has_met_outage, Ordering::Relaxed);

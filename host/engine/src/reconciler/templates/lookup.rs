@@ -8,7 +8,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use barbless_cluster::ListBound;
 use barbless_cluster::{Capabilities, Cluster};
+use barbless_domain::external::Selectors;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
@@ -21,6 +23,9 @@ use super::capabilities;
 use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::auto_grant::Purpose;
 use crate::redaction::Redactor;
+
+/// Memory of the objects of one list.
+const LIST_BYTES: u64 = 128 << 20;
 
 /// The cluster as templates of one application see it.
 pub(crate) struct ClusterLookup {
@@ -124,7 +129,9 @@ impl ClusterLookup {
         let Some(name) = wanted else {
             self.listed_kinds.borrow_mut().insert(gvk.kind.clone());
             let space = (!namespace.is_empty()).then_some(namespace);
-            let mut items = self.cluster.list(gvk, space, "").await.map_err(|error| error.chain())?;
+            let (all, bound) = (Selectors::default(), ListBound { bytes: LIST_BYTES, name: "the limit of a lookup" });
+            let mut items =
+                self.cluster.list_within(gvk, space, &all, Some(bound)).await.map_err(|error| error.chain())?;
             items.retain(sees);
             self.redactor.add_objects(&items);
             return Ok(json!({"apiVersion": gvk.api_version(), "kind": format!("{}List", gvk.kind), "items": items}));

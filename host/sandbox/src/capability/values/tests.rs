@@ -4,6 +4,10 @@ use super::*;
 
 const MAX: u64 = 1 << 20;
 
+fn budget() -> DocumentBudget {
+    DocumentBudget::new(32 << 20)
+}
+
 fn document(value: Value) -> Document {
     Document::new(Arc::new(value))
 }
@@ -24,7 +28,7 @@ fn a_change_is_read_back_and_its_size_is_exact() {
         ("/a/-", "1", json!({"a": {"b": [1, 2], "-": 1}, "t~/": 1, "": 5})),
     ] {
         let mut document = document(start.clone());
-        assert_eq!(document.set(pointer.to_owned(), new, MAX), Ok(()), "{pointer}");
+        assert_eq!(document.set(pointer.to_owned(), new, MAX, &mut budget()), Ok(()), "{pointer}");
         assert_eq!(*document.value, expected, "{pointer}");
         assert_eq!(document.bytes, Some(expected.to_string().len() as u64), "{pointer}");
         assert_eq!(document.changes.len(), 1);
@@ -73,7 +77,7 @@ fn a_bad_change_changes_nothing() {
         (deeper.as_str(), "1"),
     ] {
         let mut document = document(start.clone());
-        assert!(document.set(pointer.to_owned(), new, MAX).is_err(), "{pointer}");
+        assert!(document.set(pointer.to_owned(), new, MAX, &mut budget()).is_err(), "{pointer}");
         assert_eq!(*document.value, start);
         assert!(document.changes.is_empty());
     }
@@ -83,10 +87,10 @@ fn a_bad_change_changes_nothing() {
 #[test]
 fn the_document_cannot_outgrow_its_limit_but_can_always_shrink() {
     let mut document = document(json!({"a": "0123456789"}));
-    assert_eq!(document.set("/b".to_owned(), "1", 20), Err(Refusal::TooLarge));
-    assert_eq!(document.set("/a".to_owned(), "\"012345678901234567\"", 20), Err(Refusal::TooLarge));
-    assert_eq!(document.set("/a".to_owned(), "1", 5), Ok(()));
-    assert_eq!(document.set("/b".to_owned(), "\"\"", 14), Ok(()));
+    assert_eq!(document.set("/b".to_owned(), "1", 20, &mut budget()), Err(Refusal::TooLarge));
+    assert_eq!(document.set("/a".to_owned(), "\"012345678901234567\"", 20, &mut budget()), Err(Refusal::TooLarge));
+    assert_eq!(document.set("/a".to_owned(), "1", 5, &mut budget()), Ok(()));
+    assert_eq!(document.set("/b".to_owned(), "\"\"", 14, &mut budget()), Ok(()));
     assert_eq!(document.bytes, Some(14));
 }
 
@@ -94,7 +98,7 @@ fn the_document_cannot_outgrow_its_limit_but_can_always_shrink() {
 fn endless_changes_end_the_run() {
     let mut document = document(json!({}));
     let text = format!("\"{}\"", "x".repeat(98));
-    let stopped = (0..100).find_map(|_| document.set("/a".to_owned(), &text, 200).err());
+    let stopped = (0..100).find_map(|_| document.set("/a".to_owned(), &text, 200, &mut budget()).err());
     assert!(matches!(stopped, Some(Refusal::Stop(Stop::BadOutput(_)))), "{stopped:?}");
     assert!(document.changes.len() < 20);
 }
@@ -104,6 +108,18 @@ fn the_input_is_shared_until_the_first_change() {
     let input = Arc::new(json!({"a": 1}));
     let mut document = Document::new(Arc::clone(&input));
     assert!(Arc::ptr_eq(&document.value, &input));
-    assert_eq!(document.set("/a".to_owned(), "2", MAX), Ok(()));
+    assert_eq!(document.set("/a".to_owned(), "2", MAX, &mut budget()), Ok(()));
     assert_eq!(*input, json!({"a": 1}));
+}
+
+#[test]
+fn a_change_spends_the_memory_of_its_value_and_of_new_parents() {
+    let (mut document, mut budget) = (document(json!({"a": {"b": [{}]}})), DocumentBudget::new(2000));
+    assert_eq!(document.set("/a/b/0/c".to_owned(), "1", MAX, &mut budget), Ok(()));
+    assert!(matches!(document.set("/a/b/7".to_owned(), r#"{"":0}"#, MAX, &mut budget), Err(Refusal::Path(_))));
+    assert_eq!(budget.used(), 0);
+    assert_eq!(document.set("/x/y/z".to_owned(), r#"{"":0}"#, MAX, &mut budget), Ok(()));
+    assert_eq!(budget.used(), 3 * MAP_BYTES + 16);
+    assert!(matches!(document.set("/p/q".to_owned(), "1", MAX, &mut budget), Err(Refusal::Stop(Stop::Output(_)))));
+    assert_eq!(document.changes.len(), 2);
 }

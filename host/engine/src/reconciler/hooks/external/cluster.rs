@@ -1,6 +1,6 @@
 //! Answers the requests of hooks from a cluster.
 
-use barbless_cluster::{Cluster, Error};
+use barbless_cluster::{Cluster, Error, ListBound};
 use barbless_domain::external::{Collection, Kind, Request, Response};
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{Gvk, ObjectRef};
@@ -30,10 +30,14 @@ pub(super) fn parse(api_version: &str, kind: &str) -> Result<Gvk, ReadError> {
 
 /// Answers a request from a cluster, without checking any grant.
 pub async fn read_cluster(cluster: &Cluster, request: &Request) -> Response {
-    read(cluster, request).await.unwrap_or_else(Response::from)
+    read(cluster, request, None).await.unwrap_or_else(Response::from)
 }
 
-pub(super) async fn read(cluster: &Cluster, request: &Request) -> Result<Response, ReadError> {
+pub(super) async fn read(
+    cluster: &Cluster,
+    request: &Request,
+    bound: Option<ListBound<'_>>,
+) -> Result<Response, ReadError> {
     Ok(match request {
         Request::Get(Collection { api_version, kind, namespace }, name) => {
             let target = ObjectRef { gvk: parse(api_version, kind)?, namespace: namespace.clone(), name: name.clone() };
@@ -46,7 +50,7 @@ pub(super) async fn read(cluster: &Cluster, request: &Request) -> Result<Respons
         }
         Request::List(Collection { api_version, kind, namespace }, selectors) => {
             let (gvk, namespace) = (parse(api_version, kind)?, Some(namespace.as_str()).filter(|it| !it.is_empty()));
-            Response::Objects(cluster.list_selected(&gvk, namespace, selectors).await?)
+            Response::Objects(cluster.list_within(&gvk, namespace, selectors, bound).await?)
         }
         Request::ApiVersions => Response::ApiVersions(cluster.capabilities().await?.group_versions()),
         Request::Kinds(api_version) => {

@@ -1,0 +1,109 @@
+//! Reads the pages of a list that a package has asked for, within a bound on memory.
+
+use barbless_domain::json::{DocumentBudget, JsonError, memory_of};
+use futures::AsyncReadExt as _;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+
+use crate::error::Error;
+use crate::request::answered;
+
+const ACTION: &str = "list";
+
+/// Internal. The memory that the objects of a list may take.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct ListBound<'a> {
+    /// Also bounds the text of each page.
+    pub bytes: u64,
+    /// What an error calls the limit.
+    pub name: &'a str,
+}
+
+#[derive(Deserialize)]
+struct Page<'a> {
+    #[serde(default)]
+    kind: String,
+    #[serde(default)]
+    metadata: Value,
+    #[serde(borrow, default)]
+    items: Option<Vec<&'a RawValue>>,
+}
+
+/// Reads the pages of one list.
+pub(crate) struct PageReader<'a> {
+    bound: ListBound<'a>,
+    budget: DocumentBudget,
+}
+
+impl<'a> PageReader<'a> {
+    pub(crate) fn new(bound: ListBound<'a>) -> Self {
+        Self { bound, budget: DocumentBudget::new(usize::try_from(bound.bytes).unwrap_or(usize::MAX)) }
+    }
+
+    /// One page, without `managedFields`.
+    pub(crate) async fn read(
+        &mut self,
+        client: &kube::Client,
+        request: http::Request<Vec<u8>>,
+        what: &str,
+    ) -> Result<Value, Error> {
+        let bytes_max = self.bound.bytes;
+        let text = answered(ACTION, what, async {
+            let mut text = Vec::new();
+            let mut body = Box::pin(client.request_stream(request).await?).take(bytes_max + 1);
+            body.read_to_end(&mut text).await.map_err(kube::Error::ReadEvents)?;
+            Ok(text)
+        });
+        self.parse(&text.await?).map_err(|error| match error {
+            JsonError::Invalid(error) => Error::of(ACTION, what, kube::Error::SerdeError(error)),
+            JsonError::Exceeded(_) => {
+                let (name, mebibytes) = (self.bound.name, bytes_max >> 20);
+                let why = format!("the objects need more memory than {name}, {mebibytes}Mi; select fewer of them");
+                Error::BadRequest { action: ACTION, object: what.to_owned(), why }
+            }
+        })
+    }
+
+    fn parse(&mut self, text: &[u8]) -> Result<Value, JsonError> {
+        if text.len() as u64 > self.bound.bytes {
+            self.budget.spend(usize::MAX)?;
+        }
+        let Page { kind, metadata, items } = serde_json::from_slice(text).map_err(JsonError::Invalid)?;
+        let mut page = json!({"kind": kind, "metadata": metadata});
+        if let Some(items) = items {
+            page["items"] = items.into_iter().map(|it| self.object(it)).collect::<Result<_, _>>()?;
+        }
+        Ok(page)
+    }
+
+    fn object(&mut self, text: &RawValue) -> Result<Value, JsonError> {
+        let mut object = self.budget.clone().parse_json(text.get())?;
+        if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.remove("managedFields");
+        }
+        self.budget.spend(memory_of(&object))?;
+        Ok(object)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_pages_share_the_bound_and_field_managers_do_not_count() {
+        let page =
+            |metadata: Value| json!({"kind": "List", "metadata": {"continue": "x"}, "items": [{"metadata": metadata}]});
+        let text = page(json!({"name": "a", "managedFields": [{"manager": "m"}]})).to_string();
+        let mut reader = PageReader::new(ListBound { bytes: 3500, name: "the limit" });
+        for _ in 0..2 {
+            assert_eq!(reader.parse(text.as_bytes()).unwrap(), page(json!({"name": "a"})));
+        }
+        assert!(matches!(reader.parse(text.as_bytes()), Err(JsonError::Exceeded(_))));
+
+        let mut reader = PageReader::new(ListBound { bytes: 20, name: "the limit" });
+        assert!(matches!(reader.parse(&text.as_bytes()[..21]), Err(JsonError::Exceeded(_))));
+    }
+}
