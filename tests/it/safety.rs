@@ -2,6 +2,7 @@
 
 mod approval;
 mod attachments;
+mod boundary;
 mod canaries;
 mod crds;
 mod discovery;
