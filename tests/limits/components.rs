@@ -34,6 +34,14 @@ fn nested_modules() {
 }
 
 #[test]
+fn sections() {
+    // The header counts, and so does the instance at the end.
+    assert_structure_limit(100_000, "sections", "ComponentMissingExport", |count| {
+        r#"(@custom "" "")"#.repeat(count - 2)
+    });
+}
+
+#[test]
 fn imports() {
     assert_structure_limit(500, "imports", "ComponentUnknownImport", |count| {
         repeat(count, |index| format!(r#"(import "a:b/i{index}" (instance))"#))
@@ -67,6 +75,8 @@ fn maximum_of_each_key() {
         ("compilerWallTime", 3_600, "s"),
         ("snapshotMemory", 65_536 * MIB, ""),
         ("compilerMemory", 65_536 * MIB, ""),
+        ("outputMemory", 4096 * MIB, ""),
+        ("responseMemory", 4096 * MIB, ""),
     ] {
         assert_limit(maximum, &[&format!("{key} must be")], |value| {
             folder.run(&["inspect", "a.wasm", "--no-run", "--limit", &format!("{key}={value}{unit}")])

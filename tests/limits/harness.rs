@@ -11,6 +11,11 @@ use tempfile::TempDir;
 pub(crate) const KIB: usize = 1 << 10;
 pub(crate) const MIB: usize = 1 << 20;
 
+/// What one run or one load of a component may add to the peak memory of the process.
+pub(crate) const RUN_BOUND: usize = 256 * MIB;
+/// The same for one render, or for reading one package.
+pub(crate) const RENDER_BOUND: usize = 1024 * MIB;
+
 const MEMORY_CAP: usize = 1024 * MIB;
 const CPU_CAP: Duration = Duration::from_secs(60);
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -52,13 +57,14 @@ pub(crate) fn tar(files: impl IntoIterator<Item = (String, Vec<u8>)>) -> Vec<u8>
 pub(crate) struct Folder {
     root: TempDir,
     memory_cap: usize,
+    address_space: Option<usize>,
 }
 
 impl Folder {
     pub(crate) fn empty() -> Self {
         let root = tempfile::tempdir().unwrap();
         fs::create_dir(root.path().join("demo")).unwrap();
-        Self { root, memory_cap: MEMORY_CAP }
+        Self { root, memory_cap: MEMORY_CAP, address_space: None }
     }
 
     pub(crate) fn application() -> Self {
@@ -81,6 +87,10 @@ impl Folder {
 
     pub(crate) fn memory_cap(self, memory_cap: usize) -> Self {
         Self { memory_cap, ..self }
+    }
+
+    pub(crate) fn address_space(self, bytes: usize) -> Self {
+        Self { address_space: Some(bytes), ..self }
     }
 
     pub(crate) fn file(self, path: &str, content: impl AsRef<[u8]>) -> Self {
@@ -130,7 +140,10 @@ impl Folder {
         let home = self.root.path();
         let log = File::create(home.join("output")).unwrap();
         // Wasmtime reserves terabytes of address space, so the cap is on writable memory instead.
-        let script = format!(r#"ulimit -d {} && ulimit -t {} && exec "$@""#, self.memory_cap / KIB, CPU_CAP.as_secs());
+        let (memory, seconds) = (self.memory_cap / KIB, CPU_CAP.as_secs());
+        let address_space =
+            self.address_space.map(|bytes| format!("ulimit -v {} && ", bytes / KIB)).unwrap_or_default();
+        let script = format!(r#"{address_space}ulimit -d {memory} && ulimit -t {seconds} && exec "$@""#);
         let mut child = Command::new("/bin/sh")
             .args(["-c", &script, "sh", env!("CARGO_BIN_EXE_barbless")])
             .args(args)
@@ -149,15 +162,23 @@ impl Folder {
             .spawn()
             .unwrap();
         let deadline = Instant::now() + TIMEOUT;
+        let mut peak = 0;
         while child.try_wait().unwrap().is_none() {
+            peak = peak.max(peak_memory(child.id()).unwrap_or(0));
             if Instant::now() > deadline {
                 child.kill().unwrap();
             }
             std::thread::sleep(Duration::from_millis(10));
         }
         let output = String::from_utf8_lossy(&fs::read(home.join("output")).unwrap()).into_owned();
-        Outcome { status: child.wait().unwrap(), output }
+        Outcome { status: child.wait().unwrap(), output, peak }
     }
+}
+
+/// The highest resident memory of a process so far, without its children. Only Linux tells it.
+fn peak_memory(process: u32) -> Option<usize> {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    Some(status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse::<usize>().ok()? * KIB)
 }
 
 /// The result of a command.
@@ -166,9 +187,19 @@ pub(crate) struct Outcome {
     status: ExitStatus,
     /// Standard output and standard error.
     output: String,
+    peak: usize,
 }
 
 impl Outcome {
+    /// Asserts that the process took at most `bytes` more than for `idle`, the same command with a trivial input.
+    #[track_caller]
+    pub(crate) fn within(self, bytes: usize, idle: &Self) -> Self {
+        assert!(idle.peak > 0 || !cfg!(target_os = "linux"), "the peak memory was not measured");
+        let added = self.peak.saturating_sub(idle.peak);
+        assert!(added <= bytes, "it added {} MiB, more than {}:\n{:.2000}", added / MIB, bytes / MIB, self.output);
+        self
+    }
+
     #[track_caller]
     pub(crate) fn assert_success(&self) {
         assert!(self.status.success(), "expected success, got {}:\n{:.2000}", self.status, self.output);

@@ -1,9 +1,11 @@
 //! The limits of a hook run, at their default values.
 
+use std::sync::OnceLock;
+
 use serde_json::{Value, json};
 
 use crate::guest::{Guest, RESULT, call, constants, times};
-use crate::harness::{Folder, KIB, MIB, Outcome, assert_limit, pad};
+use crate::harness::{Folder, KIB, MIB, Outcome, RUN_BOUND, assert_limit, pad};
 
 const CONFIG_MAP: &str = r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"}}"#;
 /// Requests are answered from the test case, and are never sent.
@@ -11,7 +13,9 @@ const URL: &str = "https://example.test/";
 
 fn run_case(case: Value, mut guest: Guest, body: impl FnOnce(&mut Guest) -> String) -> Outcome {
     let body = body(&mut guest);
-    Folder::application_with_permissions().file("hooks/a.wasm", guest.build(&body)).test(case)
+    let test = |component, case| Folder::application_with_permissions().file("hooks/a.wasm", component).test(case);
+    static IDLE: OnceLock<Outcome> = OnceLock::new();
+    test(guest.build(&body), case).within(RUN_BOUND, IDLE.get_or_init(|| test(Guest::new().build(""), json!({}))))
 }
 
 fn run(body: impl FnOnce(&mut Guest) -> String) -> Outcome {
@@ -203,4 +207,26 @@ fn log_size() {
     // Each line has some overhead.
     log(MIB - 16 * KIB, "last line").assert_success();
     log(MIB, "dropped").assert_success();
+}
+
+#[test]
+fn memory_of_responses() {
+    let object =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "a": vec![json!({"": 0}); 3000]});
+    // Each response takes just under 2 MiB. The hook traps if the last request returns an error.
+    assert_limit(32, &["HookTrapped"], |count| {
+        run_case(json!({"cluster": [object]}), Guest::new(), |guest| {
+            let target = ["v1", "ConfigMap", "default", "a"].map(|text| guest.text(text)).concat();
+            let requests = times(count, &call("$get", &[&target[..], &[RESULT]].concat()));
+            format!("{requests} (if (i32.load8_u (i32.const {RESULT})) (then unreachable))")
+        })
+    });
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_host_without_address_space_does_not_blame_the_hook() {
+    let outcome =
+        Folder::application().file("hooks/a.wasm", Guest::new().build("")).address_space(3072 * MIB).test(json!({}));
+    outcome.assert_failure(&["the host lacks address space", "the component is not at fault"]);
 }

@@ -4,6 +4,7 @@
 
 mod components;
 mod defaults;
+mod expansion;
 mod guest;
 mod harness;
 mod hooks;

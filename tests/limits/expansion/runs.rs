@@ -1,0 +1,73 @@
+//! What a hook hands over. `dev` checks, stores and applies it as the operator does, and its cluster is in the same process.
+
+use std::sync::LazyLock;
+
+use serde_json::json;
+
+use super::maps;
+use crate::harness::{Folder, MANIFEST, Outcome, RUN_BOUND};
+
+const REFUSED: [&str; 2] = ["HookMemoryExceeded", "limits.outputMemory"];
+const HELPERS: &str = r#"import { hook } from "barbless";
+const maps = (count) => Array(count).fill({ "": 0 });
+const target = (name) => ({ apiVersion: "v1", kind: "ConfigMap", name });
+const object = (name, a) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, a });"#;
+
+fn unchecked(stage: &str, body: &str) -> Outcome {
+    let permissions = "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [create, patch]}]";
+    let package = Folder::empty().file("package.yaml", format!("{MANIFEST}{permissions}")).memory_cap(2 << 30);
+    package.write("templates/a.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: rendered}}");
+    package.write("hooks/a.js", format!("{HELPERS}\nhook('h', {{ {stage}: 1 }}, (ctx) => {{ {body} }});"));
+    package.run(&["dev", ".", "--once", "--limit", "cpuTime=1m"])
+}
+
+#[track_caller]
+fn run(stage: &str, body: &str) -> Outcome {
+    static IDLE: LazyLock<Outcome> = LazyLock::new(|| unchecked("beforeHelm", ""));
+    unchecked(stage, body).within(RUN_BOUND, &IDLE)
+}
+
+#[test]
+fn operations() {
+    // With a changed value, the run is also stored before its operations are applied.
+    let patches = |operations: usize, maps: usize| {
+        let patch =
+            format!("ctx.patches.mergePatch(target('a'), {{ a: maps({maps}) }}, {{ ignoreMissingObject: true }})");
+        run("beforeHelm", &format!("ctx.values.set('/a', 1); for (let i = 0; i < {operations}; i++) {patch};"))
+    };
+    patches(1, 48_700).assert_success();
+    patches(2, 24_400).assert_failure(&REFUSED);
+    patches(8, 140_000).assert_failure(&REFUSED);
+}
+
+#[test]
+fn operations_with_yaml_aliases() {
+    let create = |anchor: &str| {
+        let yaml = format!("a: &a {anchor}\nb: &b [{}]\nc: [{}]", "*a,".repeat(30), "*b,".repeat(20));
+        let yaml = json!(format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: a}}\n{yaml}"));
+        run("beforeHelm", &format!("for (let i = 0; i < 1000; i++) ctx.patches.create({yaml});"))
+    };
+    create(&"x".repeat(1_000)).assert_failure(&REFUSED);
+    create(&"x".repeat(100_000)).assert_failure(&REFUSED);
+    create(&"x".repeat(10_000)).assert_failure(&["HookBadOutput", "limits.operationSize"]);
+    create(&maps(20)).assert_failure(&REFUSED);
+}
+
+#[test]
+fn values() {
+    let set = |count: usize| run("beforeHelm", &format!("ctx.values.set('/a', maps({count}))"));
+    set(18_200).assert_success();
+    set(48_700).assert_failure(&["too many nodes", "12 MiB"]);
+    set(140_000).assert_failure(&REFUSED);
+    run("beforeHelm", "for (let i = 0; i < 10000; i++) ctx.values.set(`/${i}` + '/a'.repeat(120), 1)")
+        .assert_failure(&REFUSED);
+}
+
+#[test]
+fn copies_in_a_json_patch() {
+    let patch =
+        "[{ op: 'add', path: '/a', value: maps(1) }, ...Array(19).fill({ op: 'copy', from: '/a', path: '/a/-' })]";
+    let body = format!("ctx.patches.jsonPatch(target('rendered'), {patch})");
+    run("afterRender", &body).assert_failure(&["EditFailed", "32 MiB of memory"]);
+    run("afterHelm", &body).assert_failure(&["PatchTooLarge", "32 MiB of memory"]);
+}
