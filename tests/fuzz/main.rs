@@ -1,4 +1,4 @@
-//! Fuzz targets for our parsers. `cargo test` gives them seeded mutations; `tests/fuzz/run` gives them to libFuzzer.
+//! Fuzz targets for our parsers and for the sandbox. `cargo test` gives them seeded mutations; `tests/fuzz/run` gives them to libFuzzer.
 #![cfg_attr(fuzzing, no_main)]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a panic is how a target reports a finding")]
 
@@ -13,6 +13,7 @@ mod number;
 #[path = "../../host/jq/src/value.rs"]
 mod value;
 
+mod component;
 mod targets;
 
 use targets::TARGETS;
@@ -58,7 +59,7 @@ fn mutate(random: &mut fastrand::Rng, seeds: &[Vec<u8>]) -> Vec<u8> {
 
 #[test]
 fn every_parser_survives_mutations_of_valid_input() {
-    for target in TARGETS {
+    for target in TARGETS.iter().filter(|it| it.name != "component") {
         let (seeds, mut random) = ((target.seeds)(), fastrand::Rng::with_seed(1));
         for seed in &seeds {
             assert!((target.check)(seed), "{} rejects {}", target.name, seed.escape_ascii());
@@ -70,5 +71,13 @@ fn every_parser_survives_mutations_of_valid_input() {
         });
         let accepted = accepted.count();
         assert!((20..1980).contains(&accepted), "{} accepts {accepted} of 2000 mutations", target.name);
+    }
+}
+
+#[test]
+fn the_sandbox_survives_generated_components() {
+    let ends = std::collections::BTreeSet::from_iter(component::inputs(150).iter().filter_map(|it| component::run(it)));
+    for expected in ["Succeeded", "HookTrapped", "HookBadOutput"] {
+        assert!(ends.contains(expected), "no run ends as {expected}: {ends:?}");
     }
 }

@@ -30,6 +30,7 @@ pub(crate) const TARGETS: &[Target] = &[
     },
     Target { name: "schedule", check: schedule, seeds: || texts(SCHEDULES) },
     Target { name: "archive", check: archive, seeds: archives },
+    Target { name: "component", check: crate::component::check, seeds: crate::component::seeds },
     Target { name: "record", check: record, seeds: || texts(RECORDS) },
     Target {
         name: "jq-json",
