@@ -47,8 +47,8 @@ const OTHER_WORDS: &[&str] = &[
      Mon Tue Wed Thu Fri Sat Sun Upgrade Wire Ki Mi Gi Ti Pi Debug Unnamed String Username Ada",
     // Types of binding contexts in shell-operator.
     "Group Schedule Synchronization",
-    // An action and an operation of lifecycle hooks.
-    "Install NotYet",
+    // An action and operations of lifecycle hooks.
+    "Install NotYet Delete",
     // The start of a PEM block, in base64.
     "LS0tLS1CRUdJTi",
 ];
