@@ -56,8 +56,9 @@ fn operations_with_yaml_aliases() {
 #[test]
 fn values() {
     let set = |count: usize| run("beforeHelm", &format!("ctx.values.set('/a', maps({count}))"));
-    set(18_200).assert_success();
-    set(48_700).assert_failure(&["too many nodes", "12 MiB"]);
+    set(16_200).assert_success();
+    set(16_300).assert_failure(&REFUSED);
+    set(48_700).assert_failure(&REFUSED);
     set(140_000).assert_failure(&REFUSED);
     run("beforeHelm", "for (let i = 0; i < 10000; i++) ctx.values.set(`/${i}` + '/a'.repeat(120), 1)")
         .assert_failure(&REFUSED);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::json::budget::MAP_BYTES;
-use barbless_domain::json::{DocumentBudget, JsonError, text_length};
+use barbless_domain::json::{DocumentBudget, JsonError, memory_of, text_length};
 use barbless_domain::run::ValuesChange;
 use serde_json::{Map, Value};
 use wasmtime::Result;
@@ -17,6 +17,8 @@ use crate::state::State;
 
 /// Levels of a document: what is deeper cannot be read back by a JSON parser.
 const DEPTH_MAX: usize = 127;
+/// A value counts this many times toward the memory of the output, because the host makes more copies of it than of an operation.
+const MEMORY_WEIGHT: usize = 3;
 /// Changes of one run.
 const CHANGES_MAX: usize = 10_000;
 /// Bytes of all changes of one run, as a multiple of the limit of the document: a run may rewrite it a few times.
@@ -125,8 +127,7 @@ impl Document {
             return Err(Refusal::TooLarge);
         }
         // A change that is refused costs nothing.
-        let mut spent = budget.clone();
-        let new = spent.parse_json(json).map_err(|error| match error {
+        let new = budget.clone().parse_json(json).map_err(|error| match error {
             JsonError::Exceeded(exceeded) => Refusal::Stop(exceeded.into()),
             JsonError::Invalid(error) => Refusal::Json(error.to_string()),
         })?;
@@ -143,8 +144,8 @@ impl Document {
         if after > max && added > removed {
             return Err(Refusal::TooLarge);
         }
-        spent.spend(new_parents(&self.value, &tokens) * MAP_BYTES).map_err(|it| Refusal::Stop(it.into()))?;
-        *budget = spent;
+        let memory = memory_of(&new) + new_parents(&self.value, &tokens) * MAP_BYTES;
+        budget.spend(memory * MEMORY_WEIGHT).map_err(|it| Refusal::Stop(it.into()))?;
         self.record(pointer, Some(&new), json.len() as u64, max)?;
         put(Arc::make_mut(&mut self.value), &tokens, new);
         self.bytes = Some(after);
