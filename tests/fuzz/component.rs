@@ -85,7 +85,8 @@ pub(crate) fn run(input: &[u8]) -> Option<&'static str> {
         let application = ApplicationId::new("shop", "web").unwrap();
         let prepared = SANDBOX.prepare(&component, &application, &Grant::with(Vec::new())).unwrap();
         let input = Arc::new(run_input());
-        let (first, second) = (prepared.run(&input).await, prepared.run(&input).await);
+        let first = prepared.run(&input).await;
+        let second = prepared.run(&input).await;
         assert!(!matches!(first.end, RunEnd::HostFault { .. }), "{}", first.end);
         assert!(first.usage.memory_bytes <= SANDBOX.limits().memory_bytes);
         // Only the time can differ between two runs.
@@ -123,7 +124,8 @@ fn run_input() -> RunInput {
 }
 
 fn generate(input: &mut Unstructured<'_>) -> arbitrary::Result<Vec<u8>> {
-    let (calls, enters) = (calls(input)?, input.ratio(3, 4)?);
+    let calls = calls(input)?;
+    let enters = input.ratio(3, 4)?;
     let config = wasm_smith::Config { reference_types_enabled: input.ratio(1, 8)?, ..smith_config() };
     let module = wasmprinter::print_bytes(wasm_smith::Module::new(config, input)?.to_bytes()).unwrap();
     let entry = module.split_once(r#"(export "enter" (func "#).and_then(|(_, rest)| rest.split_once(')')).unwrap().0;
@@ -194,7 +196,8 @@ fn calls(input: &mut Unstructured<'_>) -> arbitrary::Result<Calls> {
     const RESULT: &str = "(i32.const 128)";
     let mut calls = Calls { code: String::new(), memory: vec![0; 256] };
     for _ in 0..input.int_in_range(0..=4)? {
-        let (first, second) = (calls.text(input)?, calls.text(input)?);
+        let first = calls.text(input)?;
+        let second = calls.text(input)?;
         // The numbers are positions in `IMPORTS`.
         calls.code += &match input.int_in_range(0..=4)? {
             0 => format!("(call 1 (local.get $patches) {first} {})", "(i32.const 0) ".repeat(4)),

@@ -140,7 +140,8 @@ impl Folder {
         let home = self.root.path();
         let log = File::create(home.join("output")).unwrap();
         // Wasmtime reserves terabytes of address space, so the cap is on writable memory instead.
-        let (memory, seconds) = (self.memory_cap / KIB, CPU_CAP.as_secs());
+        let memory = self.memory_cap / KIB;
+        let seconds = CPU_CAP.as_secs();
         let address_space =
             self.address_space.map(|bytes| format!("ulimit -v {} && ", bytes / KIB)).unwrap_or_default();
         let script = format!(r#"{address_space}ulimit -d {memory} && ulimit -t {seconds} && exec "$@""#);

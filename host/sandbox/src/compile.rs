@@ -173,13 +173,15 @@ impl ComponentCompiler {
     async fn attempt(&self, job: &Job, limits: &GuestLimits, share: &Share) -> Result<Component, LoadError> {
         let tools = Arc::clone(&self.tools);
         let Compiler::Child { program, args } = &self.compiler else {
-            let (wasm, limits) = (Arc::clone(&job.wasm), limits.clone());
+            let wasm = Arc::clone(&job.wasm);
+            let limits = limits.clone();
             let artefact = off_thread(share, move || Ok(checked::compile(&tools.engine, &wasm, &limits)?)).await?;
             return self.admit(job, artefact, share).await;
         };
         let child = child::Child { program, args, engine: &self.tools.engine, wasm: &job.wasm, limits };
         if let Some(entry) = tools.cache.as_ref().and_then(Cache::new_entry) {
-            let (compiled, digest) = (child.compile_into(entry.file()).await, job.digest.clone());
+            let compiled = child.compile_into(entry.file()).await;
+            let digest = job.digest.clone();
             let loaded = match compiled {
                 Ok(()) => off_thread(share, move || entry.commit_and_load(&tools.engine, &digest)).await,
                 Err(error) => Err(error),
@@ -195,7 +197,8 @@ impl ComponentCompiler {
     }
 
     async fn admit(&self, job: &Job, artefact: Vec<u8>, share: &Share) -> Result<Component, LoadError> {
-        let (tools, digest) = (Arc::clone(&self.tools), job.digest.clone());
+        let tools = Arc::clone(&self.tools);
+        let digest = job.digest.clone();
         off_thread(share, move || cache::admit(&tools.engine, tools.cache.as_ref(), &digest, &artefact)).await
     }
 }

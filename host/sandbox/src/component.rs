@@ -338,7 +338,8 @@ impl Sandbox {
         };
         // Not by a lane: a component belongs to no application yet. An application loads one at a time.
         let _slot = self.share.slot(|pools| &pools.runs).await;
-        let (sandbox, documents) = (self.clone(), DocumentLimits::new(&self.overrides, &self.limits));
+        let sandbox = self.clone();
+        let documents = DocumentLimits::new(&self.overrides, &self.limits);
         let state = State::new(Access::Log, Arc::clone(&self.limits), documents, &self.share, &loaded.script);
         let clock = Arc::clone(&state.clock);
         let describe = async move { sandbox.describe(&mut loaded, state).await.map(|()| Component(Arc::new(loaded))) };

@@ -131,7 +131,8 @@ impl State {
             match budget.spend(documents.iter().map(memory_of).sum()) {
                 Ok(()) => self.memory.responses = budget,
                 Err(exceeded) => {
-                    let (key, limit) = (Limit::ResponseMemory, exceeded.limit as u64);
+                    let key = Limit::ResponseMemory;
+                    let limit = exceeded.limit as u64;
                     let why = format!("the responses of this run need more memory than {key}, {}", key.format(limit));
                     response = Response::Failed(why);
                 }

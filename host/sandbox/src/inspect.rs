@@ -101,7 +101,8 @@ pub struct Facts {
 pub fn facts(wasm: &[u8], limits: &GuestLimits) -> Result<Facts, LoadError> {
     let Scan { imports, exports, interfaces, worlds, .. } = scan(wasm, limits)?;
     let mut declared = Vec::new();
-    let (mut bytes, mut budget) = (0, DocumentBudget::new(OBJECT_MEMORY_BYTES));
+    let mut bytes = 0;
+    let mut budget = DocumentBudget::new(OBJECT_MEMORY_BYTES);
     for payload in Parser::new(0).parse_all(wasm) {
         let Payload::CustomSection(section) = payload.map_err(|error| malformed(&error))? else { continue };
         if section.name() != DECLARED_SECTION {

@@ -241,7 +241,8 @@ impl Filter {
     /// An instance with the program compiled.
     fn fresh(&self, task: &BlockingTask) -> Result<Warm, JqError> {
         let evaluator = &*self.evaluator;
-        let (limits, documents) = (Arc::clone(&self.guest), DocumentLimits::default());
+        let limits = Arc::clone(&self.guest);
+        let documents = DocumentLimits::default();
         let mut store =
             evaluator.machine.store(State::new(Access::Log, limits, documents, &self.share, &Arc::default()));
         let clock = Arc::clone(&store.data().clock);

@@ -139,7 +139,8 @@ fn prepare(input: &Input<'_>) -> Result<Prepared, Error> {
 /// The defaults of a chart and of the subcharts that the values of the input enable.
 pub(crate) fn defaults(input: &Input<'_>) -> Result<Json, Error> {
     let loading = &mut Loading::new(input);
-    let (mut root, mut warnings) = (load::load(&input.files.0, loading)?, Vec::new());
+    let mut root = load::load(&input.files.0, loading)?;
+    let mut warnings = Vec::new();
     dependencies::process(loading, &mut root, &input.values.as_object().cloned().unwrap_or_default(), &mut warnings)?;
     coalesce::coalesce_values(&input.limits, &root, Map::new(), &mut warnings).map(Json::Object)
 }

@@ -419,7 +419,8 @@ fn render_here(
     let notes_path = format!("{}/templates/NOTES.txt", plan.name);
     let notes = files.iter().find(|file| file.path == notes_path).map(|file| file.text.clone());
     let objects = files.iter().filter(|file| !file.path.ends_with("NOTES.txt") && !is_partial(&file.path));
-    let (nodes, budget) = (input.limits.document_nodes, &mut input.limits.document_budget());
+    let nodes = input.limits.document_nodes;
+    let budget = &mut input.limits.document_budget();
     let sorted =
         manifest::collect(objects.map(|file| (file.path.as_str(), file.text.as_str())), nodes, budget, documents)?;
     for (path, output) in &outputs {

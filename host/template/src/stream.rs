@@ -20,7 +20,8 @@ pub fn read(source: &str, text: &str) -> Result<Vec<Manifest>, Error> {
 /// The same, but an invalid document does not hide the others.
 pub fn read_each(source: &str, text: &str) -> impl Iterator<Item = Result<Manifest, Error>> {
     // A stream can have the objects of many releases.
-    let (mut line, mut budget) = (1, DocumentBudget::new(STREAM_BYTES));
+    let mut line = 1;
+    let mut budget = DocumentBudget::new(STREAM_BYTES);
     documents(text).filter_map(move |text| {
         let first = line;
         line += text.matches('\n').count();

@@ -199,7 +199,8 @@ async fn the_api_server_sees_only_granted_reads_and_the_operations_of_valid_runs
     let mut sent = 0;
     for number in 0..cases {
         let case = Case::draw(number);
-        let (seen, expected) = (case.run(&engine, &format!("case{number}")).await, case.expected());
+        let seen = case.run(&engine, &format!("case{number}")).await;
+        let expected = case.expected();
         // After an injected fault, later operations are skipped.
         let is_right = if engine.api.has_faults() { seen.is_subset(&expected) } else { seen == expected };
         assert!(is_right, "case {number} has sent {seen:?} instead of {expected:?}: {case:#?}");

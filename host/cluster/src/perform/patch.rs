@@ -44,7 +44,8 @@ pub(super) fn json(mut object: Value, patch: &Value) -> Result<Value, Unfit> {
             format_args!("more than {JSON_PATCH_STEPS} operations in one JSON patch"),
         ));
     }
-    let (mut copied, mut memory) = (0_usize, DocumentBudget::new(OBJECT_MEMORY_BYTES));
+    let mut copied = 0_usize;
+    let mut memory = DocumentBudget::new(OBJECT_MEMORY_BYTES);
     for (index, operation) in operations.iter().enumerate() {
         // What comes to be at the path, and how deep the path is: a patch must not build a tower that later recursion
         // falls from.

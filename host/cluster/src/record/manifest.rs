@@ -213,7 +213,8 @@ pub(super) fn read(manifest: &str, ours: bool, left: &mut DocumentBudget) -> Res
 
 /// Splits where Helm does: at three dashes at the begin of a line, whatever follows them.
 fn split(manifest: &str) -> impl Iterator<Item = String> {
-    let (mut lines, mut next) = (manifest.lines(), Some(String::new()));
+    let mut lines = manifest.lines();
+    let mut next = Some(String::new());
     std::iter::from_fn(move || {
         let mut document = next.take()?;
         for line in lines.by_ref() {

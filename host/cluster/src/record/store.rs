@@ -208,7 +208,8 @@ impl Cluster {
         let (id, key) = (application.clone(), self.record_key.get());
         let decode = move || {
             holders.sort_by_key(|holder| std::cmp::Reverse(revision_of(holder)));
-            let (numbered, budget) = (holders.into_iter().enumerate(), &mut DocumentBudget::new(HISTORY_MEMORY_BYTES));
+            let numbered = holders.into_iter().enumerate();
+            let budget = &mut DocumentBudget::new(HISTORY_MEMORY_BYTES);
             let mut stored: Vec<Stored> =
                 numbered.filter_map(|(index, holder)| Stored::of(&id, holder, index < RECORDS_READ, budget)).collect();
             stored.reverse();

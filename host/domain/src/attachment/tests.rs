@@ -263,7 +263,8 @@ fn edits_are_bounded_by_the_memory_that_they_add() {
     draft.apply(&double(&objects[1], 15)).unwrap();
     assert!(draft.apply(&double(&objects[2], 15)).unwrap_err().message.contains("add more than 64 MiB"));
 
-    let (edits, mut growth) = (draft.into_edits(), super::draft::Growth::default());
+    let edits = draft.into_edits();
+    let mut growth = super::draft::Growth::default();
     growth.add(&[], &edits, "the first").unwrap();
     assert!(growth.add(&[], &edits, "the second").unwrap_err().message.starts_with("the second: the edits add"));
 }

@@ -206,7 +206,8 @@ impl<'a> Builder<'a> {
         if self.duplicates.len() < DUPLICATES_MAX {
             let message = format!("the key '{key}' is already set on line {}", first.line);
             let problem = Problem::new(Code::DuplicateKey.as_str(), self.file, &self.pointer, message);
-            let (line, column) = (Some(here.line), Some(here.column));
+            let line = Some(here.line);
+            let column = Some(here.column);
             self.duplicates.push(Problem { line, column, ..problem.hint("remove one of the two") });
         }
     }

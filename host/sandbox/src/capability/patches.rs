@@ -179,7 +179,9 @@ impl State {
     }
 
     fn operation_too_large(&self, verb: &str, bytes: u64) -> Stop {
-        let (number, max, limit) = (self.patches.count + 1, self.limits.operation_bytes, Limit::OperationSize);
+        let number = self.patches.count + 1;
+        let max = self.limits.operation_bytes;
+        let limit = Limit::OperationSize;
         Stop::BadOutput(format!("operation {number} ({verb}) has {bytes} bytes, more than {max} ({limit})"))
     }
 }

@@ -50,7 +50,8 @@ pub(super) fn compile(engine: &Engine, wasm: &[u8], limits: &GuestLimits) -> Res
     validate(wasm)?;
     let not_compiled = |error| Refusal::NotCompiled { what: shown(&format!("{error:#}"), 1024) };
     let artefact = engine.precompile_component(wasm).map_err(not_compiled)?;
-    let (actual, limit) = (artefact.len() as u64, machine_code_max(limits));
+    let actual = artefact.len() as u64;
+    let limit = machine_code_max(limits);
     if actual > limit {
         return Err(Refusal::MachineCode { actual, limit });
     }

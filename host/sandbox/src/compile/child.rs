@@ -87,7 +87,8 @@ impl Child<'_> {
             .kill_on_drop(true)
             .spawn()
             .map_err(broken)?;
-        let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
+        let stdout = child.stdout.take();
+        let stderr = child.stderr.take();
         let mut stdin = child.stdin.take().ok_or_else(|| broken(io::Error::other("the compiler has no input")))?;
         let talk = async {
             let feed = async {

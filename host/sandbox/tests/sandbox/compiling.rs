@@ -73,7 +73,8 @@ fn a_component_is_validated_by_the_compiler_and_not_before() {
     let wasm = [b"\0asm\x0d\0\x01\0\x01", &leb128(wasm.len())[..], &wasm, &Guest::run("").component()[8..]].concat();
     let load = |compiler| wait(sandbox(compiler, limits(), None).load(wasm.clone())).expect_err("it is not valid");
     assert_eq!(load(program("/bin/false", &[])).reason(), "CompilerUnavailable");
-    let (of_child, of_host) = (load(child()), load(Compiler::InProcess));
+    let of_child = load(child());
+    let of_host = load(Compiler::InProcess);
     assert!(
         matches!(of_child, LoadError::Malformed { .. }) && of_child.to_string().contains("tail call"),
         "{of_child}"

@@ -225,7 +225,8 @@ fn waiting_runs_of_the_largest_kind_leave_instances_for_others() {
         for number in 0..=WAITING {
             let namespace = if number < WAITING { "hog" } else { "other" };
             let application = ApplicationId::new(namespace, &format!("a{number}")).unwrap();
-            let (prepared, silent) = (sandbox.prepare(&component, &application, &grant).unwrap(), Arc::clone(&silent));
+            let prepared = sandbox.prepare(&component, &application, &grant).unwrap();
+            let silent = Arc::clone(&silent);
             runs.spawn(async move { prepared.run_with(&Arc::new(input()), &*silent).await.0.end });
         }
         while silent.0.load(Ordering::Relaxed) < WAITING {

@@ -220,7 +220,8 @@ fn read_map_at(
 /// # Errors
 /// The file is not YAML, not a map, or larger than allowed.
 pub fn read_values(path: &str, text: &str, limits: &Limits) -> Result<Map<String, Json>, Error> {
-    let (mut values, budget) = (Map::new(), &mut limits.values_budget());
+    let mut values = Map::new();
+    let budget = &mut limits.values_budget();
     let (mut document, mut first_line) = (String::with_capacity(text.len()), 1);
     // As the YAML reader of apimachinery does: line by line, and the last line gets a line break.
     for (index, line) in text.lines().chain(["---"]).enumerate() {

@@ -22,7 +22,8 @@ fn document() -> impl Strategy<Value = Value> {
 proptest! {
     #[test]
     fn json_is_parsed_exactly_if_its_memory_is_left(value in document()) {
-        let (text, memory) = (value.to_string(), memory_of(&value));
+        let text = value.to_string();
+        let memory = memory_of(&value);
         let mut budget = DocumentBudget::new(memory);
         prop_assert_eq!(budget.parse_json(&text).unwrap(), value);
         prop_assert_eq!(budget.left(), 0);
@@ -68,7 +69,8 @@ fn json_cannot_hide_a_document_in_a_string() {
 fn the_text_of_a_yaml_alias_counts_each_time() {
     let text = format!("a: &a {}\nb: &b [*a, *a, *a]\nc: [*b, *b]", "x".repeat(1000));
     for (limit, fits) in [(11_000, true), (9_000, false)] {
-        let (mut budget, mut options) = (DocumentBudget::new(limit), serde_saphyr::Options::default());
+        let mut budget = DocumentBudget::new(limit);
+        let mut options = serde_saphyr::Options::default();
         budget.restrict(&mut options);
         match crate::from_str::<Value>(&text, options) {
             Ok(_) => assert!(fits),

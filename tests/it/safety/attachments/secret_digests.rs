@@ -30,7 +30,8 @@ fn annotation(deployment: &Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_the_annotation_nor_a_run_confirms_a_guess() {
-    let (cli, read) = (TestCli::new().await, json!([permission("", "Secret", &["watch"])]));
+    let cli = TestCli::new().await;
+    let read = json!([permission("", "Secret", &["watch"])]);
     let env = &cli.env;
     allow(env, &read);
     let manifest = format!("permissions: {read}");

@@ -37,7 +37,8 @@ impl Places {
     /// The place of a JSON pointer, or of the nearest node above it.
     pub(super) fn nearest(&self, pointer: &str) -> Option<Place> {
         let mut segments = pointer.split('/');
-        let (mut id, mut place) = (0, self.root.filter(|_| segments.next() == Some(""))?);
+        let mut id = 0;
+        let mut place = self.root.filter(|_| segments.next() == Some(""))?;
         for segment in segments {
             let Some(child) = unescape(segment).and_then(|it| self.children.get(&(id, it))) else { break };
             (id, place) = *child;

@@ -28,7 +28,8 @@ const REFUSALS_REPORTED: u32 = 3;
 
 /// Writes the newest status, again and again until the API server has it. Ends with the application.
 pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses: watch::Receiver<Option<Status>>) {
-    let (mut pause, mut refusals) = (PAUSE.0, 0);
+    let mut pause = PAUSE.0;
+    let mut refusals = 0;
     let mut announced = None;
     let interval = || TRACKING_INTERVAL.max(parts.env.cluster.batching_delay());
     // The last status, and until when mere progress from it is not written.
@@ -58,7 +59,8 @@ pub(super) async fn write_statuses(parts: Arc<Parts>, state: State, mut statuses
                     drop(step);
                     Box::pin(announce(&parts.env, &status, &mut announced)).await;
                     Box::pin(action_results::report(&parts, ended)).await;
-                    (pause, refusals) = (PAUSE.0, 0);
+                    pause = PAUSE.0;
+                    refusals = 0;
                     written = Some((status, tokio::time::Instant::now() + interval()));
                     break;
                 }

@@ -48,7 +48,8 @@ pub(crate) async fn apply(
     input: &RenderInput<'_>,
     mut objects: Editable,
 ) -> Result<(Editable, Vec<Change>), EditError> {
-    let (mut changes, mut growth) = (Vec::new(), Growth::default());
+    let mut changes = Vec::new();
+    let mut growth = Growth::default();
     for step in steps {
         let (edits, by) = match *step {
             Step::Hook(package, hook) => {

@@ -114,7 +114,8 @@ fn the_input_is_shared_until_the_first_change() {
 
 #[test]
 fn a_change_spends_the_memory_of_its_value_and_of_new_parents() {
-    let (mut document, mut budget) = (document(json!({"a": {"b": [{}]}})), DocumentBudget::new(6000));
+    let mut document = document(json!({"a": {"b": [{}]}}));
+    let mut budget = DocumentBudget::new(6000);
     assert_eq!(document.set("/a/b/0/c".to_owned(), "1", MAX, &mut budget), Ok(()));
     assert!(matches!(document.set("/a/b/7".to_owned(), r#"{"":0}"#, MAX, &mut budget), Err(Refusal::Path(_))));
     assert_eq!(budget.used(), 0);
