@@ -59,6 +59,41 @@ async fn an_edited_record_stops_upgrades_and_neither_runs_hooks_nor_deletes_fore
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_current_record_that_is_too_large_to_read_stops_upgrades_and_the_deletion() {
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", ""));
+    let operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    set_word(&env, "second").await;
+    env.shows("web", "word", json!("second")).await;
+    env.ready("web").await;
+    operator.stop().await;
+    let path = "secrets/sh.helm.release.v1.web.v2";
+    let intact = env.send("GET", "api/v1", path, &Value::Null).await.unwrap();
+    let mut release = unpack(&intact);
+    // Each of these takes 60 KB.
+    release["chart"]["values"] = vec![(0..100).fold(json!(0), |inner, _| json!({"": inner})); 4_500].into();
+    env.send("PATCH", "api/v1", path, &json!({"data": {"release": pack(&release)}})).await.unwrap();
+
+    set_word(&env, "third").await;
+    let _operator = env.operator(&[]).await;
+    let is_refused = |it: &Value| it["status"].to_string().contains("release record sh.helm.release.v1.web.v2");
+    env.wait_for_application("web", "the refusal", is_refused).await;
+    env.cluster.delete_application(&env.id("web")).await.unwrap();
+    env.wait_for_application("web", "the refused deletion", |it| {
+        is_refused(it) && it["status"]["observedGeneration"] == it["metadata"]["generation"]
+    })
+    .await;
+    assert_eq!(env.config_map("web-config").await["data"]["word"], "second");
+    assert_eq!(env.list("Secret", "owner=helm").await.len(), 2);
+
+    env.send("PATCH", "api/v1", path, &json!({"data": intact["data"]})).await.unwrap();
+    env.wait_for_application("web", "gone", Value::is_null).await;
+    assert_eq!(env.config_map("web-config").await, Value::Null);
+}
+
 #[tokio::test]
 async fn an_administrator_can_have_a_record_signed() {
     let env = OperatorEnv::new().await;

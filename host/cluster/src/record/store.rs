@@ -9,7 +9,7 @@ use barbless_domain::json::DocumentBudget;
 use barbless_domain::operation::Propagation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::history::{Owner, Refusal, Revision, RevisionObjects};
+use barbless_domain::release::history::{Owner, Refusal, Revision, RevisionObjects, is_needed};
 use barbless_domain::request::KEEP_SECRETS;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -38,10 +38,18 @@ pub(super) struct Stored {
     status: ReleaseStatus,
     /// What it says, if it can be read.
     pub(super) record: Option<Record>,
-    /// The namespace that it was written for, if that is why it cannot be read.
-    copied_from: Option<String>,
+    /// Why it cannot be read, if that is known.
+    obstacle: Option<Obstacle>,
     /// What holds it, if that is not ours.
     pub(super) holder: Option<Value>,
+}
+
+/// Why an intact record cannot be read.
+#[derive(PartialEq, Eq)]
+enum Obstacle {
+    /// It was written for this other namespace.
+    CopiedFrom(String),
+    TooLarge,
 }
 
 impl Stored {
@@ -68,10 +76,13 @@ impl Stored {
         let status = label(&holder, "status").and_then(|word| serde_json::from_value(word.into()).ok());
         let ours = label(&holder, INSTANCE_LABEL).is_some();
         let status = status.unwrap_or(ReleaseStatus::Unknown);
-        let copied_from =
-            (read && record.is_none()).then(|| codec::copied_from(application, &holder, budget)).flatten();
+        let obstacle = match &record {
+            None if budget.check().is_err() => Some(Obstacle::TooLarge),
+            None if read => codec::copied_from(application, &holder, budget).map(Obstacle::CopiedFrom),
+            _ => None,
+        };
         history.spend(budget.used()).expect("it is a part of what was left");
-        Some(Self { revision, ours, status, record, copied_from, holder: (!ours).then_some(holder) })
+        Some(Self { revision, ours, status, record, obstacle, holder: (!ours).then_some(holder) })
     }
 
     pub(super) fn revision_objects(&self) -> RevisionObjects<'_> {
@@ -96,7 +107,10 @@ impl Stored {
 
 /// Refuses a history that was copied from another namespace. Its records cannot be used, and they hold the revision numbers.
 pub(super) fn check_not_copied(application: &ApplicationId, stored: &[Stored]) -> Result<(), Error> {
-    let copied_from = stored.iter().find_map(|it| it.copied_from.as_ref());
+    let copied_from = stored.iter().find_map(|it| match &it.obstacle {
+        Some(Obstacle::CopiedFrom(origin)) => Some(origin),
+        _ => None,
+    });
     let Some(origin) = copied_from.filter(|_| stored.iter().all(|it| it.record.is_none())) else { return Ok(()) };
     Err(Error::Api(Box::new(ApiError {
         action: "use",
@@ -108,6 +122,27 @@ pub(super) fn check_not_copied(application: &ApplicationId, stored: &[Stored]) -
              and annotate the Application with {KEEP_SECRETS}=true",
             application.namespace(),
             anybodys(application),
+        ),
+        causes: Vec::new(),
+        in_doubt: false,
+    })))
+}
+
+/// Refuses a history in which a needed record takes too much memory. An older one must not stand in for it.
+fn check_not_too_large(application: &ApplicationId, stored: &[Stored]) -> Result<(), Error> {
+    let mut too_large = stored.iter().filter(|it| it.obstacle == Some(Obstacle::TooLarge));
+    let revisions = std::cell::LazyCell::new(|| Vec::from_iter(stored.iter().map(Stored::revision_objects)));
+    let Some(needed) = too_large.rfind(|it| is_needed(&revisions, it.revision)) else { return Ok(()) };
+    Err(Error::Api(Box::new(ApiError {
+        action: "read",
+        object: format!("the release record {}", codec::secret_name(application, needed.revision)),
+        code: 422,
+        reason: Code::ReleaseTooLarge.as_str().to_owned(),
+        message: format!(
+            "it takes more than {} MiB of memory, or more than {} MiB with the newer ones. Shrink the release with the program \
+             that wrote it, or delete the record, which gives up its generated values and its list of objects",
+            RECORD_MEMORY_BYTES >> 20,
+            HISTORY_MEMORY_BYTES >> 20,
         ),
         causes: Vec::new(),
         in_doubt: false,
@@ -218,10 +253,12 @@ impl Cluster {
             }
             stored
         };
-        tokio::task::spawn_blocking(decode).await.map_err(|error| Error::Malformed {
+        let stored = tokio::task::spawn_blocking(decode).await.map_err(|error| Error::Malformed {
             object: format!("the history of {application}"),
             why: error.to_string(),
-        })
+        })?;
+        check_not_too_large(application, &stored)?;
+        Ok(stored)
     }
 
     /// The numbers of our records, newest first.

@@ -329,6 +329,14 @@ pub fn pruned(history: &[RevisionObjects<'_>], kept: usize, protected: impl Into
     numbers
 }
 
+/// Internal. Whether a change must read this revision. Those from the deployed one on have the generated values, and say which
+/// objects exist and which must be kept.
+#[doc(hidden)]
+#[must_use]
+pub fn is_needed(history: &[RevisionObjects<'_>], number: u32) -> bool {
+    Some(number) >= deployed_number(history)
+}
+
 fn deployed_number(history: &[RevisionObjects<'_>]) -> Option<u32> {
     history.iter().filter(|it| it.status == ReleaseStatus::Deployed).map(|it| it.number).max()
 }

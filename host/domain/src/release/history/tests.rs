@@ -222,3 +222,13 @@ proptest! {
         if history.len() < kept { prop_assert!(gone.is_empty()); }
     }
 }
+
+#[test]
+fn a_change_needs_the_revisions_from_the_deployed_one_on() {
+    use ReleaseStatus::{Deployed, Failed, Superseded};
+    for (statuses, expected) in [([Superseded, Deployed, Failed], [false, true, true]), ([Failed; 3], [true; 3])] {
+        let revision = |(number, status)| RevisionObjects { number, status, objects: Vec::new() };
+        let history = Vec::from_iter((1..).zip(statuses).map(revision));
+        assert_eq!([1, 2, 3].map(|number| is_needed(&history, number)), expected);
+    }
+}
