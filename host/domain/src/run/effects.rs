@@ -4,6 +4,7 @@ use super::{Clock, Measurement, RunEnd, RunOutcome, Usage, ValuesChange};
 use crate::failure::Failure;
 use crate::limits::Limit;
 use crate::operation::Operation;
+use crate::reason::ExitClass;
 
 /// The part of a run's output that takes effect, provided that all of it passes the grant and the values schema.
 #[derive(Debug, Clone, PartialEq)]
@@ -53,6 +54,24 @@ impl RunOutcome {
             metrics: &[],
             failure: Some(Failure { reason: reason.to_owned(), message, hint: self.end.hint(), retry_after_ms }),
         }
+    }
+
+    /// Internal. The operations that a failed run discards, if others would be applied. They must pass the grant too.
+    #[doc(hidden)]
+    pub fn discarded_operations(&self) -> impl Iterator<Item = &Operation> {
+        let applies_some = self.end.is_failure() && self.operations.iter().any(|it| it.on_failure);
+        self.operations.iter().filter(move |it| applies_some && !it.on_failure)
+    }
+
+    /// Internal. The failure of this run, if the refusal of a discarded operation keeps the others from being applied. Only a
+    /// denial does: the run may have failed because a kind is not served.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn withheld_by(&self, hook: &str, refusal: &Failure) -> Option<Failure> {
+        let failure = self.effects(hook).failure.filter(|_| ExitClass::of(&refusal.reason) == ExitClass::Denied)?;
+        let denied = format!("no operation is applied, because one is denied: {}", refusal.message);
+        let hint = Vec::from_iter(failure.hint.iter().cloned().chain([denied])).join("; ");
+        Some(failure.hint(hint))
     }
 }
 
@@ -170,6 +189,25 @@ mod tests {
             assert_eq!((failure.reason.as_str(), failure.retry_after_ms), (reason, retry_after_ms));
             assert!(failure.message.starts_with("hook 'h': ") && failure.hint.is_some(), "{failure:?}");
         }
+    }
+
+    #[test]
+    fn discarded_operations_matter_only_if_a_failed_run_applies_others() {
+        let discarded = |it: &RunOutcome| Vec::from_iter(it.discarded_operations().map(|it| it.target.name.clone()));
+        let mut failed = outcome(RunEnd::TooManyCalls { limit: 1 });
+        assert_eq!(discarded(&failed), ["work"]);
+        assert!(discarded(&outcome(RunEnd::Ok)).is_empty());
+        failed.operations.pop();
+        assert!(discarded(&failed).is_empty());
+    }
+
+    #[test]
+    fn only_a_denial_withholds_the_operations_of_a_failed_run() {
+        let failed = outcome(RunEnd::TooManyCalls { limit: 1 });
+        let withheld = failed.withheld_by("h", &Failure::new("NotGranted", "create Secret")).unwrap();
+        assert_eq!(withheld.reason, "HookCallsExceeded");
+        assert!(withheld.hint.unwrap().ends_with("; no operation is applied, because one is denied: create Secret"));
+        assert_eq!(failed.withheld_by("h", &Failure::new("KindNotServed", "Widget")), None);
     }
 
     #[test]

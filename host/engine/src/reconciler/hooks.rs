@@ -15,7 +15,7 @@ use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::limits::SETTLING;
 use barbless_domain::operation::{AfterFailure, Operation, OperationResult, PartialResult};
 use barbless_domain::outage;
-use barbless_domain::reason::{Code, ExitClass};
+use barbless_domain::reason::Code;
 use barbless_domain::run::facts::RunTask;
 use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
 use barbless_domain::values::Computed;
@@ -422,14 +422,12 @@ async fn settle(
         }
     }
     if let Some(failed) = failed.as_ref().filter(|_| !wanted.is_empty()) {
-        let denial = tokio::select! {
-            denial = Box::pin(discarded_denial(&runner.env, package, outcome)) => denial,
-            _ = until.reached() => Some(failed.clone()),
+        let withheld = tokio::select! {
+            withheld = Box::pin(check_discarded(&runner.env, package, hook, outcome)) => withheld,
+            _ = until.reached() => Err(failed.clone()),
         };
-        if let Some(denial) = denial {
-            let hint = format!("no operation is applied, because one is denied: {}", denial.message);
-            let hint = Vec::from_iter(failed.hint.iter().cloned().chain([hint])).join("; ");
-            return (skipped(&wanted), Err(Refusal::Run(failed.clone().hint(hint))));
+        if let Err(failure) = withheld {
+            return (skipped(&wanted), Err(Refusal::Run(failure)));
         }
     }
     let writer = policy::hook_writer(&runner.gate, package.origin());
@@ -565,19 +563,21 @@ async fn settle(
     (results, verdict)
 }
 
-/// The first denial of an operation that a failed run discards. It spoils those for the case of failure too.
-pub(crate) async fn discarded_denial(
+/// Checks the operations that a failed run discards. The error is the run's own, and means that nothing is applied.
+pub(crate) async fn check_discarded(
     env: &Environment,
     package: &LoadedPackage,
+    hook: &str,
     outcome: &RunOutcome,
-) -> Option<Failure> {
-    for operation in outcome.operations.iter().filter(|it| outcome.end.is_failure() && !it.on_failure) {
-        match check(env, package, operation).await {
-            Err(failure) if ExitClass::of(&failure.reason) == ExitClass::Denied => return Some(failure),
-            _ => {}
+) -> Result<(), Failure> {
+    for operation in outcome.discarded_operations() {
+        if let Err(refusal) = check(env, package, operation).await
+            && let Some(failure) = outcome.withheld_by(hook, &refusal)
+        {
+            return Err(failure);
         }
     }
-    None
+    Ok(())
 }
 
 /// Asks the grant, and puts the namespace of the application where the guest left it out.

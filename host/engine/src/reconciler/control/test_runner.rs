@@ -186,8 +186,8 @@ impl HookTestRunner {
                 }
             }
         }
-        if refused.is_none() && !operations.is_empty() {
-            refused = Box::pin(hooks::discarded_denial(env, package, &outcome)).await;
+        if refused.is_none() {
+            refused = Box::pin(hooks::check_discarded(env, package, hook, &outcome)).await.err();
         }
         if let Some(failure) = refused.as_mut().filter(|it| it.reason == Code::NotGranted) {
             let all = hooks::denial::of_run(env, package, hook, &operations, Vec::new()).await;

@@ -105,7 +105,11 @@ pub(crate) async fn run(
     let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &outcome)).await;
     let outcome = adjusted.unwrap_or_else(|| outcome.into_owned());
     let mut said = RunOutput::of(&outcome);
-    let effects = outcome.effects(hook);
+    let mut effects = outcome.effects(hook);
+    if let Err(failure) = Box::pin(super::check_discarded(&runner.env, &package, hook, &outcome)).await {
+        effects.operations.clear();
+        effects.failure = Some(failure);
+    }
     Box::pin(data_check.examine(runner, &package, hook, &effects.operations)).await;
     for operation in effects.operations {
         operations.push(fate(runner, &package, operation).await);
