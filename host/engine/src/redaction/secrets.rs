@@ -17,6 +17,7 @@ use serde_json::{Map, Value};
 
 use super::{REDACTED, patterns};
 
+mod body;
 pub mod output;
 
 /// In place of a secret that changes.

@@ -7,15 +7,11 @@
 //! Nothing is looked at unless the run said something, and a text is searched for only if its first bytes occur there.
 
 use std::collections::BTreeSet;
-use std::io::Read;
 
-use barbless_domain::external::{Exchange, HTTP_RESPONSE_BYTES, Request, Response};
+use barbless_domain::external::{Exchange, Request, Response};
 use barbless_domain::hook::{HookDeclaration, Trigger};
-use barbless_domain::json::DocumentBudget;
-use barbless_domain::limits::FILE_MEMORY_BYTES;
 use barbless_domain::operation::Action;
 use barbless_domain::run::{LogLine, RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
-use flate2::read::{GzDecoder, ZlibDecoder};
 use serde_json::Value;
 
 use super::{CUT, LEARNT_BYTES_MIN, LEARNT_MAX, Place, Secrets, forms, patterns, places};
@@ -174,24 +170,11 @@ pub fn told_of_responses(exchanges: &[Exchange], said: &RunOutput) -> Vec<String
             let credentials = request.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("authorization"));
             credentials.filter_map(|(_, value)| value.rsplit(' ').next()).for_each(|token| search.offer(token));
         }
-        if let Response::Http(response) = &exchange.response
-            && let Some(document) = document_of(&response.body)
-        {
-            Place::SecretNames.read(&document, &mut |text| search.offer(text));
+        if let Response::Http(response) = &exchange.response {
+            super::body::read(&response.body, &mut |text| search.offer(text));
         }
     }
     search.found.into_iter().take(LEARNT_MAX).collect()
-}
-
-/// The JSON in the body of a response, which a hook may have decompressed.
-fn document_of(body: &[u8]) -> Option<Value> {
-    let parse = |text: &[u8]| DocumentBudget::new(FILE_MEMORY_BYTES).parse_json_bytes(text).ok();
-    let decoded = |decoder: &mut dyn Read| {
-        let mut text = Vec::new();
-        decoder.take(HTTP_RESPONSE_BYTES as u64).read_to_end(&mut text).ok()?;
-        parse(&text)
-    };
-    parse(body).or_else(|| decoded(&mut GzDecoder::new(body))).or_else(|| decoded(&mut ZlibDecoder::new(body)))
 }
 
 struct Search<'a> {
