@@ -21,7 +21,7 @@ use crate::error::Error;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES, ESTABLISH_WAIT};
 use crate::request::{Target, annotation, metadata};
 use crate::seen::parse;
-use crate::watch::{WatchEvent, WatchSpec};
+use crate::watch::{Observation, WatchEvent, WatchSpec};
 use crate::{Cluster, SeenApplication};
 
 pub(crate) const MANAGER: &str = "barbless";
@@ -167,27 +167,39 @@ impl Cluster {
         &self,
         namespace: Option<String>,
     ) -> impl Stream<Item = ApplicationEvent> + Send + 'static + use<> {
-        self.watch(WatchSpec::all(gvk(), namespace)).map(|event| match event {
-            WatchEvent::Synced(objects) => {
-                let (mut applications, mut malformed) = (Vec::new(), Vec::new());
-                for object in objects {
+        // Each is checked as it arrives, so that those that are too large are not held together.
+        let mut applications = Vec::new();
+        let mut malformed = Vec::new();
+        self.observe_alone(WatchSpec::all(gvk(), namespace)).filter_map(move |seen| {
+            let event = match seen {
+                Observation::ListBegins => {
+                    applications.clear();
+                    malformed.clear();
+                    None
+                }
+                Observation::Listed(object) => {
                     match parse(&object) {
                         Ok(application) => applications.push(application),
                         Err(bad) => malformed.push(bad),
                     }
+                    None
                 }
-                ApplicationEvent::Synced { applications, malformed }
-            }
-            WatchEvent::Applied(object) => match parse(&object) {
-                Ok(application) => ApplicationEvent::Applied(Box::new(application)),
-                Err(bad) => ApplicationEvent::Malformed(bad),
-            },
-            // A broken object can go too; its name is enough.
-            WatchEvent::Deleted(object) => ApplicationEvent::Deleted {
-                namespace: metadata(&object, "namespace").unwrap_or_default().to_owned(),
-                name: metadata(&object, "name").unwrap_or_default().to_owned(),
-            },
-            WatchEvent::Failed { reason, message } => ApplicationEvent::Failed { reason, message },
+                Observation::ListEnds => Some(ApplicationEvent::Synced {
+                    applications: std::mem::take(&mut applications),
+                    malformed: std::mem::take(&mut malformed),
+                }),
+                Observation::Applied(object) => Some(match parse(&object) {
+                    Ok(application) => ApplicationEvent::Applied(Box::new(application)),
+                    Err(bad) => ApplicationEvent::Malformed(bad),
+                }),
+                // A broken object can go too; its name is enough.
+                Observation::Deleted(object) => Some(ApplicationEvent::Deleted {
+                    namespace: metadata(&object, "namespace").unwrap_or_default().to_owned(),
+                    name: metadata(&object, "name").unwrap_or_default().to_owned(),
+                }),
+                Observation::Failed { reason, message } => Some(ApplicationEvent::Failed { reason, message }),
+            };
+            std::future::ready(event)
         })
     }
 

@@ -1,4 +1,6 @@
-//! Reads the pages of a list that a package has asked for, within a bound on memory.
+//! Reads the pages of a list within a bound on memory.
+
+use std::fmt::Display;
 
 use barbless_domain::json::{DocumentBudget, JsonError, memory_of};
 use futures::AsyncReadExt as _;
@@ -7,11 +9,12 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use crate::error::Error;
-use crate::request::answered;
+use crate::limits::NAMESPACE_LIST_BYTES;
+use crate::request::{Selection, answered};
 
 const ACTION: &str = "list";
 
-/// Internal. The memory that the objects of a list may take.
+/// Internal. The memory that the objects of a list, or one object, may take.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct ListBound<'a> {
@@ -19,6 +22,33 @@ pub struct ListBound<'a> {
     pub bytes: u64,
     /// What an error calls the limit.
     pub name: &'a str,
+}
+
+impl ListBound<'_> {
+    pub(crate) const NONE: Self = Self { bytes: u64::MAX, name: "the address space" };
+
+    /// For the host's own lists. A tenant decides what is in a namespace, while a list of the whole cluster grows with the cluster.
+    pub(crate) fn default_for(namespace: Option<&str>) -> Self {
+        namespace.map_or(Self::NONE, |_| Self { bytes: NAMESPACE_LIST_BYTES as u64, name: "the limit of a list" })
+    }
+
+    pub(crate) fn budget(self) -> DocumentBudget {
+        DocumentBudget::new(usize::try_from(self.bytes).unwrap_or(usize::MAX))
+    }
+
+    pub(crate) fn error(self, action: &'static str, what: impl Display, error: JsonError) -> Error {
+        match error {
+            JsonError::Invalid(error) => Error::of(action, what, kube::Error::SerdeError(error)),
+            JsonError::Exceeded(_) => {
+                let name = self.name;
+                let mebibytes = self.bytes >> 20;
+                let why = format!(
+                    "the response needs more memory than {name}, {mebibytes}Mi; select fewer or smaller objects"
+                );
+                Error::BadRequest { action, object: what.to_string(), why }
+            }
+        }
+    }
 }
 
 #[derive(Deserialize)]
@@ -34,15 +64,16 @@ struct Page<'a> {
 /// Reads the pages of one list.
 pub(crate) struct PageReader<'a> {
     bound: ListBound<'a>,
+    selection: &'a Selection<'a>,
     budget: DocumentBudget,
 }
 
 impl<'a> PageReader<'a> {
-    pub(crate) fn new(bound: ListBound<'a>) -> Self {
-        Self { bound, budget: DocumentBudget::new(usize::try_from(bound.bytes).unwrap_or(usize::MAX)) }
+    pub(crate) fn new(bound: ListBound<'a>, selection: &'a Selection<'a>) -> Self {
+        Self { bound, selection, budget: bound.budget() }
     }
 
-    /// One page, without `managedFields`.
+    /// One page, with only what the selection keeps.
     pub(crate) async fn read(
         &mut self,
         client: &kube::Client,
@@ -52,18 +83,11 @@ impl<'a> PageReader<'a> {
         let bytes_max = self.bound.bytes;
         let text = answered(ACTION, what, async {
             let mut text = Vec::new();
-            let mut body = Box::pin(client.request_stream(request).await?).take(bytes_max + 1);
+            let mut body = Box::pin(client.request_stream(request).await?).take(bytes_max.saturating_add(1));
             body.read_to_end(&mut text).await.map_err(kube::Error::ReadEvents)?;
             Ok(text)
         });
-        self.parse(&text.await?).map_err(|error| match error {
-            JsonError::Invalid(error) => Error::of(ACTION, what, kube::Error::SerdeError(error)),
-            JsonError::Exceeded(_) => {
-                let (name, mebibytes) = (self.bound.name, bytes_max >> 20);
-                let why = format!("the objects need more memory than {name}, {mebibytes}Mi; select fewer of them");
-                Error::BadRequest { action: ACTION, object: what.to_owned(), why }
-            }
-        })
+        self.parse(&text.await?).map_err(|error| self.bound.error(ACTION, what, error))
     }
 
     fn parse(&mut self, text: &[u8]) -> Result<Value, JsonError> {
@@ -73,18 +97,23 @@ impl<'a> PageReader<'a> {
         let Page { kind, metadata, items } = serde_json::from_slice(text).map_err(JsonError::Invalid)?;
         let mut page = json!({"kind": kind, "metadata": metadata});
         if let Some(items) = items {
-            page["items"] = items.into_iter().map(|it| self.object(it)).collect::<Result<_, _>>()?;
+            page["items"] = items.into_iter().filter_map(|it| self.object(it).transpose()).collect::<Result<_, _>>()?;
         }
         Ok(page)
     }
 
-    fn object(&mut self, text: &RawValue) -> Result<Value, JsonError> {
-        let mut object = self.budget.clone().parse_json(text.get())?;
-        if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
+    fn object(&mut self, text: &RawValue) -> Result<Option<Value>, JsonError> {
+        let mut object = self.budget.clone().parse_stored_object(text.get())?;
+        if !self.selection.keeps(&object) {
+            return Ok(None);
+        }
+        if !self.selection.managed_fields
+            && let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut)
+        {
             metadata.remove("managedFields");
         }
         self.budget.spend(memory_of(&object))?;
-        Ok(object)
+        Ok(Some(object))
     }
 }
 
@@ -96,14 +125,15 @@ mod tests {
     fn all_pages_share_the_bound_and_field_managers_do_not_count() {
         let page =
             |metadata: Value| json!({"kind": "List", "metadata": {"continue": "x"}, "items": [{"metadata": metadata}]});
+        let all = Selection::all("", false);
         let text = page(json!({"name": "a", "managedFields": [{"manager": "m"}]})).to_string();
-        let mut reader = PageReader::new(ListBound { bytes: 3500, name: "the limit" });
+        let mut reader = PageReader::new(ListBound { bytes: 3500, name: "the limit" }, &all);
         for _ in 0..2 {
             assert_eq!(reader.parse(text.as_bytes()).unwrap(), page(json!({"name": "a"})));
         }
         assert!(matches!(reader.parse(text.as_bytes()), Err(JsonError::Exceeded(_))));
 
-        let mut reader = PageReader::new(ListBound { bytes: 20, name: "the limit" });
+        let mut reader = PageReader::new(ListBound { bytes: 20, name: "the limit" }, &all);
         assert!(matches!(reader.parse(&text.as_bytes()[..21]), Err(JsonError::Exceeded(_))));
     }
 }

@@ -117,3 +117,17 @@ pub(crate) const SHARED_WATCH_PATIENCE: Duration = Duration::from_secs(1);
 pub(crate) const NAMESPACES_GATHER: Duration = Duration::from_millis(500);
 /// Most names of namespaces that such a watch collects between two lists.
 pub(crate) const NAMESPACES_REMEMBERED: usize = 10_000;
+/// Memory of the objects of one list in a namespace: more than 10,000 ordinary Pods take.
+pub(crate) const NAMESPACE_LIST_BYTES: usize = 512 * 1024 * 1024;
+/// Memory of a page of a watch's list, unless it has only one object.
+pub(crate) const WATCH_PAGE_BYTES: usize = 64 * 1024 * 1024;
+/// By how much the pages of a watch shrink after one was too large.
+pub(crate) const WATCH_PAGE_DIVISOR: u32 = 4;
+/// Memory of the objects that all watches of a namespace have received and not yet handed over.
+pub(crate) const NAMESPACE_WATCH_BYTES: usize = 256 * 1024 * 1024;
+/// Memory that a watch always gets, so that those of small objects work beside those that are refused.
+pub(crate) const WATCH_GUARANTEED_BYTES: usize = 256 * 1024;
+/// Pause of a watch that was refused for its memory.
+pub(crate) const WATCH_REFUSED_PAUSE: Duration = Duration::from_secs(5);
+/// An object takes one place in the backlog of a shared watch for each this many bytes.
+pub(crate) const SHARED_WATCH_PLACE_BYTES: usize = 64 * 1024;

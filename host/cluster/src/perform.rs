@@ -5,19 +5,22 @@
 //! checked, and sent as a replacement with the resourceVersion that it was computed from, so that what is stored is
 //! exactly what was checked. Another writer in between means: read again, decide again.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{self, Denial, INSTANCE_LABEL, Scope, policy};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::limits::OWNERS_PER_OBJECT;
+use barbless_domain::json::budget::has_unreadable_part;
+use barbless_domain::limits::{OBJECT_MEMORY_BYTES, OWNERS_PER_OBJECT};
 use barbless_domain::operation::{Action, Operation, OperationResult, Subresource};
 use barbless_domain::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::{Map, Value};
 
 use crate::Cluster;
+use crate::bounded_list::ListBound;
 use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES};
@@ -29,6 +32,9 @@ mod jq;
 mod patch;
 
 pub use jq::{Jq, JqFailure};
+
+/// An operation holds up to four copies of its object.
+const LIVE_BOUND: ListBound<'_> = ListBound { bytes: OBJECT_MEMORY_BYTES as u64, name: "the limit of one object" };
 
 /// Checks the result of an operation before it is written.
 pub trait WriteCheck: Send + Sync {
@@ -355,7 +361,7 @@ impl Work<'_> {
 
     /// The live object, if there is one and it may be touched.
     async fn live(&self) -> Result<Option<Value>, Refusal> {
-        let live = self.cluster.get_in(&self.target()).await?;
+        let live = self.cluster.get_in_within(&self.target(), LIVE_BOUND).await?;
         if let Some(live) = &live {
             grant::allows_object(self.application, self.operation, live).into_result()?;
             self.check_release(live)?;
@@ -458,17 +464,23 @@ impl Work<'_> {
             Some(Subresource::Scale) => {
                 let scale = self.cluster.get_subresource_in(&self.target(), "scale").await?;
                 let Some(scale) = scale else { return self.missing() };
-                scale
+                Cow::Owned(scale)
             }
-            Some(Subresource::Status | Subresource::Eviction) | None => live.clone(),
+            Some(Subresource::Status | Subresource::Eviction) | None => Cow::Borrowed(&live),
         };
+        if has_unreadable_part(&before) {
+            return Err(Refusal::bad(
+                Code::PatchTooLarge.as_str(),
+                "the object is nested too deeply, or has a reserved key",
+            ));
+        }
         let after = match patch {
-            Patch::Merge(patch) => patch::merge(before.clone(), patch),
-            Patch::Json(patch) => patch::json(before.clone(), patch),
+            Patch::Merge(patch) => patch::merge(Value::clone(&before), patch),
+            Patch::Json(patch) => patch::json(Value::clone(&before), patch),
             Patch::Jq(program) => jq::patch(self.jq, program, &before).await,
         };
         let after = after.map_err(|unfit| Refusal::bad(unfit.reason, unfit.why))?;
-        if after == before {
+        if after == *before {
             return Ok(Performed::of(OperationResult::Unchanged));
         }
         self.replace(&live, &before, after).await
@@ -521,10 +533,12 @@ impl Work<'_> {
             }
             stored => stored?,
         };
+        let changes_finalizers = after["metadata"]["finalizers"] != live["metadata"]["finalizers"];
+        drop(after);
         let mut performed = Performed { before: Some(before.clone()), ..compared(Some(live.clone()), stored) };
         // Removing the last finalizer deletes the object without a new version.
         let is_deleting = subresource.is_none() && !live["metadata"]["deletionTimestamp"].is_null();
-        if is_deleting && after["metadata"]["finalizers"] != live["metadata"]["finalizers"] {
+        if is_deleting && changes_finalizers {
             performed.result = OperationResult::Done;
         }
         Ok(performed)
@@ -590,7 +604,7 @@ impl Work<'_> {
         }
         let namespace = if is_above { String::new() } else { self.operation.target.namespace.clone() };
         let reference = ObjectRef { gvk, namespace, name: text("name").to_owned() };
-        let found = self.cluster.get_in(&Target { resource: &resource, object: &reference }).await?;
+        let found = self.cluster.get_in_within(&Target { resource: &resource, object: &reference }, LIVE_BOUND).await?;
         let Some(found) = found else { return Err(bad("it does not exist in this namespace".to_owned())) };
         if metadata(&found, "uid") != Some(text("uid")) {
             return Err(bad("it has a different UID".to_owned()));

@@ -25,6 +25,8 @@ use crate::predicted::{ListQuery, Prediction, scale_of};
 use crate::retry::MaybeApplied;
 use crate::write_recovery;
 
+type BuiltRequest = Result<http::Request<Vec<u8>>, kube::core::request::Error>;
+
 /// Which collection a request goes to, and what it is called in messages.
 pub(crate) struct Target<'a> {
     pub(crate) resource: &'a Resource,
@@ -89,12 +91,17 @@ pub(crate) async fn answered<T>(
 }
 
 impl Cluster {
-    async fn send<T: serde::de::DeserializeOwned>(
+    async fn send(&self, action: &'static str, object: &ObjectRef, request: BuiltRequest) -> Result<Value, Error> {
+        self.send_within(action, object, request, ListBound::NONE).await
+    }
+
+    async fn send_within(
         &self,
         action: &'static str,
         object: &ObjectRef,
-        request: Result<http::Request<Vec<u8>>, kube::core::request::Error>,
-    ) -> Result<T, Error> {
+        request: BuiltRequest,
+        bound: ListBound<'_>,
+    ) -> Result<Value, Error> {
         let mut request = request.map_err(|error| Error::BadRequest {
             action,
             object: object.to_string(),
@@ -103,8 +110,9 @@ impl Cluster {
         let doubt = MaybeApplied::default();
         request.extensions_mut().insert(doubt.clone());
         request.extensions_mut().insert(self.warnings.clone());
-        let answer = answered(action, object, self.client().request(request)).await;
-        answer.map_err(|error| error.doubted(doubt.is_set()))
+        let answer = answered(action, object, self.client().request_text(request)).await;
+        let text = answer.map_err(|error| error.doubted(doubt.is_set()))?;
+        bound.budget().parse_stored_object(&text).map_err(|error| bound.error(action, object, error))
     }
 
     fn body(action: &'static str, object: &ObjectRef, value: &Value) -> Result<Vec<u8>, Error> {
@@ -117,12 +125,21 @@ impl Cluster {
 
     /// Reads an object; nothing if there is none.
     pub(crate) async fn get_in(&self, target: &Target<'_>) -> Result<Option<Value>, Error> {
+        self.get_in_within(target, ListBound::NONE).await
+    }
+
+    /// [`Self::get_in`] for a package, which may choose an object that is costly to parse.
+    pub(crate) async fn get_in_within(
+        &self,
+        target: &Target<'_>,
+        bound: ListBound<'_>,
+    ) -> Result<Option<Value>, Error> {
         const ACTION: &str = "get";
         if let Some(prediction) = self.prediction(target.object) {
             return Ok(prediction.into_object());
         }
         let request = target.requests(ACTION)?.get(&target.path_segment(), &GetParams::default());
-        match self.send(ACTION, target.object, request).await {
+        match self.send_within(ACTION, target.object, request, bound).await {
             Ok(object) => Ok(Some(object)),
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(error),
@@ -136,6 +153,16 @@ impl Cluster {
     pub async fn get(&self, object: &ObjectRef) -> Result<Option<Value>, Error> {
         let resource = self.resolve(&object.gvk).await?;
         self.get_in(&Target { resource: &resource, object }).await
+    }
+
+    /// Internal. [`Self::get`] for a package.
+    ///
+    /// # Errors
+    /// The same, and if the object exceeds the bound.
+    #[doc(hidden)]
+    pub async fn get_within(&self, object: &ObjectRef, bound: Option<ListBound<'_>>) -> Result<Option<Value>, Error> {
+        let resource = self.resolve(&object.gvk).await?;
+        self.get_in_within(&Target { resource: &resource, object }, bound.unwrap_or(ListBound::NONE)).await
     }
 
     /// Lists objects of a kind, all pages of it, without `metadata.managedFields`.
@@ -175,10 +202,28 @@ impl Cluster {
         let resource = self.resolve(gvk).await?;
         let selection =
             Selection { labels, metadata_only: false, managed_fields: false, only: None, page: PAGE, pages: 20 };
+        let bound = bound.unwrap_or_else(|| ListBound::default_for(namespace));
         let listed = self.list_by_fields(&resource, namespace, &selection, fields, bound).await?;
         let why = "there are too many objects; use a selector".to_owned();
         let too_many = Error::BadRequest { action: "list", object: collection(&resource, namespace), why };
         if listed.whole { Ok(listed.objects) } else { Err(too_many) }
+    }
+
+    /// Internal. [`Self::list`] for a package, which may choose objects that are costly to parse.
+    ///
+    /// # Errors
+    /// The same, and if the objects exceed the bound.
+    #[doc(hidden)]
+    pub async fn list_all_within(
+        &self,
+        gvk: &Gvk,
+        namespace: Option<&str>,
+        bound: ListBound<'_>,
+    ) -> Result<Vec<Value>, Error> {
+        let resource = self.resolve(gvk).await?;
+        self.list_by_fields(&resource, namespace, &Selection::all("", false), "", bound)
+            .await?
+            .whole(&resource, namespace)
     }
 
     pub(crate) async fn list_in(
@@ -188,14 +233,7 @@ impl Cluster {
         labels: &str,
         metadata_only: bool,
     ) -> Result<Vec<Value>, Error> {
-        let selection =
-            Selection { labels, metadata_only, managed_fields: false, only: None, page: PAGE, pages: PAGES_MAX };
-        let listed = self.list_some(resource, namespace, &selection).await?;
-        if listed.whole {
-            return Ok(listed.objects);
-        }
-        let object = collection(resource, namespace);
-        Err(Error::Malformed { object, why: format!("the list does not end after {PAGES_MAX} pages") })
+        self.list_some(resource, namespace, &Selection::all(labels, metadata_only)).await?.whole(resource, namespace)
     }
 
     /// Lists objects of a kind, up to a number of pages.
@@ -205,7 +243,7 @@ impl Cluster {
         namespace: Option<&str>,
         selection: &Selection<'_>,
     ) -> Result<Listed, Error> {
-        self.list_by_fields(resource, namespace, selection, "", None).await
+        self.list_by_fields(resource, namespace, selection, "", ListBound::default_for(namespace)).await
     }
 
     async fn list_by_fields(
@@ -214,7 +252,7 @@ impl Cluster {
         namespace: Option<&str>,
         selection: &Selection<'_>,
         fields: &str,
-        bound: Option<ListBound<'_>>,
+        bound: ListBound<'_>,
     ) -> Result<Listed, Error> {
         const ACTION: &str = "list";
         let what = collection(resource, namespace);
@@ -233,7 +271,7 @@ impl Cluster {
         let mut listed = Listed { objects: Vec::new(), whole: false };
         let mut anew = 0;
         let mut page = 0;
-        let mut reader = bound.map(PageReader::new);
+        let mut reader = PageReader::new(bound, selection);
         while page < selection.pages {
             page += 1;
             let request = match selection.metadata_only {
@@ -245,16 +283,12 @@ impl Cluster {
                 object: what.clone(),
                 why: crate::error::chain(&error),
             })?;
-            let answer: Result<Value, Error> = match &mut reader {
-                Some(reader) => Box::pin(reader.read(self.client(), request, &what)).await,
-                None => answered(ACTION, &what, self.client().request(request)).await,
-            };
-            let mut answer = match answer {
+            let mut answer = match Box::pin(reader.read(self.client(), request, &what)).await {
                 // It took so long that the API server no longer knows the state that the list was of.
                 Err(error) if error.code() == Some(410) && page > 1 && anew < LISTS_ANEW => {
                     (page, anew, params) = (0, anew + 1, first.clone());
                     listed.objects.clear();
-                    reader = bound.map(PageReader::new);
+                    reader = PageReader::new(bound, selection);
                     continue;
                 }
                 answer => answer?,
@@ -264,8 +298,7 @@ impl Cluster {
             }
             let token = answer.pointer("/metadata/continue").and_then(Value::as_str).unwrap_or_default().to_owned();
             if let Some(Value::Array(items)) = answer.get_mut("items").map(Value::take) {
-                let kept = items.into_iter().filter(|it| selection.keeps(it));
-                listed.objects.extend(kept.map(|item| identified(item, resource, selection)));
+                listed.objects.extend(items.into_iter().map(|item| identified(item, resource, selection)));
             }
             if token.is_empty() {
                 listed.whole = true;
@@ -451,7 +484,7 @@ impl Cluster {
             ..DeleteParams::default()
         };
         let request = target.writes(ACTION)?.delete(&target.path_segment(), &params);
-        let response: Result<Value, Error> = self.send(ACTION, target.object, request).await;
+        let response = self.send(ACTION, target.object, request).await;
         let is_gone = |it: &Value| match metadata(it, "uid") {
             Some(_) => metadata(it, "deletionTimestamp").is_none(),
             None => it["status"] == "Success" && it["code"] != 202,
@@ -513,8 +546,12 @@ pub(crate) struct Selection<'a> {
     pub(crate) pages: usize,
 }
 
-impl Selection<'_> {
-    fn keeps(&self, item: &Value) -> bool {
+impl<'a> Selection<'a> {
+    pub(crate) fn all(labels: &'a str, metadata_only: bool) -> Self {
+        Self { labels, metadata_only, managed_fields: false, only: None, page: PAGE, pages: PAGES_MAX }
+    }
+
+    pub(crate) fn keeps(&self, item: &Value) -> bool {
         self.only.is_none_or(|only| metadata(item, "name").is_some_and(|name| only.contains(name)))
     }
 }
@@ -525,6 +562,17 @@ pub(crate) struct Listed {
     pub(crate) objects: Vec<Value>,
     /// There are no more of them.
     pub(crate) whole: bool,
+}
+
+impl Listed {
+    /// The objects of a list of [`Selection::all`].
+    fn whole(self, resource: &Resource, namespace: Option<&str>) -> Result<Vec<Value>, Error> {
+        if self.whole {
+            return Ok(self.objects);
+        }
+        let object = collection(resource, namespace);
+        Err(Error::Malformed { object, why: format!("the list does not end after {PAGES_MAX} pages") })
+    }
 }
 
 /// A collection, for messages.

@@ -8,6 +8,7 @@ use barbless_domain::depends_on::{ApplicationRef, DependencyNode};
 use barbless_domain::event::{Event, Recorded};
 use barbless_domain::gitops;
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::json::budget::has_unreadable_part;
 use barbless_domain::json::{DocumentBudget, memory_of};
 use barbless_domain::limits::OBJECT_MEMORY_BYTES;
 use barbless_domain::pipeline::DeletionStep;
@@ -49,6 +50,10 @@ pub(crate) fn parse(object: &Value) -> Result<SeenApplication, MalformedApplicat
     // Every replica keeps several copies of an Application.
     let memory = DocumentBudget::new(OBJECT_MEMORY_BYTES).spend(memory_of(&object["spec"]));
     memory.map_err(|exceeded| bad(Code::BadApplication, format!("spec has too many nodes: {exceeded}")))?;
+    if has_unreadable_part(&object["spec"]) {
+        let why = "spec is nested more than 123 levels deep, or has a key that starts with `$serde_json::private::`";
+        return Err(bad(Code::BadApplication, why.to_owned()));
+    }
     let application = Application::deserialize(object).map_err(|error| bad(Code::BadApplication, error.to_string()))?;
     let id = id.with_release(application.spec.release.as_ref().and_then(|it| it.name.as_deref()));
     let id = id.map_err(|error| bad(Code::BadName, format!("spec.release.name: {error}")))?;

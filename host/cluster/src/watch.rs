@@ -8,37 +8,33 @@
 //! one, so that nobody holds all of them, and equal selections share one watch.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use barbless_domain::hook::{FieldRequirement, LabelOperator, LabelSelector};
 use barbless_domain::identity::Gvk;
-use barbless_domain::reason::Code;
-use futures::stream::BoxStream;
-use futures::{Stream, StreamExt};
-use kube::api::Api;
-use kube::runtime::utils::{Backoff, ResetTimerBackoff};
-use kube::runtime::{WatchStreamExt, watcher};
+use barbless_domain::json::memory_of;
+use futures::Stream;
 use serde_json::Value;
-use tower::util::rng::{HasherRng, Rng as _};
 
 use crate::Cluster;
+use crate::bounded_list::ListBound;
 use crate::discovery::Resource;
-use crate::error::{Error, chain};
-use crate::limits::{PAGE, UNSERVED_PAUSE, UNSERVED_PAUSE_MAX, WATCH_PAUSE, WATCH_PAUSE_MAX, WATCH_WELL};
 
 mod changed;
+mod memory;
 mod namespaces;
 mod object;
 mod resume;
 mod shared;
+mod stream;
 mod timeouts;
 
 pub(crate) use changed::ChangedObjects;
+pub(crate) use memory::WatchMemory;
 pub(crate) use shared::Hubs;
 pub(crate) use timeouts::WatchTimeouts;
 
 use object::WatchedObject;
-use timeouts::Unanswered;
+use stream::Watch;
 
 /// A selection of objects.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,15 +99,6 @@ pub enum Observation {
     },
 }
 
-type Events = BoxStream<'static, Result<watcher::Event<WatchedObject>, watcher::Error>>;
-
-enum State {
-    /// The kind is to be looked up, after this pause.
-    Resolving { pause: Duration },
-    /// Watching.
-    Watching { resource: Resource, events: Events },
-}
-
 impl Cluster {
     /// The client of watches.
     pub(crate) fn watch_client(&self) -> &kube::Client {
@@ -120,142 +107,43 @@ impl Cluster {
 
     /// Watches a selection.
     pub fn watch(&self, spec: WatchSpec) -> impl Stream<Item = WatchEvent> + Send + 'static + use<> {
-        let mut list = Vec::new();
-        self.observe_alone(spec).filter_map(move |seen| {
-            let event = match seen {
-                Observation::ListBegins => {
-                    list.clear();
-                    None
-                }
-                Observation::Listed(object) => {
-                    list.push(object);
-                    None
-                }
-                Observation::ListEnds => Some(WatchEvent::Synced(std::mem::take(&mut list))),
-                Observation::Applied(object) => Some(WatchEvent::Applied(object)),
-                Observation::Deleted(object) => Some(WatchEvent::Deleted(object)),
-                Observation::Failed { reason, message } => Some(WatchEvent::Failed { reason, message }),
-            };
-            std::future::ready(event)
+        let bound = ListBound::default_for(spec.namespace.as_deref());
+        futures::stream::unfold(Watch::new(self.clone(), spec), move |mut watch| async move {
+            Some((next_event(&mut watch, bound).await, watch))
         })
     }
 
     /// Watches a selection with a connection of its own, whoever else watches the same.
     pub fn observe_alone(&self, spec: WatchSpec) -> impl Stream<Item = Observation> + Send + 'static + use<> {
-        let cluster = self.clone();
-        let start = State::Resolving { pause: Duration::ZERO };
-        futures::stream::unfold((cluster, spec, start), |(cluster, spec, mut state)| async move {
-            loop {
-                let (next, event) = step(&cluster, &spec, state).await;
-                state = next;
-                if let Some(event) = event {
-                    return Some((event, (cluster, spec, state)));
-                }
-            }
-        })
+        futures::stream::unfold(
+            Watch::new(self.clone(), spec),
+            |mut watch| async move { Some((watch.next().await, watch)) },
+        )
     }
 }
 
-/// Goes one step on.
-async fn step(cluster: &Cluster, spec: &WatchSpec, state: State) -> (State, Option<Observation>) {
-    match state {
-        State::Resolving { pause } => {
-            if !pause.is_zero() {
-                tokio::time::sleep(pause).await;
-            }
-            match cluster.resolve(&spec.gvk).await {
-                // Whoever names a namespace does not want, and may not see, the objects of the whole cluster.
-                Ok(resource)
-                    if spec.namespace.is_some() && resource.scope == barbless_domain::grant::Scope::Cluster =>
-                {
-                    let event = Observation::Failed {
-                        reason: Code::ScopeMismatch.as_str().to_owned(),
-                        message: format!("{} is cluster-scoped, but a namespace was specified", spec.gvk),
-                    };
-                    (State::Resolving { pause: UNSERVED_PAUSE_MAX }, Some(event))
-                }
-                Ok(resource) => {
-                    let events = open(cluster, spec, &resource);
-                    (State::Watching { resource, events }, None)
-                }
-                Err(error) => {
-                    let pause = (pause * 2).clamp(UNSERVED_PAUSE, UNSERVED_PAUSE_MAX);
-                    (State::Resolving { pause }, Some(failed(&error)))
-                }
-            }
+/// Collects a list within the bound. A watcher that fails in the middle of a list starts it again.
+async fn next_event(watch: &mut Watch, bound: ListBound<'_>) -> WatchEvent {
+    let mut list = Vec::new();
+    let mut budget = bound.budget();
+    loop {
+        let mut seen = watch.next().await;
+        if let Observation::Listed(object) = &seen
+            && let Err(exceeded) = budget.spend(memory_of(object))
+        {
+            seen = watch.refuse(&format!("the list is too large: {exceeded}; delete the largest objects"));
         }
-        State::Watching { resource, mut events } => match events.next().await {
-            None => (State::Resolving { pause: UNSERVED_PAUSE }, None),
-            Some(Err(error)) => {
-                let event = watch_failed(&error);
-                // A definition that was removed and came back may have another plural or scope.
-                if matches!(&event, Observation::Failed { reason, .. } if reason == "NotFound") {
-                    cluster.inner.discovery.forget_version(&spec.gvk.api_version());
-                    return (State::Resolving { pause: UNSERVED_PAUSE }, Some(event));
-                }
-                (State::Watching { resource, events }, Some(event))
+        match seen {
+            Observation::ListBegins => {
+                list.clear();
+                budget = bound.budget();
             }
-            Some(Ok(event)) => {
-                let event = match event {
-                    watcher::Event::Init => Some(Observation::ListBegins),
-                    watcher::Event::InitApply(object) => selected(spec, &resource, object).map(Observation::Listed),
-                    watcher::Event::InitDone => Some(Observation::ListEnds),
-                    watcher::Event::Apply(object) => selected(spec, &resource, object).map(Observation::Applied),
-                    watcher::Event::Delete(object) => selected(spec, &resource, object).map(Observation::Deleted),
-                };
-                (State::Watching { resource, events }, event)
-            }
-        },
-    }
-}
-
-fn open(cluster: &Cluster, spec: &WatchSpec, resource: &Resource) -> Events {
-    let client = cluster.watch_client().clone();
-    let api: Api<WatchedObject> = match &spec.namespace {
-        Some(namespace) => Api::namespaced_with(client, namespace, &resource.api),
-        None => Api::all_with(client, &resource.api),
-    };
-    let mut config = watcher::Config::default().page_size(PAGE);
-    let fields = field_selector(spec);
-    if !fields.is_empty() {
-        config = config.fields(&fields);
-    }
-    if let Some(labels) = spec.labels.as_ref().map(label_selector)
-        && !labels.is_empty()
-    {
-        config = config.labels(&labels);
-    }
-    // That of the library grows with every watch that breaks off within two minutes of the one before, and those of a quiet
-    // kind behind a proxy do: for half a minute each time nobody would see anything.
-    watcher(api, config).backoff(ResetTimerBackoff::new(Pauses::default(), WATCH_WELL)).boxed()
-}
-
-/// Pauses before a watch is begun again: each is twice as long as the one before, and up to half as long again, so that not
-/// all watches come at once to an API server that has just come back.
-struct Pauses {
-    next: Duration,
-    dice: HasherRng,
-}
-
-impl Default for Pauses {
-    fn default() -> Self {
-        Self { next: WATCH_PAUSE, dice: HasherRng::default() }
-    }
-}
-
-impl Iterator for Pauses {
-    type Item = Duration;
-
-    fn next(&mut self) -> Option<Duration> {
-        let pause = self.next;
-        self.next = (pause * 2).min(WATCH_PAUSE_MAX);
-        Some(pause.mul_f64(1.0 + self.dice.next_f64() / 2.0))
-    }
-}
-
-impl Backoff for Pauses {
-    fn reset(&mut self) {
-        self.next = WATCH_PAUSE;
+            Observation::Listed(object) => list.push(object),
+            Observation::ListEnds => return WatchEvent::Synced(list),
+            Observation::Applied(object) => return WatchEvent::Applied(object),
+            Observation::Deleted(object) => return WatchEvent::Deleted(object),
+            Observation::Failed { reason, message } => return WatchEvent::Failed { reason, message },
+        }
     }
 }
 
@@ -303,28 +191,4 @@ fn selected(spec: &WatchSpec, resource: &Resource, object: WatchedObject) -> Opt
     fields.insert("apiVersion".to_owned(), resource.api.api_version.clone().into());
     fields.insert("kind".to_owned(), resource.api.kind.clone().into());
     Some(Arc::new(fields.into()))
-}
-
-fn failed(error: &Error) -> Observation {
-    Observation::Failed { reason: error.reason().to_owned(), message: error.chain() }
-}
-
-fn watch_failed(error: &watcher::Error) -> Observation {
-    let status = match error {
-        watcher::Error::InitialListFailed(kube::Error::Api(status))
-        | watcher::Error::WatchStartFailed(kube::Error::Api(status))
-        | watcher::Error::WatchFailed(kube::Error::Api(status))
-        | watcher::Error::WatchError(status) => Some(status),
-        _ => None,
-    };
-    match status {
-        Some(status) => Observation::Failed {
-            reason: if status.reason.is_empty() { Code::ApiError.as_str().to_owned() } else { status.reason.clone() },
-            message: status.message.clone(),
-        },
-        None => {
-            let reason = Unanswered::behind(error).map_or(Code::ApiUnreachable.as_str(), |_| Unanswered::REASON);
-            Observation::Failed { reason: reason.to_owned(), message: chain(error) }
-        }
-    }
 }

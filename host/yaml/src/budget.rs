@@ -4,14 +4,17 @@
 //! trees. So parsers spend a [`DocumentBudget`] while they build a document, and stop when it is used up. It counts nodes and
 //! expanded bytes in one unit, the estimated bytes on the heap, which are the same on every machine.
 
-use std::fmt;
-
-use serde::Deserializer;
-use serde::de::{DeserializeSeed, Error as _, MapAccess, SeqAccess, Visitor};
+use serde::de::DeserializeSeed;
 use serde_json::{Map, Value};
 
+mod builder;
+mod meter;
 #[cfg(test)]
 mod tests;
+
+use builder::{Builder, Unreadable};
+pub use builder::{UNREADABLE, has_unreadable_part};
+pub use meter::JsonMeter;
 
 /// What one item adds to a list.
 pub const ITEM_BYTES: usize = 32;
@@ -132,7 +135,7 @@ impl DocumentBudget {
     /// # Errors
     /// If the text is not JSON, or as soon as the budget is used up.
     pub fn parse_json(&mut self, text: &str) -> Result<Value, JsonError> {
-        self.read(serde_json::Deserializer::from_str(text))
+        self.read(serde_json::Deserializer::from_str(text), Unreadable::Refuse)
     }
 
     /// [`Self::parse_json`] for bytes that may not be UTF-8.
@@ -140,14 +143,30 @@ impl DocumentBudget {
     /// # Errors
     /// The same.
     pub fn parse_json_bytes(&mut self, bytes: &[u8]) -> Result<Value, JsonError> {
-        self.read(serde_json::Deserializer::from_slice(bytes))
+        self.read(serde_json::Deserializer::from_slice(bytes), Unreadable::Refuse)
+    }
+
+    /// [`Self::parse_json`] for an object from the API server, which must not keep a list or its own metadata from being read.
+    /// A part that serde_json cannot handle becomes [`UNREADABLE`], so the result must not be written back without a check.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn parse_stored_object(&mut self, text: &str) -> Result<Value, JsonError> {
+        self.read(serde_json::Deserializer::from_str(text), Unreadable::Replace { depth: 0 })
+    }
+
+    /// Reads a field of such an object.
+    pub fn stored_field<'de>(&mut self) -> impl DeserializeSeed<'de, Value = Value> {
+        Builder { budget: self, unreadable: Unreadable::Replace { depth: 1 } }
     }
 
     fn read<'de>(
         &mut self,
         mut json: serde_json::Deserializer<impl serde_json::de::Read<'de>>,
+        unreadable: Unreadable,
     ) -> Result<Value, JsonError> {
-        let value = Builder(self).deserialize(&mut json).and_then(|value| json.end().map(|()| value));
+        let value =
+            Builder { budget: self, unreadable }.deserialize(&mut json).and_then(|value| json.end().map(|()| value));
         self.check()?;
         value.map_err(JsonError::Invalid)
     }
@@ -173,75 +192,5 @@ impl DocumentBudget {
             }
             _ => Ok(()),
         }
-    }
-}
-
-/// Builds a value within a budget.
-struct Builder<'a>(&'a mut DocumentBudget);
-
-impl<'de> DeserializeSeed<'de> for Builder<'_> {
-    type Value = Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Builder<'_> {
-    type Value = Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("any valid JSON value")
-    }
-
-    fn visit_unit<E>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-
-    fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_i64<E>(self, value: i64) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_u64<E>(self, value: u64) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Value, E> {
-        self.0.spend(text_bytes(text)).map_err(E::custom)?;
-        Ok(text.into())
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
-        let mut items = Vec::new();
-        while let Some(item) = access.next_element_seed(Builder(self.0))? {
-            self.0.spend(ITEM_BYTES).map_err(A::Error::custom)?;
-            // The first push would make room for four items.
-            if items.is_empty() {
-                items.reserve_exact(1);
-            }
-            items.push(item);
-        }
-        Ok(Value::Array(items))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
-        let mut members = Map::new();
-        while let Some(key) = access.next_key::<String>()? {
-            // When serde_json reads the document again, it parses the string under such a key as JSON.
-            if key.starts_with("$serde_json::private::") {
-                return Err(A::Error::custom("a key is reserved"));
-            }
-            self.0.spend(member_bytes(members.len(), &key)).map_err(A::Error::custom)?;
-            members.insert(key, access.next_value_seed(Builder(self.0))?);
-        }
-        Ok(Value::Object(members))
     }
 }

@@ -610,7 +610,7 @@ reasons! {
         ReleaseOfOtherNamespace(Failed, "The release records were copied from another namespace.")
             .fix("Delete them, and set `packages.deckhouse.io/keep-secrets: \"true\"`."),
         ReleaseTakenOver(Failed, "Another process took over the pending revision."),
-        ReleaseTooLarge(Failed, "The release record exceeds its size limit.")
+        ReleaseTooLarge(Failed, "The release record exceeds its limit on size or memory.")
             .fix("Split the package, or keep large data out of its templates."),
         ReleaseUninstalled(Failed, "The release was uninstalled with its history kept.")
             .fix("Roll back to one of its revisions, or delete its history."),
@@ -654,6 +654,8 @@ reasons! {
             .fix("Bind a role with the rules in the tip.")
             .except("6 in commands that change a release"),
         ScopeMismatch(Failed, "A watch names a namespace for a cluster-scoped kind."),
+        WatchTooLarge(Failed, "The objects of a watch, or of all watches of a namespace, take too much memory.")
+            .fix("Narrow the selectors, or delete the largest objects."),
     }
     "Repositories and bundles" {
         BadAddress(Failed, "An address is not `[oci://]HOST[:PORT]/PATH` of a registry, or the URL of a chart repository.")

@@ -323,3 +323,41 @@ async fn a_stale_watched_copy_decides_nothing() {
         assert_eq!(data(&cluster, "c").await, expected);
     }
 }
+
+#[tokio::test]
+async fn an_object_that_is_too_costly_to_parse_is_neither_changed_nor_deleted() {
+    let (_devcluster, cluster) = start(false).await;
+    let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    let definition = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "blobs.example.org"},
+        "spec": {
+            "group": "example.org", "scope": "Namespaced", "names": {"kind": "Blob", "plural": "blobs"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+        },
+    });
+    cluster.put(definition).await;
+    for (name, maps, is_refused) in [("below", 48_000, false), ("above", 49_000, true)] {
+        let filler = vec![json!({"": 0}); maps];
+        cluster.put(json!({"apiVersion": "example.org/v1", "kind": "Blob", "metadata": {"namespace": "demo", "name": name}, "a": filler})).await;
+        let target = reference("example.org/v1", "Blob", "demo", name);
+        for action in
+            [Action::MergePatch { patch: json!({"b": 1}) }, Action::Delete { propagation: Propagation::Background }]
+        {
+            match perform(&cluster, &Operation { target: target.clone(), ..operation(action) }).await {
+                OperationResult::Failed { message, .. } if is_refused => {
+                    assert!(message.contains("one object, 32Mi"), "{message}")
+                }
+                result => assert_eq!((reason(&result), is_refused), ("Done", false), "{result:?}"),
+            }
+        }
+        assert_eq!(cluster.read(&target).await.is_some(), is_refused);
+    }
+}
+
+#[tokio::test]
+async fn an_object_with_a_part_that_was_not_read_is_not_patched() {
+    let (_devcluster, cluster) = start(false).await;
+    cluster.put(config_map("c", json!({"k": barbless_domain::json::budget::UNREADABLE}))).await;
+    let result = perform(&cluster, &operation(Action::MergePatch { patch: json!({"data": {"more": "x"}}) })).await;
+    assert_eq!(reason(&result), "PatchTooLarge");
+}

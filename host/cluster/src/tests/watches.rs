@@ -323,3 +323,59 @@ async fn applications_share_the_watch_of_their_objects_and_see_only_their_own() 
     }
     assert!(matches!(changes[..], [Observation::Deleted(_), Observation::Applied(_)]), "{changes:?}");
 }
+
+/// ConfigMaps of 300 KB each, and a selection of them.
+async fn large_maps(cluster: &Cluster, names: &[&str]) -> WatchSpec {
+    for name in names {
+        cluster.put(config_map(name, json!({"a": "x".repeat(300_000)}))).await;
+    }
+    WatchSpec { fields: vec![not_the_root()], ..WatchSpec::all(gvk("v1", "ConfigMap"), Some("demo".to_owned())) }
+}
+
+#[tokio::test]
+async fn a_list_that_does_not_fit_at_once_comes_in_smaller_pages() {
+    let (devcluster, cluster) = start(false).await;
+    let spec = large_maps(&cluster, &["a", "b", "c"]).await;
+    let mut others = cluster.inner.watch_memory.reservation(Some("demo"));
+    others.resize(crate::limits::NAMESPACE_WATCH_BYTES - 1_000_000);
+    let before = lists(&devcluster);
+    assert_eq!(list(&mut Box::pin(cluster.observe_alone(spec))).await, "a b c");
+    assert_eq!(lists(&devcluster) - before, 4 + 3, "four sizes of a page fail, and then each object has its own");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_without_memory_says_so_and_misses_nothing() {
+    let (_devcluster, cluster) = start(false).await;
+    let mut events = Box::pin(cluster.observe(large_maps(&cluster, &[]).await));
+    assert_eq!(list(&mut events).await, "");
+    let mut others = cluster.inner.watch_memory.reservation(Some("demo"));
+    others.resize(crate::limits::NAMESPACE_WATCH_BYTES);
+    cluster.put(config_map("a", json!({}))).await;
+    assert_eq!(observed(&mut events).await, "applied a");
+    large_maps(&cluster, &["b"]).await;
+    assert_eq!(observed(&mut events).await, "failed WatchTooLarge");
+    drop(others);
+    assert_eq!(list(&mut events).await, "a b");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_backlog_of_a_slow_member_is_bounded_in_bytes_and_counts_toward_its_namespace() {
+    let (_devcluster, cluster) = start(false).await;
+    let spec = large_maps(&cluster, &["a"]).await;
+    let mut slow = Box::pin(cluster.observe(spec.clone()));
+    let mut quick = Box::pin(cluster.observe(spec));
+    assert_eq!(list(&mut quick).await, "a");
+    for number in 0..20 {
+        let data = json!({"a": "x".repeat(1_000_000), "b": number.to_string()});
+        cluster.touch(&reference("v1", "ConfigMap", "demo", "a"), json!({"data": data})).await;
+        assert_eq!(observed(&mut quick).await, "applied a");
+    }
+    let has_room = |bytes: usize| {
+        cluster.inner.watch_memory.reservation(Some("demo")).resize(crate::limits::NAMESPACE_WATCH_BYTES - bytes)
+    };
+    assert_eq!([has_room(15_000_000), has_room(20_000_000)], [false, true]);
+    // It sees the first list and its backlog, and then lists by itself.
+    assert_eq!(list(&mut slow).await, "a");
+    assert_eq!(list(&mut slow).await, "a");
+    assert!(has_room(6_000_000));
+}

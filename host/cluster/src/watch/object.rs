@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use barbless_domain::json::DocumentBudget;
 use kube::api::{ApiResource, ObjectMeta};
 use kube::core::DynamicResourceScope;
 use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
@@ -82,7 +83,8 @@ impl<'de> Visitor<'de> for Fields {
                     entries.next_value::<IgnoredAny>()?;
                     continue;
                 }
-                _ => entries.next_value()?,
+                // The response has been measured already.
+                _ => entries.next_value_seed(DocumentBudget::new(usize::MAX).stored_field())?,
             };
             fields.insert(key, value);
         }
@@ -92,10 +94,25 @@ impl<'de> Visitor<'de> for Fields {
 
 #[cfg(test)]
 mod tests {
+    use barbless_domain::json::budget::has_unreadable_part;
     use kube::ResourceExt as _;
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn an_object_that_cannot_be_read_whole_does_not_fail_its_list() {
+        let nested = |levels: usize| format!("{}{}", "[".repeat(levels), "]".repeat(levels));
+        let reserved = r#"{"$serde_json::private::RawValue": "{", "a": 1}"#.to_owned();
+        let items =
+            [nested(123), nested(124), nested(9_000), reserved].map(|it| format!(r#"{{"spec": {it}, "z": 1}}"#));
+        let list = format!(r#"{{"metadata": {{}}, "items": [{}]}}"#, items.join(","));
+        let list: kube::api::ObjectList<WatchedObject> = serde_json::from_str(&list).unwrap();
+        let watched = Vec::from_iter(list.items.into_iter().map(|it| Value::from(it.fields)));
+        assert_eq!(Vec::from_iter(watched.iter().map(has_unreadable_part)), [false, true, true, true]);
+        assert!(watched.iter().all(|it| it["z"] == 1));
+        assert_eq!(watched, items.map(|it| DocumentBudget::new(usize::MAX).parse_stored_object(&it).unwrap()));
+    }
 
     #[test]
     fn only_the_managed_fields_of_the_object_itself_are_left_out() {

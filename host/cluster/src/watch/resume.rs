@@ -7,6 +7,7 @@ use futures::stream::{self, BoxStream};
 use kube::api::{Api, WatchEvent as ApiEvent, WatchParams};
 use serde_json::Value;
 
+use super::memory::WatchMeter;
 use super::object::WatchedObject;
 use super::{WatchEvent, WatchSpec, field_selector, label_selector, selected};
 use crate::Cluster;
@@ -35,7 +36,8 @@ async fn changes_after(cluster: Cluster, spec: WatchSpec, version: String) -> Op
     if let Some(labels) = &spec.labels {
         parameters = parameters.labels(&label_selector(labels));
     }
-    let events = api.watch(&parameters, &version).await.ok()?;
+    let meter = WatchMeter::new(cluster.inner.watch_memory.reservation(spec.namespace.as_deref()));
+    let events = meter.scope(api.watch(&parameters, &version)).await.ok()?;
     let changes = events.map(move |event| match event.ok()? {
         ApiEvent::Added(object) | ApiEvent::Modified(object) => {
             selected(&spec, &resource, object).map(WatchEvent::Applied)

@@ -16,16 +16,20 @@ use std::time::Duration;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::hook::{LabelOperator, LabelRequirement, LabelSelector};
 use barbless_domain::identity::Gvk;
+use barbless_domain::json::memory_of;
 use futures::future::join_all;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _};
 use serde_json::Value;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 
+use super::memory::Reservation;
 use super::{Observation, WatchSpec};
 use crate::Cluster;
-use crate::limits::{SHARED_WATCH_BACKLOG, SHARED_WATCH_GATHER, SHARED_WATCH_GROUP, SHARED_WATCH_PATIENCE};
+use crate::limits::{
+    SHARED_WATCH_BACKLOG, SHARED_WATCH_GATHER, SHARED_WATCH_GROUP, SHARED_WATCH_PATIENCE, SHARED_WATCH_PLACE_BYTES,
+};
 use crate::request::label;
 
 /// The part of [`Cluster::batching_delay`] that lies between two lists for new members of a group. Their readiness waits for it.
@@ -38,11 +42,21 @@ type Key = (WatchSpec, Option<usize>);
 #[derive(Debug, Clone)]
 struct Member {
     /// Boxed, because a channel allocates 32 slots at a time.
-    events: mpsc::Sender<Box<Observation>>,
+    events: mpsc::UnboundedSender<Box<Queued>>,
+    /// The free places of its backlog.
+    places: Arc<Semaphore>,
     /// In a group, the value of its instance label.
     instance: Option<String>,
     /// How long the others have waited for it since it last kept up.
     debt: Duration,
+}
+
+/// An observation in the backlog of a member. It counts until the member asks for the next one.
+#[derive(Debug)]
+struct Queued {
+    seen: Observation,
+    _places: OwnedSemaphorePermit,
+    _memory: Arc<Reservation>,
 }
 
 /// The watches that are shared.
@@ -77,7 +91,8 @@ impl Drop for Leave {
 enum Source {
     /// The channel is dropped before the hub is told.
     Shared {
-        events: mpsc::Receiver<Box<Observation>>,
+        events: mpsc::UnboundedReceiver<Box<Queued>>,
+        current: Option<Box<Queued>>,
         _leave: Leave,
     },
     Alone(BoxStream<'static, Observation>),
@@ -122,7 +137,11 @@ impl Cluster {
         futures::stream::unfold((self.clone(), spec, source), |(cluster, spec, mut source)| async move {
             loop {
                 let next = match &mut source {
-                    Source::Shared { events, .. } => events.recv().await.map(|seen| *seen),
+                    Source::Shared { events, current, .. } => {
+                        *current = None;
+                        *current = events.recv().await;
+                        current.as_ref().map(|it| it.seen.clone())
+                    }
                     Source::Alone(events) => events.next().await,
                 };
                 if let Some(seen) = next {
@@ -151,9 +170,10 @@ fn of_instances<'a>(spec: &WatchSpec, instances: impl IntoIterator<Item = &'a St
 }
 
 fn join(cluster: &Cluster, spec: &WatchSpec, instance: Option<String>) -> Source {
-    let (sender, events) = mpsc::channel(SHARED_WATCH_BACKLOG);
+    let (sender, events) = mpsc::unbounded_channel();
     let mut key = (spec.clone(), instance.as_ref().map(|_| 0));
-    let member = Member { events: sender, instance, debt: Duration::ZERO };
+    let places = Arc::new(Semaphore::new(SHARED_WATCH_BACKLOG));
+    let member = Member { events: sender, places, instance, debt: Duration::ZERO };
     let mut hubs = cluster.inner.hubs.locked();
     // The map, the hub's task and each member have a reference.
     while key.1.is_some() && hubs.get(&key).is_some_and(|hub| Arc::strong_count(&hub.leaves) >= SHARED_WATCH_GROUP + 2)
@@ -170,7 +190,7 @@ fn join(cluster: &Cluster, spec: &WatchSpec, instance: Option<String>) -> Source
         tokio::spawn(run(cluster.clone(), key, joined, Arc::clone(&hub.leaves)));
         hub
     });
-    Source::Shared { events, _leave: Leave(hub.leaves) }
+    Source::Shared { events, current: None, _leave: Leave(hub.leaves) }
 }
 
 /// Watches for as long as there is a member.
@@ -178,6 +198,7 @@ async fn run(cluster: Cluster, key: Key, mut joins: mpsc::UnboundedReceiver<Memb
     let mut members: Vec<Member> = Vec::new();
     // Those who have seen no beginning of a list yet.
     let mut late: Vec<Member> = Vec::new();
+    let reservation = || cluster.inner.watch_memory.reservation(key.0.namespace.as_deref());
     loop {
         // Those who start together share the first list.
         tokio::time::sleep(SHARED_WATCH_GATHER).await;
@@ -226,11 +247,11 @@ async fn run(cluster: Cluster, key: Key, mut joins: mpsc::UnboundedReceiver<Memb
                     members.extend(late.extract_if(.., |it| it.instance.iter().all(|it| instances.contains(it))));
                 }
                 Observation::ListEnds => listing = false,
-                Observation::Failed { .. } => hand_on(&mut late, &seen).await,
+                Observation::Failed { .. } => hand_on(&mut late, &seen, reservation()).await,
                 Observation::Applied(object) if key.1.is_none() => cluster.inner.changed.put(object),
                 Observation::Listed(_) | Observation::Applied(_) | Observation::Deleted(_) => {}
             }
-            hand_on(&mut members, &seen).await;
+            hand_on(&mut members, &seen, reservation()).await;
         }
     }
 }
@@ -251,24 +272,32 @@ fn ended(cluster: &Cluster, key: &Key, joins: &mut mpsc::UnboundedReceiver<Membe
 }
 
 /// Gives it to all; lets those go who do not take it, or for whom the others have waited too long in all.
-async fn hand_on(members: &mut Vec<Member>, seen: &Observation) {
+async fn hand_on(members: &mut Vec<Member>, seen: &Observation, mut memory: Reservation) {
+    let bytes = match seen {
+        Observation::Listed(object) | Observation::Applied(object) | Observation::Deleted(object) => memory_of(object),
+        Observation::ListBegins | Observation::ListEnds | Observation::Failed { .. } => 0,
+    };
+    // In a namespace that is over its limit, a backlog has one object.
+    let places = if memory.resize(bytes) { 1 + bytes / SHARED_WATCH_PLACE_BYTES } else { SHARED_WATCH_BACKLOG };
+    let places = u32::try_from(places.min(SHARED_WATCH_BACKLOG)).expect("a backlog is short");
+    let memory = &Arc::new(memory);
     let give = |mut member: Member| async move {
-        match member.events.try_send(Box::new(seen.clone())) {
-            Ok(()) => {
-                if member.events.capacity() > SHARED_WATCH_BACKLOG / 2 {
-                    member.debt = Duration::ZERO;
-                }
-                Some(member)
-            }
-            Err(mpsc::error::TrySendError::Closed(_)) => None,
-            Err(mpsc::error::TrySendError::Full(seen)) => {
+        if member.places.available_permits() > SHARED_WATCH_BACKLOG / 2 {
+            member.debt = Duration::ZERO;
+        }
+        let taken = match Arc::clone(&member.places).try_acquire_many_owned(places) {
+            Ok(taken) => taken,
+            Err(_) => {
                 let began = Instant::now();
                 let patience = SHARED_WATCH_PATIENCE.saturating_sub(member.debt);
-                let taken = matches!(timeout(patience, member.events.send(seen)).await, Ok(Ok(())));
+                let taken =
+                    timeout(patience, Arc::clone(&member.places).acquire_many_owned(places)).await.ok()?.ok()?;
                 member.debt += began.elapsed();
-                taken.then_some(member)
+                taken
             }
-        }
+        };
+        let queued = Queued { seen: seen.clone(), _places: taken, _memory: Arc::clone(memory) };
+        member.events.send(Box::new(queued)).is_ok().then_some(member)
     };
     let given = join_all(std::mem::take(members).into_iter().map(give)).await;
     members.extend(given.into_iter().flatten());

@@ -7,9 +7,12 @@
 use std::time::Duration;
 
 use barbless_domain::reason::Code;
+use futures::StreamExt as _;
 use http::{Request, Response};
+use http_body_util::{BodyExt as _, BodyStream, Full, StreamBody};
 use kube::client::Body;
 
+use super::memory::{Content, WatchMeter};
 use crate::limits::{REQUEST_WAIT, WATCH_ANSWER_WAIT};
 use crate::retry::is_watch;
 
@@ -51,7 +54,7 @@ impl Unanswered {
     }
 }
 
-/// The same client, for lists and watches.
+/// The same client, for lists and watches. It also passes each response to the [`WatchMeter`] of the caller.
 pub(crate) fn patient(client: &kube::Client, patience: WatchTimeouts) -> kube::Client {
     let inner = client.clone();
     let service = tower::service_fn(move |request: Request<Body>| {
@@ -59,14 +62,27 @@ pub(crate) fn patient(client: &kube::Client, patience: WatchTimeouts) -> kube::C
         async move {
             let is_watch = is_watch(&request);
             let (what, waited) = if is_watch { ("watch", patience.watch) } else { ("list", patience.list) };
+            let is_single = is_watch || request.uri().query().unwrap_or_default().split('&').any(|it| it == "limit=1");
+            let meter =
+                WatchMeter::for_request(if is_single { Content::SingleObjects } else { Content::SeveralObjects });
             let answer = async {
-                let response = client.send(request).await?;
-                if is_watch {
-                    return Ok(response);
-                }
-                // Whoever lists reads it as a whole in any case.
-                let (parts, body) = response.into_parts();
-                Ok::<_, kube::Error>(Response::from_parts(parts, Body::from(body.collect_bytes().await?)))
+                let (parts, body) = client.send(request).await?.into_parts();
+                let body = StreamBody::new(BodyStream::new(body).map(move |frame| {
+                    let frame = frame?;
+                    if let Some((meter, text)) = meter.as_ref().zip(frame.data_ref()) {
+                        meter.count(text).map_err(|excess| kube::Error::Service(Box::new(excess)))?;
+                    }
+                    Ok::<_, kube::Error>(frame)
+                }));
+                let body = match is_watch {
+                    true => body.boxed_unsync(),
+                    // A list is read as a whole in any case.
+                    false => {
+                        let text = http_body_util::BodyExt::collect(body).await?.to_bytes();
+                        Full::new(text).map_err(|never| match never {}).boxed_unsync()
+                    }
+                };
+                Ok::<_, kube::Error>(Response::from_parts(parts, body))
             };
             match tokio::time::timeout(waited, answer).await {
                 Ok(answer) => answer.map_err(|error: kube::Error| Box::new(error) as tower::BoxError),

@@ -21,6 +21,16 @@ fn document() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
+    fn the_meter_bounds_the_largest_document_from_above(value in document(), piece in 1..50_usize) {
+        let object = serde_json::json!({"a": value, "b": "\"}\\"});
+        let text = object.to_string();
+        let mut meter = JsonMeter::default();
+        format!("{{}}\n{text}\n").repeat(3).as_bytes().chunks(piece).for_each(|it| meter.read(it));
+        let actual = text.len() + memory_of(&object);
+        prop_assert!((actual..2 * actual).contains(&meter.largest()), "{} for {actual}", meter.largest());
+    }
+
+    #[test]
     fn json_is_parsed_exactly_if_its_memory_is_left(value in document()) {
         let text = value.to_string();
         let memory = memory_of(&value);

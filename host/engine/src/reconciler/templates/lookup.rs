@@ -8,9 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_cluster::ListBound;
-use barbless_cluster::{Capabilities, Cluster};
-use barbless_domain::external::Selectors;
+use barbless_cluster::{Capabilities, Cluster, ListBound};
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Grant, Request, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
@@ -24,8 +22,8 @@ use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::auto_grant::Purpose;
 use crate::redaction::Redactor;
 
-/// Memory of the objects of one list.
-const LIST_BYTES: u64 = 128 << 20;
+/// Memory of the objects of one call.
+const RESULT_BOUND: ListBound<'_> = ListBound { bytes: 128 << 20, name: "the limit of a lookup" };
 
 /// The cluster as templates of one application see it.
 pub(crate) struct ClusterLookup {
@@ -129,15 +127,14 @@ impl ClusterLookup {
         let Some(name) = wanted else {
             self.listed_kinds.borrow_mut().insert(gvk.kind.clone());
             let space = (!namespace.is_empty()).then_some(namespace);
-            let (all, bound) = (Selectors::default(), ListBound { bytes: LIST_BYTES, name: "the limit of a lookup" });
             let mut items =
-                self.cluster.list_within(gvk, space, &all, Some(bound)).await.map_err(|error| error.chain())?;
+                self.cluster.list_all_within(gvk, space, RESULT_BOUND).await.map_err(|error| error.chain())?;
             items.retain(sees);
             self.redactor.add_objects(&items);
             return Ok(json!({"apiVersion": gvk.api_version(), "kind": format!("{}List", gvk.kind), "items": items}));
         };
         let target = ObjectRef { gvk: gvk.clone(), namespace: namespace.to_owned(), name: name.to_owned() };
-        let found = self.cluster.get(&target).await.map_err(|error| error.chain())?;
+        let found = self.cluster.get_within(&target, Some(RESULT_BOUND)).await.map_err(|error| error.chain())?;
         let found = found.filter(sees);
         self.redactor.add_objects(&found);
         Ok(found.unwrap_or_else(|| json!(BTreeMap::<String, Value>::new())))

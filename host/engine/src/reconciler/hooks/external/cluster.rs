@@ -41,7 +41,7 @@ pub(super) async fn read(
     Ok(match request {
         Request::Get(Collection { api_version, kind, namespace }, name) => {
             let target = ObjectRef { gvk: parse(api_version, kind)?, namespace: namespace.clone(), name: name.clone() };
-            let mut object = cluster.get(&target).await?;
+            let mut object = cluster.get_within(&target, bound).await?;
             // As in a list.
             if let Some(metadata) = object.as_mut().and_then(|it| it.get_mut("metadata")?.as_object_mut()) {
                 metadata.remove("managedFields");
