@@ -8,6 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::json::text_length;
 use serde_json::{Value, json};
 
 const OBJECTS_MAX: usize = 256;
@@ -25,7 +26,8 @@ impl Recent {
         let text = json!({"metadata": metadata, "status": object["status"]}).to_string();
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|(other, ..)| other != target);
-        if text.len() <= BYTES_MAX {
+        // The copy lacks the spec, and a large one decides what fits into the status.
+        if text.len() <= BYTES_MAX && text_length(&object["spec"]) <= BYTES_MAX {
             all.truncate(OBJECTS_MAX - 1);
             all.push_front((target.clone(), Instant::now(), text));
         }

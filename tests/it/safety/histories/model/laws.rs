@@ -18,7 +18,7 @@ use std::sync::Mutex;
 
 use self::package::Flavor;
 use self::player::{Outcome, Player};
-use self::steps::{Action, AutoRollback, Noise, Script, Step};
+use self::steps::{Action, AutoRollback, Noise, Script, SettingsSize, Step};
 use super::runner::{Log, Suite, Violation};
 use super::{features, with_paused_clock};
 
@@ -40,6 +40,8 @@ const SUITE: Suite = Suite {
         "action during a step",
         "label tracking",
         "operator upgrade in maintenance",
+        "large settings",
+        "refused run",
     ],
     required_features: features::LAW_HISTORIES,
 };
@@ -99,6 +101,32 @@ fn a_restart_after_any_single_write_changes_nothing() {
             break;
         }
     }
+}
+
+#[test]
+fn a_refused_run_during_a_migration_applies_nothing() {
+    let packages = package::publish();
+    let actions = [
+        Action::Install(Default::default()),
+        Action::Version(2),
+        Action::Tenant(1),
+        Action::Tenant(2),
+        Action::Tenant(3),
+    ];
+    let mut script = Script::of(Flavor::WithHooks, &actions, Noise::None);
+    script.steps[1].is_overtaken = true;
+    let (outcome, log) = play_or_panic(&script, packages.path());
+    assert!(log.coverage.contains(&"refused run"));
+    assert_eq!(outcome.jobs, ["1 0 0", "2 0 0", "2 0 1", "2 0 2", "2 0 3"]);
+}
+
+#[test]
+#[ignore = "sweeps: copies large settings many times"]
+fn settings_that_do_not_fit_into_the_status_survive_restarts_and_a_rollback() {
+    let packages = package::publish();
+    let life = [Action::Install(Default::default()), Action::Word(1), Action::Rollback, Action::Uninstall];
+    let script = Script { settings_size: SettingsSize::Large, ..Script::of(Flavor::Chart, &life, Noise::Restart) };
+    assert_eq!(play_or_panic(&script, packages.path()).0.jobs, ["1 0 0", "1 1 0", "1 0 0", "1 0 0"]);
 }
 
 #[test]

@@ -15,6 +15,7 @@ pub(super) enum Flavor {
     Chart,
     /// A schedule stores the time, which no template reads. A watch copies the tenant, which they do read.
     /// Another hook derives the image, and an action runs a Job.
+    /// The runs of a further watch have a malformed, a denied or too large an operation after a valid one.
     WithHooks,
 }
 
@@ -94,11 +95,23 @@ hook("copy", { kubernetes: [source] }, (ctx) => {
   ctx.values.set("/internal/tenant", data.number);
   ctx.values.set("/internal/unused", data.unused ?? "");
 });
+const events = { ...source, queue: "spoil", allowFailure: true, executeHookOnSynchronization: false };
+hook("spoil", { kubernetes: [events] }, (ctx) => {
+  const { number, unused = 0 } = ctx.snapshot("tenant")[0].data;
+  const kind = (Number(number) + Number(unused)) % 3;
+  const tenant = { apiVersion: "v1", kind: "ConfigMap", name: "tenant" };
+  ctx.patches.mergePatch(tenant, { data: { spoiled: "yes" } }, { ignoreHookError: kind !== 2 });
+  if (kind === 0) ctx.patches.create({ apiVersion: "v1", kind: "ConfigMap", metadata: {} });
+  if (kind === 1) ctx.patches.delete({ apiVersion: "v1", kind: "PersistentVolumeClaim", name: "data" });
+  if (kind === 2) ctx.patches.mergePatch(tenant, { a: Array(50000).fill({ "": 0 }) });
+  throw new Error("it fails");
+});
 "#;
 
 pub(super) fn permissions() -> serde_json::Value {
     json!([
         {"apiGroups": [""], "kinds": ["Secret", "ConfigMap"], "verbs": ["watch"]},
+        {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["patch"], "names": ["tenant"]},
         {"apiGroups": ["batch"], "kinds": ["Job"], "verbs": ["create", "watch"]},
     ])
 }

@@ -19,7 +19,7 @@ use super::backups::Backups;
 use super::migrations::Migrations;
 use super::package::{self, Flavor};
 use super::pruning::Pruning;
-use super::steps::{Action, AutoRollback, Inputs, Noise, Script, Step};
+use super::steps::{Action, AutoRollback, Inputs, Noise, Script, SettingsSize, Step};
 use super::{ENDS, NO_TRACE, TRUE_SUCCESS};
 use crate::support::condition;
 
@@ -196,6 +196,10 @@ impl<'a> Player<'a> {
         if !password.is_null() && *self.password.get_or_insert_with(|| password.clone()) != password {
             return Err(Violation::new("generated values", "the password has changed"));
         }
+        if self.get(&collection("ConfigMap"), "tenant").await["data"]["spoiled"].is_string() {
+            return Err(Violation::new("no partial runs", "an operation of a refused run is applied"));
+        }
+        self.log.coverage.extend(self.operator.has_failed_run("spoil").then_some("refused run"));
         if action == Action::Uninstall {
             if application.is_null() && !self.get(&collection("ConfigMap"), "config").await.is_null() {
                 return Err(Violation::new(TRUE_SUCCESS, "the Application is gone, and its objects stay"));
@@ -218,13 +222,19 @@ impl<'a> Player<'a> {
         let is_requested = application["metadata"]["annotations"][ROLLBACK_TO].is_string();
         let is_expected = state == format!("{} {} {}", expected.version, expected.word, expected.tenant);
         let unprotected = Box::pin(self.pruning.find_unprotected(&self.cluster)).await;
-        let applied_word = application["status"]["lastAppliedConfiguration"]["word"].as_str();
+        let status = &application["status"];
+        let applied =
+            (status["lastAppliedConfiguration"]["word"].as_str(), status["lastAppliedConfigurationOmitted"] == true);
+        let shows_settings = match self.script.settings_size {
+            SettingsSize::Small => applied == (Some(&expected.word.to_string()), false),
+            SettingsSize::Large => applied == (None, true),
+        };
         Ok(if !has_result || is_requested || self.migrations.is_running() || !self.backups.are_done() {
             Some(Violation::new(ENDS, application["status"].to_string()))
         } else if !is_expected || password.is_null() {
             Some(Violation::new(NO_TRACE, format!("{state:?} runs instead of {expected:?}, or lacks its Secret")))
-        } else if !expected.is_broken() && applied_word != Some(&expected.word.to_string()) {
-            Some(Violation::new(NO_TRACE, format!("the status shows the setting {applied_word:?} for {expected:?}")))
+        } else if !expected.is_broken() && !shows_settings {
+            Some(Violation::new(NO_TRACE, format!("the status shows the setting {applied:?} for {expected:?}")))
         } else {
             unprotected.map(|(kind, name)| Violation::new(NO_TRACE, format!("Argo CD can prune {kind}/{name}")))
         })
@@ -274,7 +284,7 @@ impl<'a> Player<'a> {
         self.outcome.expected = inputs;
         let tenant = json!({"metadata": {"name": "tenant"}, "data": {"number": inputs.tenant.to_string()}});
         self.cluster.send("POST", &collection("ConfigMap"), &tenant).await;
-        let spec = json!({
+        let mut spec = json!({
             "packageName": self.script.flavor.package_name(),
             "packageVersion": version_name(inputs.version),
             "settings": {"word": inputs.word.to_string()},
@@ -286,6 +296,10 @@ impl<'a> Player<'a> {
                 "observationPeriod": "1h",
             },
         });
+        if self.script.settings_size == SettingsSize::Large {
+            self.log.coverage.push("large settings");
+            spec["settings"]["padding"] = "a b ".repeat(190_000).into();
+        }
         let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "app", "annotations": {AWAIT_PACKAGE: "true"}}, "spec": spec});
         self.cluster.send("POST", APPLICATIONS, &application).await;
     }

@@ -105,17 +105,25 @@ pub(super) enum AutoRollback {
     Everything,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SettingsSize {
+    Small,
+    /// The status has no room for a copy of them.
+    Large,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Script {
     pub(super) flavor: Flavor,
     pub(super) auto_rollback: AutoRollback,
+    pub(super) settings_size: SettingsSize,
     pub(super) steps: Vec<Step>,
 }
 
 impl Script {
     pub(super) fn of(flavor: Flavor, actions: &[Action], noise: Noise) -> Self {
         let steps = actions.iter().map(|&action| Step::new(action, noise)).collect();
-        Self { flavor, auto_rollback: AutoRollback::Off, steps }
+        Self { flavor, auto_rollback: AutoRollback::Off, settings_size: SettingsSize::Small, steps }
     }
 
     pub(super) fn draw(seed: u64) -> Self {
@@ -124,6 +132,9 @@ impl Script {
         let flavor = if seed.is_multiple_of(4) { Flavor::WithHooks } else { Flavor::Chart };
         let mut script = Self::of(flavor, &[Action::Install(Inputs::default())], noise(disturbances));
         script.auto_rollback = [AutoRollback::Off, AutoRollback::Versions, AutoRollback::Everything][seed as usize % 3];
+        if seed % 11 == 5 {
+            script.settings_size = SettingsSize::Large;
+        }
         let mut version = 1;
         let mut has_word = false;
         for number in 1..=STEPS {
