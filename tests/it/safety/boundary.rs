@@ -23,6 +23,7 @@ const METHODS: [(&str, &[&str]); 7] = [
     ("jsonPatch", &["patch"]),
     ("delete", &["delete"]),
 ];
+const READS: [(&str, &[&str]); 2] = [("get", &["watch"]), ("list", &["watch"])];
 const VERBS: [&str; 5] = ["watch", "create", "apply", "patch", "delete"];
 /// The names of all objects start with one of these.
 const PREFIXES: [&str; 2] = ["red-", "blue-"];
@@ -84,12 +85,15 @@ struct Step {
 
 impl Step {
     fn draw(random: &mut Rng, id: &str) -> Self {
-        let (method, verbs) = match random.u8(..12) {
+        let method = match random.u8(..12) {
             0 => ("malformed", &[][..]),
-            1 | 2 => ("get", &["watch"][..]),
-            3 => ("list", &["watch"][..]),
+            1..=3 => random.choice(READS).unwrap(),
             _ => random.choice(METHODS).unwrap(),
         };
+        Self::of(method, random, id)
+    }
+
+    fn of((method, verbs): (&'static str, &'static [&'static str]), random: &mut Rng, id: &str) -> Self {
         let (kind, name) = match method {
             // The host lists ConfigMaps itself.
             "list" => ("ServiceAccount", String::new()),
@@ -125,13 +129,28 @@ impl Case {
             steps: Vec::new(),
             end: random.choice(["ok", "error", "not yet"]).unwrap(),
         };
+        let near_miss = number.is_multiple_of(3).then(|| case.near_miss(number, random));
         // Most steps are allowed, so that many runs have just one that is not.
         for index in 0..random.u8(2..6) {
-            let attempts = if random.u8(..3) == 0 { 1 } else { 9 };
+            let attempts = if near_miss.is_none() && random.u8(..3) == 0 { 1 } else { 30 };
             let mut drawn = Vec::from_iter((0..attempts).map(|_| Step::draw(random, &format!("{number}-{index}"))));
             case.steps.push(drawn.swap_remove(drawn.iter().position(|it| case.allows(it)).unwrap_or(0)));
         }
+        case.steps.extend(near_miss);
         case
+    }
+
+    /// A step that lacks exactly one verb, which this takes out of the permissions. The cases go through all of them in turn.
+    fn near_miss(&mut self, number: u64, random: &mut Rng) -> Step {
+        let all = METHODS.into_iter().chain(READS).flat_map(|method| method.1.iter().map(move |verb| (method, verb)));
+        let (method, missing) = all.cycle().nth(usize::try_from(number / 3).unwrap()).unwrap();
+        let step = Step { is_foreign: false, ..Step::of(method, random, &format!("{number}-last")) };
+        let others = Vec::from_iter(VERBS.into_iter().filter(|it| it != missing));
+        for permission in self.requested.iter_mut().chain(&mut self.granted).filter(|it| it.kind == step.kind) {
+            permission.verbs.clone_from(&others);
+        }
+        self.granted.push(Permission { kind: step.kind, verbs: others, prefix: None });
+        step
     }
 
     fn allows(&self, step: &Step) -> bool {
