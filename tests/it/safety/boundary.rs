@@ -37,7 +37,9 @@ hook("h", { schedule: [{ name: "schedule", crontab: "0 0 1 1 *" }] }, (ctx) => {
     const options = { ignoreHookError: onFailure, ignoreMissingObject: true };
     if (method === "get" || method === "list") {
       try { method === "get" ? get(target) : list("v1", kind, { namespace }); } catch {}
-    } else if (method === "malformed") ctx.patches.create({ apiVersion: "v1", kind, metadata: {} });
+    } else if (method === "malformed" && name.endsWith("0")) ctx.patches.jsonPatch(target, [{ op: "none", path: "/a" }]);
+    else if (method === "malformed" && name.endsWith("1")) ctx.patches.jqPatch(target, ".a |||");
+    else if (method === "malformed") ctx.patches.create({ apiVersion: "v1", kind, metadata: {} });
     else if (method === "delete") ctx.patches.delete(target, { ignoreHookError: onFailure });
     else if (method.endsWith("Patch")) ctx.patches[method](target, method === "jsonPatch" ? [] : {}, options);
     else ctx.patches[method]({ apiVersion: "v1", kind, metadata: { name, namespace } });

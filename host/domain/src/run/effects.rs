@@ -4,7 +4,7 @@ use super::{Clock, Measurement, RunEnd, RunOutcome, Usage, ValuesChange};
 use crate::failure::Failure;
 use crate::limits::Limit;
 use crate::operation::Operation;
-use crate::reason::ExitClass;
+use crate::reason::{Code, ExitClass};
 
 /// The part of a run's output that takes effect, provided that all of it passes the grant and the values schema.
 #[derive(Debug, Clone, PartialEq)]
@@ -63,14 +63,19 @@ impl RunOutcome {
         self.operations.iter().filter(move |it| applies_some && !it.on_failure)
     }
 
-    /// Internal. The failure of this run, if the refusal of a discarded operation keeps the others from being applied. Only a
-    /// denial does: the run may have failed because a kind is not served.
+    /// Internal. The failure of this run, if the refusal of a discarded operation keeps the others from being applied. It does
+    /// if the operation is denied or malformed, but not if its kind is not served: the run may have failed for that reason.
     #[doc(hidden)]
     #[must_use]
     pub fn withheld_by(&self, hook: &str, refusal: &Failure) -> Option<Failure> {
-        let failure = self.effects(hook).failure.filter(|_| ExitClass::of(&refusal.reason) == ExitClass::Denied)?;
-        let denied = format!("no operation is applied, because one is denied: {}", refusal.message);
-        let hint = Vec::from_iter(failure.hint.iter().cloned().chain([denied])).join("; ");
+        let what = match Code::parse(&refusal.reason) {
+            Some(Code::BadOperation | Code::BadPatch | Code::JqBadProgram) => "malformed",
+            _ if ExitClass::of(&refusal.reason) == ExitClass::Denied => "denied",
+            _ => return None,
+        };
+        let failure = self.effects(hook).failure?;
+        let why = format!("no operation is applied, because one is {what}: {}", refusal.message);
+        let hint = Vec::from_iter(failure.hint.iter().cloned().chain([why])).join("; ");
         Some(failure.hint(hint))
     }
 }
@@ -202,11 +207,12 @@ mod tests {
     }
 
     #[test]
-    fn only_a_denial_withholds_the_operations_of_a_failed_run() {
+    fn only_a_denied_or_malformed_operation_withholds_those_of_a_failed_run() {
         let failed = outcome(RunEnd::TooManyCalls { limit: 1 });
         let withheld = failed.withheld_by("h", &Failure::new("NotGranted", "create Secret")).unwrap();
         assert_eq!(withheld.reason, "HookCallsExceeded");
         assert!(withheld.hint.unwrap().ends_with("; no operation is applied, because one is denied: create Secret"));
+        assert!(failed.withheld_by("h", &Failure::new("BadPatch", "no such op")).is_some());
         assert_eq!(failed.withheld_by("h", &Failure::new("KindNotServed", "Widget")), None);
     }
 

@@ -430,6 +430,26 @@ async fn settle(
             return (skipped(&wanted), Err(Refusal::Run(failure)));
         }
     }
+    let jq = JqPatches::new(&runner.packages);
+    let invalid = tokio::select! {
+        biased;
+        invalid = Box::pin(jq.first_invalid(&outcome.operations)), if !wanted.is_empty() => invalid,
+        why = until.reached(), if !wanted.is_empty() => {
+            let results = skipped(&wanted);
+            let refusal = Refusal::unsettled(hook, &why, &results);
+            return (results, Err(refusal));
+        }
+        else => None,
+    };
+    if let Some((operation, Failure { reason, message, hint, .. })) = invalid {
+        let mut results = skipped(&wanted);
+        if let Some((_, result)) = results.iter_mut().find(|(it, _)| it == operation) {
+            *result = OperationResult::Failed { reason: reason.clone(), message: message.clone() };
+        }
+        let failure = Failure { hint, ..Failure::new(&reason, format!("hook '{hook}': {message}")) };
+        let withheld = failed.and_then(|_| outcome.withheld_by(hook, &failure));
+        return (results, Err(withheld.map_or(Refusal::Operation(failure), Refusal::Run)));
+    }
     let writer = policy::hook_writer(&runner.gate, package.origin());
     let admitted = tokio::select! {
         biased;
@@ -520,7 +540,7 @@ async fn settle(
     let executor = OperationExecutor {
         writer,
         admitted,
-        jq: JqPatches::new(&runner.packages),
+        jq,
         waits_on: package.follows_addon_operator(hook).then_some(&runner.env.cluster),
     };
     let (results, interruption) =

@@ -13,6 +13,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::hook::{Binding, KubernetesBinding, Projection};
 use barbless_domain::json::{DocumentBudget, JsonError};
 use barbless_domain::limits::{JQ_FILTERS_PER_PACKAGE, OBJECT_MEMORY_BYTES};
+use barbless_domain::operation::{Action, Operation};
 use barbless_domain::package::Problem;
 use barbless_domain::reason::Code;
 use barbless_sandbox::{JqError, JqFilter, Sandbox};
@@ -115,18 +116,33 @@ impl<'a> JqPatches<'a> {
         Self { packages, programs: Mutex::default() }
     }
 
-    async fn outputs(&self, program: &str, object: &Value) -> Result<Vec<Value>, JqError> {
-        // Whole whatever happens while the lock is held.
-        let known = self.programs.lock().unwrap_or_else(PoisonError::into_inner).get(program).cloned();
-        let filter = match known {
-            Some(filter) => filter,
-            None => {
-                let filter = compiled(&self.packages.env.services.sandbox, &self.packages.jq, program).await?;
-                let mut programs = self.programs.lock().unwrap_or_else(PoisonError::into_inner);
-                programs.entry(program.to_owned()).or_insert(filter).clone()
+    /// The first operation whose program is invalid. Other errors are left to its evaluation.
+    pub(crate) async fn first_invalid<'o>(&self, operations: &'o [Operation]) -> Option<(&'o Operation, Failure)> {
+        for operation in operations {
+            if let Action::JqPatch { program } = &operation.action
+                && let Err(error) = self.program(program).await
+                && error.reason() == Code::JqBadProgram.as_str()
+            {
+                let message = format!("{operation}: {}", crate::report::chain(&error));
+                return Some((operation, Code::JqBadProgram.failure(message).hint(error.hint())));
             }
-        };
-        evaluate(&filter, &self.packages.jq, object).await
+        }
+        None
+    }
+
+    async fn program(&self, text: &str) -> Result<JqFilter, JqError> {
+        // Whole whatever happens while the lock is held.
+        let known = self.programs.lock().unwrap_or_else(PoisonError::into_inner).get(text).cloned();
+        if let Some(filter) = known {
+            return Ok(filter);
+        }
+        let filter = compiled(&self.packages.env.services.sandbox, &self.packages.jq, text).await?;
+        let mut programs = self.programs.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok(programs.entry(text.to_owned()).or_insert(filter).clone())
+    }
+
+    async fn outputs(&self, program: &str, object: &Value) -> Result<Vec<Value>, JqError> {
+        evaluate(&self.program(program).await?, &self.packages.jq, object).await
     }
 }
 
