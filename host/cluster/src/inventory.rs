@@ -10,7 +10,6 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::outlives_uninstall;
 use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{Directives, InventoryItem, ReleaseStatus};
-use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
 use serde_json::Value;
 
@@ -247,28 +246,32 @@ impl Cluster {
         application: &ApplicationId,
         references: &[ObjectRef],
     ) -> Result<InventoryCheck, Error> {
-        let collections = BTreeSet::from_iter(references.iter().map(|it| (&it.gvk, it.namespace.as_str())));
-        let labels = &format!("{INSTANCE_LABEL}={}", application.label());
-        // Collected before they are polled: the compiler cannot prove that a stream of borrowing closures is `Send`.
-        let lists: Vec<BoxFuture<'_, Result<Vec<Value>, Error>>> = collections
-            .iter()
-            .map(|&(gvk, namespace)| {
-                self.labelled_metadata(gvk, (!namespace.is_empty()).then_some(namespace), labels).boxed()
-            })
-            .collect();
-        let lists: Vec<Vec<Value>> = futures::stream::iter(lists).buffered(PARALLEL).try_collect().await?;
-        let mut found = BTreeMap::new();
-        for ((gvk, namespace), list) in collections.into_iter().zip(&lists) {
-            found.extend(list.iter().map(|it| ((gvk, namespace, metadata(it, "name")), it)));
+        let mut collections: BTreeMap<(&Gvk, &str), BTreeMap<&str, &ObjectRef>> = BTreeMap::new();
+        for target in references {
+            collections.entry((&target.gvk, &target.namespace)).or_default().insert(&target.name, target);
         }
+        let labels = &format!("{INSTANCE_LABEL}={}", application.label());
+        // Each list is dropped at once, because hooks can make labels and annotations large.
+        let lists = collections.into_iter().map(|((gvk, namespace), wanted)| {
+            async move {
+                let list = self.labelled_metadata(gvk, (!namespace.is_empty()).then_some(namespace), labels).await?;
+                let found = list.iter().filter_map(|live| {
+                    let target = *wanted.get(metadata(live, "name")?)?;
+                    Some((target, self.protection_patch(application, target, live).is_some()))
+                });
+                Ok::<_, Error>(Vec::from_iter(found))
+            }
+            .boxed()
+        });
+        // Collected before they are polled: the compiler cannot prove that a stream of borrowing closures is `Send`.
+        let lists: Vec<_> = futures::stream::iter(Vec::from_iter(lists)).buffered(PARALLEL).try_collect().await?;
+        let is_prunable: BTreeMap<&ObjectRef, bool> = lists.into_iter().flatten().collect();
         let mut check = InventoryCheck::default();
         for target in references {
-            match found.get(&(&target.gvk, target.namespace.as_str(), Some(target.name.as_str()))) {
+            match is_prunable.get(target) {
                 None => check.missing.push(target.clone()),
-                Some(live) if self.protection_patch(application, target, live).is_some() => {
-                    check.prunable.push(target.clone());
-                }
-                Some(_) => {}
+                Some(true) => check.prunable.push(target.clone()),
+                Some(false) => {}
             }
         }
         Ok(check)

@@ -131,3 +131,7 @@ pub(crate) const WATCH_GUARANTEED_BYTES: usize = 256 * 1024;
 pub(crate) const WATCH_REFUSED_PAUSE: Duration = Duration::from_secs(5);
 /// An object takes one place in the backlog of a shared watch for each this many bytes.
 pub(crate) const SHARED_WATCH_PLACE_BYTES: usize = 64 * 1024;
+/// Memory of the live objects of one release: four times what its rendered objects can take.
+pub(crate) const LIVE_OBJECTS_BYTES: usize = 512 * 1024 * 1024;
+/// One of the parallel lists of those objects can take this part of it.
+pub(crate) const LIVE_LIST_DIVISOR: usize = 8;

@@ -8,23 +8,60 @@
 //!    their Secrets is read. If there is more than a page, what is not on it stays in doubt.
 //! 3. What is still in doubt, what lacks our label, and what is rare is read one by one.
 //!
-//! Where the host may not list, everything is read one by one.
+//! Where the host may not list, or a list takes too much memory, everything is read one by one. Hooks and users can make the
+//! objects much larger than they were rendered, so all of them share a bound.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
 
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::json::{DocumentBudget, memory_of};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
 use serde_json::Value;
 
 use crate::Cluster;
+use crate::bounded_list::ListBound;
 use crate::discovery::Resource;
 use crate::error::Error;
-use crate::limits::{LIST_NAMES, LIST_OURS, OWN_PAGE_MORE, OWN_PAGES_MORE, PAGE, PARALLEL};
+use crate::limits::{
+    LIST_NAMES, LIST_OURS, LIVE_LIST_DIVISOR, LIVE_OBJECTS_BYTES, OWN_PAGE_MORE, OWN_PAGES_MORE, PAGE, PARALLEL,
+};
 use crate::request::{Selection, Target, metadata};
 
 type Work<'a, T> = BoxFuture<'a, Result<T, Error>>;
+
+/// The memory of the objects that are found. Each counts as soon as it is parsed, also while other reads are pending.
+pub(crate) struct LiveMemory {
+    budget: Mutex<DocumentBudget>,
+    list_bound: ListBound<'static>,
+}
+
+impl Default for LiveMemory {
+    fn default() -> Self {
+        Self::new(LIVE_OBJECTS_BYTES)
+    }
+}
+
+impl LiveMemory {
+    pub(crate) fn new(bytes: usize) -> Self {
+        let list_bound = ListBound { bytes: (bytes / LIVE_LIST_DIVISOR) as u64, name: "the limit of a list" };
+        Self { budget: Mutex::new(DocumentBudget::new(bytes)), list_bound }
+    }
+
+    fn keep(&self, target: &ObjectRef, object: Value) -> Result<(ObjectRef, Value), Error> {
+        let spent = self.budget.lock().unwrap_or_else(PoisonError::into_inner).spend(memory_of(&object));
+        spent.map(|()| (target.clone(), object)).map_err(|exceeded| Error::BadRequest {
+            action: "read",
+            object: "the live objects of the release".to_owned(),
+            why: format!(
+                "they take more than {} MiB of memory; remove what hooks or users have added to the largest ones",
+                exceeded.limit >> 20
+            ),
+        })
+    }
+}
 
 impl Cluster {
     /// Those of the objects that are there; see the module for how they are looked for. `is_managed` says that an earlier
@@ -35,6 +72,7 @@ impl Cluster {
         targets: impl Iterator<Item = &'r ObjectRef>,
         is_managed: &(dyn Fn(&ObjectRef) -> bool + Sync),
         defined: &BTreeSet<(String, String)>,
+        memory: &LiveMemory,
     ) -> Result<BTreeMap<ObjectRef, Value>, Error> {
         let mut kinds: BTreeMap<(&Gvk, &str), Vec<&ObjectRef>> = BTreeMap::new();
         for target in targets {
@@ -57,7 +95,7 @@ impl Cluster {
                     };
                     let namespace = (!namespace.is_empty()).then_some(namespace);
                     let ours = wanted.iter().filter(|target| is_managed(target)).count();
-                    self.listed(application, resource, namespace, &wanted, ours).await
+                    self.listed(application, resource, namespace, &wanted, ours, memory).await
                 }
                 .boxed()
             })
@@ -71,7 +109,7 @@ impl Cluster {
                 reads.push(
                     async move {
                         let found = self.get_in(&Target { resource: &resource, object: &target }).await?;
-                        Ok(found.map(|object| (target, object)))
+                        found.map(|object| memory.keep(&target, object)).transpose()
                     }
                     .boxed(),
                 );
@@ -90,6 +128,7 @@ impl Cluster {
         namespace: Option<&str>,
         wanted: &[&ObjectRef],
         ours: usize,
+        memory: &LiveMemory,
     ) -> Result<Seen, Error> {
         let mut doubtful: BTreeMap<&str, &ObjectRef> = wanted.iter().map(|it| (it.name.as_str(), *it)).collect();
         let mut found = Vec::new();
@@ -102,11 +141,11 @@ impl Cluster {
             let only = Some(&names);
             let selection =
                 Selection { labels: &labels, metadata_only: false, managed_fields: true, only, page, pages };
-            match self.list_some(&resource, namespace, &selection).await {
+            match self.list_by_fields(&resource, namespace, &selection, "", memory.list_bound).await {
                 Ok(listed) => {
                     for object in listed.objects {
                         if let Some(target) = metadata(&object, "name").and_then(|name| doubtful.remove(name)) {
-                            found.push((target.clone(), object));
+                            found.push(memory.keep(target, object)?);
                         }
                     }
                 }
@@ -117,7 +156,7 @@ impl Cluster {
         if may_list && doubtful.len() >= LIST_NAMES {
             let selection =
                 Selection { labels: "", metadata_only: true, managed_fields: false, only: None, page: PAGE, pages: 1 };
-            match self.list_some(&resource, namespace, &selection).await {
+            match self.list_by_fields(&resource, namespace, &selection, "", memory.list_bound).await {
                 Ok(listed) if listed.whole => {
                     let names: BTreeSet<&str> = listed.objects.iter().filter_map(|it| metadata(it, "name")).collect();
                     doubtful.retain(|name, _| names.contains(name));
@@ -140,8 +179,8 @@ struct Seen {
     doubtful: Vec<(Resource, ObjectRef)>,
 }
 
-/// Whether single objects may be read all the same: lists are forbidden or not served, or one took so long that the API
-/// server forgot where it was.
+/// Whether single objects may be read all the same: lists are forbidden or not served, one exceeds its bound, or one took so
+/// long that the API server forgot where it was.
 fn cannot_list(error: &Error) -> bool {
-    matches!(error.code(), Some(403 | 404 | 405 | 410))
+    matches!(error, Error::BadRequest { .. }) || matches!(error.code(), Some(403 | 404 | 405 | 410))
 }

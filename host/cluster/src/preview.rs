@@ -30,6 +30,7 @@ use serde_json::{Value, json};
 
 use crate::error::{ApiError, Error};
 use crate::limits::PARALLEL;
+use crate::live_objects::LiveMemory;
 use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
 use crate::release::{
@@ -90,8 +91,9 @@ impl Cluster {
         // A kind that is not served is reported for each of its objects.
         let kinds = targets.iter().map(|it| (it.gvk.group.clone(), it.gvk.kind.clone())).collect();
         let is_managed = |it: &ObjectRef| managed.contains(&identity(it));
+        let memory = LiveMemory::default();
         let mut found =
-            Box::pin(self.live_objects(application, targets.clone().into_iter(), &is_managed, &kinds)).await?;
+            Box::pin(self.live_objects(application, targets.clone().into_iter(), &is_managed, &kinds, &memory)).await?;
         let known = Mutex::new(targets.into_iter().map(|it| (it.clone(), found.remove(it))).collect());
         let look = Look {
             known,

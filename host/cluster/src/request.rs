@@ -246,7 +246,7 @@ impl Cluster {
         self.list_by_fields(resource, namespace, selection, "", ListBound::default_for(namespace)).await
     }
 
-    async fn list_by_fields(
+    pub(crate) async fn list_by_fields(
         &self,
         resource: &Resource,
         namespace: Option<&str>,

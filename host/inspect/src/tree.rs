@@ -6,6 +6,7 @@ use barbless_cluster::{Cluster, Error, Record};
 use barbless_domain::attachment::draft::Change;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::json::{DocumentBudget, memory_of};
 use barbless_domain::release::{APPLICATION_ANNOTATION, InventoryItem, ReleaseStatus};
 use barbless_engine::documents::{ContainerProblem, TreeObject, convert};
 use barbless_engine::format::{list, text_of};
@@ -29,6 +30,8 @@ pub(super) const ONLY_WORKLOADS: &str = "only workloads are shown, since the lis
 const PARALLEL: usize = 8;
 /// Objects of a release that are read, at worst with one request each. A forged record can list any number.
 const OBJECTS: usize = 2000;
+/// Memory of the objects that are shown, and again of those that are listed in advance.
+const MEMORY_BYTES: usize = 256 << 20;
 /// Namespaces of a module whose workloads are listed.
 const NAMESPACES: usize = 16;
 /// Levels of owners: a custom resource, a Deployment, a ReplicaSet and a Pod are four.
@@ -113,13 +116,17 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
             || (id.is_module() && live["metadata"]["labels"][INSTANCE_LABEL] == id.label())
     };
     let (mut roots, mut missing) = (Vec::new(), Vec::new());
-    while let Some((live, item)) = reads.next().await {
+    let mut budget = DocumentBudget::new(MEMORY_BYTES);
+    while budget.check().is_ok()
+        && let Some((live, item)) = reads.next().await
+    {
         match live {
-            Ok(Some(live)) if is_own(&live) => roots.push(live),
+            Ok(Some(live)) if is_own(&live) => roots.extend(within(&mut budget, [live])),
             Ok(_) | Err(Error::KindNotServed { .. }) => missing.extend((!item.transient).then_some(item.target)),
             Err(error) => notes.push(error.chain()),
         }
     }
+    drop(reads);
     let elsewhere = roots.iter().filter(|it| WORKLOADS.iter().any(|(_, kind)| it["kind"] == *kind));
     let elsewhere = elsewhere.map(|it| text_of(&it["metadata"]["namespace"])).filter(|it| id.may_enter(it));
     let namespaces: BTreeSet<&str> = elsewhere.chain([id.namespace()]).collect();
@@ -132,7 +139,7 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
         for (group, kind) in WORKLOADS {
             let gvk = Gvk { group: group.to_owned(), version: "v1".to_owned(), kind: kind.to_owned() };
             match cluster.list(&gvk, Some(namespace), "").await {
-                Ok(objects) => workloads.extend(objects),
+                Ok(objects) => workloads.extend(within(&mut budget, objects)),
                 Err(error) if error.code() == Some(403) => forbidden.push(kind),
                 Err(error) => notes.push(error.chain()),
             }
@@ -140,6 +147,9 @@ pub async fn read(cluster: &Cluster, id: &ApplicationId) -> Tree {
         if !forbidden.is_empty() {
             notes.push(format!("it is forbidden to list these kinds in {namespace}: {}", forbidden.join(", ")));
         }
+    }
+    if let Err(exceeded) = budget.check() {
+        notes.push(format!("not all objects are shown, since {exceeded}"));
     }
     // Helm hooks, and what hooks of the package have made.
     let labelled =
@@ -173,11 +183,19 @@ async fn list_numerous(
         *counts.entry((&target.gvk, &target.namespace)).or_default() += 1;
     }
     let (labels, mut listed) = (format!("{INSTANCE_LABEL}={}", id.label()), BTreeMap::new());
+    let mut budget = DocumentBudget::new(MEMORY_BYTES);
     for ((gvk, namespace), _) in counts.into_iter().filter(|(_, count)| *count > PARALLEL) {
         let objects = cluster.list(gvk, Some(namespace).filter(|it| !it.is_empty()), &labels).await.unwrap_or_default();
-        listed.extend(objects.into_iter().filter_map(|object| Some((ObjectRef::of(&object).ok()?, object))));
+        listed.extend(
+            within(&mut budget, objects).into_iter().filter_map(|object| Some((ObjectRef::of(&object).ok()?, object))),
+        );
     }
     listed
+}
+
+/// The objects before the first that exceeds the budget.
+fn within(budget: &mut DocumentBudget, objects: impl IntoIterator<Item = Value>) -> Vec<Value> {
+    objects.into_iter().take_while(|it| budget.spend(memory_of(it)).is_ok()).collect()
 }
 
 /// Bounds an inventory, with a note if something is left out.
@@ -285,10 +303,19 @@ fn container(pod: &Value) -> Option<Container> {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn all_lists_share_the_budget() {
+        let objects = || vec![Value::from("x".repeat(984)); 2];
+        let mut budget = DocumentBudget::new(3500);
+        assert_eq!([(); 3].map(|()| within(&mut budget, objects()).len()), [2, 1, 0]);
+    }
+
     #[test]
     fn a_huge_inventory_is_truncated_with_a_note() {
         let mut inventory = vec![0; 2001];
-        assert!(super::truncate(&mut inventory).unwrap().contains("2000 of the 2001"));
-        assert_eq!(super::truncate(&mut inventory), None);
+        assert!(truncate(&mut inventory).unwrap().contains("2000 of the 2001"));
+        assert_eq!(truncate(&mut inventory), None);
     }
 }

@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use super::{Foreign, ReleaseError, Run, is_job};
 use crate::application::MANAGER;
+use crate::live_objects::LiveMemory;
 use crate::record::{helm_marks, hook_identity};
 use crate::request::{annotation, label};
 
@@ -178,9 +179,10 @@ impl Run<'_> {
         let managed: BTreeSet<_> =
             plan.previous.iter().map(|it| (&it.gvk.group, &it.gvk.kind, &it.namespace, &it.name)).collect();
         let is_managed = |it: &ObjectRef| managed.contains(&(&it.gvk.group, &it.gvk.kind, &it.namespace, &it.name));
+        let memory = LiveMemory::default();
         let live = self
             .cluster
-            .live_objects(self.application(), targets.iter().map(|(target, _)| *target), &is_managed, &defined)
+            .live_objects(self.application(), targets.iter().map(|(target, _)| *target), &is_managed, &defined, &memory)
             .await?;
 
         let hooks_of_helm = match take_over {

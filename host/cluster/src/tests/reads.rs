@@ -1,6 +1,6 @@
 //! What is looked at before a release is applied, and what is not sent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use barbless_devcluster::DevCluster;
@@ -9,7 +9,8 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
-use super::{config_map, options, plan_for, reference, start};
+use super::{app, config_map, options, plan_for, reference, start};
+use crate::live_objects::LiveMemory;
 use crate::request::Target;
 use crate::{Applied, Change, Cluster, ReleaseError};
 
@@ -46,6 +47,27 @@ fn changes(applied: &Applied) -> BTreeMap<String, usize> {
 
 fn asked(pairs: &[(&str, u64)]) -> BTreeMap<String, u64> {
     pairs.iter().map(|(verb, count)| ((*verb).to_owned(), *count)).collect()
+}
+
+#[tokio::test]
+async fn live_objects_that_have_grown_are_read_one_by_one_and_share_a_bound() {
+    let (devcluster, cluster) = start(false).await;
+    apply(&devcluster, &cluster, maps(4), Vec::new()).await.0.expect("applied");
+    let targets = Vec::from_iter((0..4).map(|index| reference("v1", "ConfigMap", "demo", &format!("c-{index:04}"))));
+    for target in &targets {
+        cluster.touch(target, json!({"data": {"added": "x".repeat(600_000)}})).await;
+    }
+    let read = async |mebibytes: usize| {
+        let gets = || devcluster.requests().get("get").copied().unwrap_or_default();
+        let before = gets();
+        let memory = LiveMemory::new(mebibytes << 20);
+        let live = cluster.live_objects(&app(), targets.iter(), &|_| true, &BTreeSet::new(), &memory).await;
+        live.map(|it| (it.len(), gets() - before)).map_err(|error| error.to_string())
+    };
+    assert_eq!(read(32).await, Ok((4, 0)));
+    assert_eq!(read(3).await, Ok((4, 4)));
+    let error = read(2).await.unwrap_err();
+    assert!(error.contains("the live objects of the release: they take more than 2 MiB"), "{error}");
 }
 
 #[tokio::test]

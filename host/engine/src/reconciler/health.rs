@@ -26,12 +26,14 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
 use self::fingerprints::Fingerprints;
+use self::recheck::{KeptObject, RecheckMemory};
 use super::environment::{Environment, locked};
 use super::package::{LinkedComponent, Packages};
 use crate::health::{Assessed, Assessor, Component, summarize};
 
 mod fingerprints;
 mod observe;
+mod recheck;
 
 /// How long a new revision is not reported as degraded, unless its predecessor is known to have been healthy. A Deployment keeps its
 /// failure for a moment after it has observed a new generation.
@@ -136,7 +138,7 @@ async fn run(
     recovers_until: Option<Instant>,
 ) {
     let components: Vec<Component<'_>> = components.iter().map(|it| (it.path.as_str(), &it.prepared)).collect();
-    let judge = Judge { env: &env, components: &components, detects_drift };
+    let judge = Judge { env: &env, components: &components, detects_drift, recheck_memory: RecheckMemory::new() };
     let (specs, mut selections) = Box::pin(judge.select(objects)).await;
     let mut events = select_all(specs.into_iter().enumerate().map(|(index, spec)| {
         let (cluster, instance) = (env.cluster.clone(), env.id.label());
@@ -214,7 +216,7 @@ struct Resource {
     absent: Assessed,
     live: Option<Assessed>,
     /// The object, if its verdict is transient.
-    kept: Option<Arc<Value>>,
+    kept: Option<KeptObject>,
 }
 
 impl Selection {
@@ -254,8 +256,8 @@ impl Selection {
 
     async fn recheck(&mut self, judge: &Judge<'_>) {
         for resource in &mut self.resources {
-            if let Some(object) = resource.kept.take() {
-                judge.assess(resource, object).await;
+            if let Some(kept) = resource.kept.take() {
+                judge.assess(resource, kept.into_object()).await;
             }
         }
     }
@@ -281,6 +283,7 @@ struct Judge<'a> {
     env: &'a Environment,
     components: &'a [Component<'a>],
     detects_drift: bool,
+    recheck_memory: RecheckMemory,
 }
 
 impl Judge<'_> {
@@ -324,8 +327,11 @@ impl Judge<'_> {
         }
         let status = assessed.member.health().map_or("None", |health| health.status.as_str());
         services.metrics.process().health_checked(status, begun.elapsed());
-        resource.kept = assessed.is_transient.then_some(object);
-        resource.live = Some(assessed);
+        let is_transient = assessed.is_transient;
+        resource.set(Some(assessed));
+        if is_transient {
+            resource.kept = self.recheck_memory.keep(object);
+        }
     }
 
     /// None while a list is under way.
