@@ -206,6 +206,12 @@ impl Outcome {
         assert!(self.status.success(), "expected success, got {}:\n{:.2000}", self.status, self.output);
     }
 
+    /// Asserts that a plan has changes and no problem.
+    #[track_caller]
+    pub(crate) fn assert_changes(&self) {
+        assert!(self.status.code() == Some(3), "expected changes, got {}:\n{:.2000}", self.status, self.output);
+    }
+
     pub(crate) fn contains(&self, text: &str) -> bool {
         self.output.contains(text)
     }

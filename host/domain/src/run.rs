@@ -17,9 +17,12 @@ mod delta;
 mod effects;
 #[doc(hidden)]
 pub mod facts;
+mod preview_memory;
 
 pub use delta::{ItemChange, SnapshotDelta};
 pub use effects::RunEffects;
+#[doc(hidden)]
+pub use preview_memory::PreviewMemory;
 
 /// Which application a hook runs for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

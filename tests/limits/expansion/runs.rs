@@ -13,12 +13,16 @@ const maps = (count) => Array(count).fill({ "": 0 });
 const target = (name) => ({ apiVersion: "v1", kind: "ConfigMap", name });
 const object = (name, a) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, a });"#;
 
-fn unchecked(stage: &str, body: &str) -> Outcome {
+fn package(stage: &str, body: &str) -> Folder {
     let permissions = "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [create, patch]}]";
     let package = Folder::empty().file("package.yaml", format!("{MANIFEST}{permissions}")).memory_cap(2 << 30);
     package.write("templates/a.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: rendered}}");
     package.write("hooks/a.js", format!("{HELPERS}\nhook('h', {{ {stage}: 1 }}, (ctx) => {{ {body} }});"));
-    package.run(&["dev", ".", "--once", "--limit", "cpuTime=1m"])
+    package
+}
+
+fn unchecked(stage: &str, body: &str) -> Outcome {
+    package(stage, body).run(&["dev", ".", "--once", "--limit", "cpuTime=1m"])
 }
 
 #[track_caller]
@@ -71,4 +75,26 @@ fn copies_in_a_json_patch() {
     let body = format!("ctx.patches.jsonPatch(target('rendered'), {patch})");
     run("afterRender", &body).assert_failure(&["EditFailed", "32 MiB of memory"]);
     run("afterHelm", &body).assert_failure(&["PatchTooLarge", "32 MiB of memory"]);
+}
+
+#[test]
+fn small_patches_of_a_large_object_in_a_plan() {
+    // An eighth of the default, because each patch copies the object several times.
+    let plan = |patches: usize| {
+        let body = format!(
+            "ctx.patches.create({{ ...object('a'), data: {{ a: 'x'.repeat(900000) }} }});
+            for (let i = 0; i < {patches}; i++) ctx.patches.mergePatch(target('a'), {{ data: {{ b: `${{i}}` }} }});"
+        );
+        package("beforeHelm", &body).run(&["plan", ".", "--no-cluster", "--limit", "outputMemory=4Mi"])
+    };
+    let idle = plan(0);
+    plan(17).within(RUN_BOUND / 2, &idle).assert_changes();
+    plan(999).within(RUN_BOUND / 2, &idle).assert_failure(&REFUSED);
+}
+
+#[test]
+fn an_invalid_jq_program_for_a_missing_object_fails_a_run_and_its_plan() {
+    let body = "ctx.patches.jqPatch(target('a'), '.a |||', { ignoreMissingObject: true })";
+    run("beforeHelm", body).assert_failure(&["JqBadProgram"]);
+    package("beforeHelm", body).run(&["plan", ".", "--no-cluster"]).assert_failure(&["JqBadProgram"]);
 }

@@ -421,19 +421,19 @@ async fn settle(
             }
         }
     }
+    let jq = JqPatches::new(&runner.packages);
     if let Some(failed) = failed.as_ref().filter(|_| !wanted.is_empty()) {
         let withheld = tokio::select! {
-            withheld = Box::pin(check_discarded(&runner.env, package, hook, outcome)) => withheld,
+            withheld = Box::pin(check_discarded(&runner.env, package, hook, outcome, &jq)) => withheld,
             _ = until.reached() => Err(failed.clone()),
         };
         if let Err(failure) = withheld {
             return (skipped(&wanted), Err(Refusal::Run(failure)));
         }
     }
-    let jq = JqPatches::new(&runner.packages);
     let invalid = tokio::select! {
         biased;
-        invalid = Box::pin(jq.first_invalid(&outcome.operations)), if !wanted.is_empty() => invalid,
+        invalid = Box::pin(jq.first_invalid(&wanted)), if !wanted.is_empty() => invalid,
         why = until.reached(), if !wanted.is_empty() => {
             let results = skipped(&wanted);
             let refusal = Refusal::unsettled(hook, &why, &results);
@@ -446,7 +446,7 @@ async fn settle(
         if let Some((_, result)) = results.iter_mut().find(|(it, _)| it == operation) {
             *result = OperationResult::Failed { reason: reason.clone(), message: message.clone() };
         }
-        let failure = Failure { hint, ..Failure::new(&reason, format!("hook '{hook}': {message}")) };
+        let failure = Failure { hint, ..Failure::new(&reason, format!("hook '{hook}': {operation}: {message}")) };
         let withheld = failed.and_then(|_| outcome.withheld_by(hook, &failure));
         return (results, Err(withheld.map_or(Refusal::Operation(failure), Refusal::Run)));
     }
@@ -589,9 +589,11 @@ pub(crate) async fn check_discarded(
     package: &LoadedPackage,
     hook: &str,
     outcome: &RunOutcome,
+    jq: &JqPatches<'_>,
 ) -> Result<(), Failure> {
     for operation in outcome.discarded_operations() {
-        if let Err(refusal) = check(env, package, operation).await
+        let granted = check(env, package, operation).await;
+        if let Err(refusal) = jq.check(operation).await.and(granted)
             && let Some(failure) = outcome.withheld_by(hook, &refusal)
         {
             return Err(failure);

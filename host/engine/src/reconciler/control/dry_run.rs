@@ -22,6 +22,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::scope::GuardedWrite;
+use barbless_domain::run::PreviewMemory;
 use barbless_domain::values::Computed;
 use serde_json::Value;
 
@@ -107,6 +108,7 @@ pub(super) struct DryRunPerformer {
     /// The first answer of the data check to a hook. The dry run continues as if that deletion were approved.
     hook_refusal: Option<Answer>,
     predicted_apply: PredictedApply,
+    memory: PreviewMemory,
     uninstall: UninstallRun,
     goal: Goal,
     moment: Time,
@@ -134,6 +136,7 @@ impl DryRunLoop {
             result: DryRun::default(),
             hook_refusal: None,
             predicted_apply: PredictedApply::default(),
+            memory: PreviewMemory::default(),
             uninstall: UninstallRun::default(),
             goal,
             events: [Event::Input(Box::new(input))].into_iter().chain(enabled).collect(),
@@ -181,7 +184,7 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
     let mut run = DryRunLoop::new(services, instance, input, Goal::Plan);
     let mut failure = run.reconcile().await.err();
     let intent = run.state.read(App::intent);
-    let DryRunPerformer { parts, mut result, hook_refusal, mut predicted_apply, .. } = run.performer;
+    let DryRunPerformer { parts, mut result, hook_refusal, mut predicted_apply, memory, .. } = run.performer;
     predicted_apply.remove(&parts.env);
     result.guarded_writes.extend(late_hooks::without_preview(&result));
     if let Some(planned) = &result.planned {
@@ -216,7 +219,8 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
     }
     if let Some(planned) = result.planned.as_ref().filter(|_| result.applies) {
         let version = &planned.proposal.origin.version;
-        result.if_failed = Box::pin(late_hooks::if_failed(&parts, &run.state, planned.last.as_ref(), version)).await;
+        result.if_failed =
+            Box::pin(late_hooks::if_failed(&parts, &run.state, memory, planned.last.as_ref(), version)).await;
     }
     preview::withhold_provisional(&parts.packages, &mut result.runs);
     result.hooks = run.state.read(|app| app.loaded().map(|it| it.hooks.clone()).unwrap_or_default());
@@ -311,7 +315,8 @@ impl DryRunPerformer {
                     Goal::Survey | Goal::Load => DeletionRule::Allowed,
                 };
                 let mut check = PreviewCheck::new(rule);
-                let run = Box::pin(preview::run(&parts.runner, &hook, trigger, attempt, &mut check)).await?;
+                let run = Box::pin(preview::run(&parts.runner, &hook, trigger, attempt, &mut check, &mut self.memory))
+                    .await?;
                 self.result.guarded_writes.append(&mut check.writes);
                 self.hook_refusal = self.hook_refusal.take().or(check.refusal);
                 self.keep(run)

@@ -33,6 +33,7 @@ use crate::reconciler::gate::permissions;
 use crate::reconciler::hooks::after_render::{self, CrdsOnly, Editable, View};
 use crate::reconciler::hooks::external::Granted;
 use crate::reconciler::hooks::placeholders::check_independence;
+use crate::reconciler::package::jq::JqPatches;
 use crate::reconciler::package::values::with_global;
 use crate::reconciler::package::{LoadedPackage, settings_bindings, subcharts};
 use crate::reconciler::templates::read_crds;
@@ -187,7 +188,8 @@ impl HookTestRunner {
             }
         }
         if refused.is_none() {
-            refused = Box::pin(hooks::check_discarded(env, package, hook, &outcome)).await.err();
+            let jq = JqPatches::new(&self.parts.packages);
+            refused = Box::pin(hooks::check_discarded(env, package, hook, &outcome, &jq)).await.err();
         }
         if let Some(failure) = refused.as_mut().filter(|it| it.reason == Code::NotGranted) {
             let all = hooks::denial::of_run(env, package, hook, &operations, Vec::new()).await;

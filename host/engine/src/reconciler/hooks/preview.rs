@@ -9,7 +9,7 @@ use barbless_domain::external::{Request, Response};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::run::facts::RunTask;
-use barbless_domain::run::{LogLine, RunEnd, RunInput};
+use barbless_domain::run::{LogLine, PreviewMemory, RunEnd, RunInput};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -80,12 +80,13 @@ pub(crate) async fn run(
     trigger: Trigger,
     attempt: u32,
     data_check: &mut PreviewCheck,
+    memory: &mut PreviewMemory,
 ) -> Result<DryRunHook, Failure> {
     let (runner, package) = runner.of_hook(hook)?;
     let (runner, component) = (&runner, package.component(hook)?);
     let before = runner.packages.documents().values;
     let outputs = runner.packages.patches().outputs();
-    let mut operations = Box::pin(finish_interrupted(runner, &package, hook, data_check)).await;
+    let mut operations = Box::pin(finish_interrupted(runner, &package, hook, data_check, memory)).await?;
     Box::pin(listing::follow_predicted_writes(&runner.bindings, &package, hook)).await?;
     // Not the seed of the run that follows, but the same in each plan: a plan that is made twice is the same twice.
     let seed = Sha256::digest(format!("plan of {}, hook {hook}, {}", runner.env.id, trigger.as_str())).into();
@@ -106,14 +107,13 @@ pub(crate) async fn run(
     let outcome = adjusted.unwrap_or_else(|| outcome.into_owned());
     let mut said = RunOutput::of(&outcome);
     let mut effects = outcome.effects(hook);
-    if let Err(failure) = Box::pin(super::check_discarded(&runner.env, &package, hook, &outcome)).await {
+    let jq = JqPatches::new(&runner.packages);
+    if let Err(failure) = Box::pin(super::check_discarded(&runner.env, &package, hook, &outcome, &jq)).await {
         effects.operations.clear();
         effects.failure = Some(failure);
     }
     Box::pin(data_check.examine(runner, &package, hook, &effects.operations)).await;
-    for operation in effects.operations {
-        operations.push(fate(runner, &package, operation).await);
-    }
+    operations.extend(Box::pin(predict_all(runner, &package, hook, &effects.operations, memory)).await?);
     let is_refused = derived.is_err();
     let mut failure = derived.clone().err().or(effects.failure).or_else(|| {
         let checked = check_placeholders(&runner.env, &package, hook, &outcome);
@@ -144,6 +144,9 @@ pub(crate) async fn run(
     }
     let told = [told(&input, package.declaration(hook), &said), told_of_responses(&exchanges, &said)].concat();
     let after = runner.packages.documents().values;
+    if before != after {
+        memory.keep_values(hook, &after, output_limit(runner, &package, hook)?)?;
+    }
     let changes_values = before != after || outputs != runner.packages.patches().outputs();
     let hook = hook.to_owned();
     Ok(DryRunHook {
@@ -166,15 +169,14 @@ async fn finish_interrupted(
     package: &LoadedPackage,
     hook: &str,
     data_check: &mut PreviewCheck,
-) -> Vec<(Operation, PredictedResult)> {
-    let Some(run) = unrecorded::interrupted_run(&runner.packages, hook) else { return Vec::new() };
+    memory: &mut PreviewMemory,
+) -> Result<Vec<(Operation, PredictedResult)>, Failure> {
+    let Some(run) = unrecorded::interrupted_run(&runner.packages, hook) else { return Ok(Vec::new()) };
     unrecorded::end_run(&runner.packages, hook);
     let outcome = run.outcome();
-    data_check.examine(runner, package, hook, &Vec::from_iter(&outcome.operations)).await;
-    let mut operations = Vec::new();
-    for operation in &outcome.operations {
-        operations.push(fate(runner, package, operation).await);
-    }
+    let wanted = Vec::from_iter(&outcome.operations);
+    data_check.examine(runner, package, hook, &wanted).await;
+    let mut operations = predict_all(runner, package, hook, &wanted, memory).await?;
     let succeeds = |predicted: &PredictedResult| match predicted {
         PredictedResult::Foreseen(it) => !matches!(it.result, OperationResult::Failed { .. }),
         PredictedResult::Denied(_) => false,
@@ -191,16 +193,53 @@ async fn finish_interrupted(
     } else {
         runner.env.progress(format!("hook '{hook}': {}", interrupted::HINT));
     }
-    operations
+    Ok(operations)
+}
+
+/// Predicts the operations in order. Fails as soon as the plan would keep too much of them.
+async fn predict_all(
+    runner: &HookRunner,
+    package: &LoadedPackage,
+    hook: &str,
+    wanted: &[&Operation],
+    memory: &mut PreviewMemory,
+) -> Result<Vec<(Operation, PredictedResult)>, Failure> {
+    let limit = output_limit(runner, package, hook)?;
+    let jq = JqPatches::new(&runner.packages);
+    let mut operations = Vec::new();
+    for operation in wanted {
+        let (operation, result) = fate(runner, package, operation, &jq).await;
+        let states = match &result {
+            PredictedResult::Foreseen(it) => [it.before.as_ref(), it.after.as_ref()],
+            PredictedResult::Denied(_) => [None, None],
+        };
+        memory.keep_operation(hook, &operation, states.into_iter().flatten(), limit)?;
+        operations.push((operation, result));
+    }
+    Ok(operations)
+}
+
+fn output_limit(runner: &HookRunner, package: &LoadedPackage, hook: &str) -> Result<u64, Failure> {
+    Ok(runner.env.services.sandbox.overrides().output_bytes(package.component(hook)?.prepared.limits()))
 }
 
 /// What would come of an operation.
-async fn fate(runner: &HookRunner, package: &LoadedPackage, operation: &Operation) -> (Operation, PredictedResult) {
+async fn fate(
+    runner: &HookRunner,
+    package: &LoadedPackage,
+    operation: &Operation,
+    jq: &JqPatches<'_>,
+) -> (Operation, PredictedResult) {
     let checked = match check(&runner.env, package, operation).await {
         Ok(checked) => checked,
         Err(failure) => return (operation.clone(), PredictedResult::Denied(failure)),
     };
-    let foreseen =
-        policy::hook_writer(&runner.gate, package.origin()).foresee(&checked, &JqPatches::new(&runner.packages)).await;
+    // An invalid program fails a real run even if its object is missing.
+    let foreseen = match jq.check(&checked).await {
+        Ok(()) => policy::hook_writer(&runner.gate, package.origin()).foresee(&checked, jq).await,
+        Err(Failure { reason, message, .. }) => {
+            ForeseenOperation { result: OperationResult::Failed { reason, message }, before: None, after: None }
+        }
+    };
     (checked, PredictedResult::Foreseen(Box::new(foreseen)))
 }

@@ -116,15 +116,22 @@ impl<'a> JqPatches<'a> {
         Self { packages, programs: Mutex::default() }
     }
 
-    /// The first operation whose program is invalid. Other errors are left to its evaluation.
-    pub(crate) async fn first_invalid<'o>(&self, operations: &'o [Operation]) -> Option<(&'o Operation, Failure)> {
-        for operation in operations {
-            if let Action::JqPatch { program } = &operation.action
-                && let Err(error) = self.program(program).await
-                && error.reason() == Code::JqBadProgram.as_str()
-            {
-                let message = format!("{operation}: {}", crate::report::chain(&error));
-                return Some((operation, Code::JqBadProgram.failure(message).hint(error.hint())));
+    /// Fails if the operation has an invalid program. Other errors are left to its evaluation.
+    pub(crate) async fn check(&self, operation: &Operation) -> Result<(), Failure> {
+        let Action::JqPatch { program } = &operation.action else { return Ok(()) };
+        match self.program(program).await {
+            Err(error) if error.reason() == Code::JqBadProgram.as_str() => {
+                Err(Code::JqBadProgram.failure(crate::report::chain(&error)).hint(error.hint()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The first operation that fails [`Self::check`].
+    pub(crate) async fn first_invalid<'o>(&self, operations: &[&'o Operation]) -> Option<(&'o Operation, Failure)> {
+        for &operation in operations {
+            if let Err(failure) = self.check(operation).await {
+                return Some((operation, failure));
             }
         }
         None

@@ -45,8 +45,9 @@ impl DryRunLoop {
     /// Runs the hooks of the rollback that its input requests.
     pub(crate) async fn run_rollback_hooks(mut self, target: &Record, last: Option<&Record>) -> DryRun {
         let failure = self.reconcile().await.err();
+        let memory = self.performer.memory.clone();
         let if_failed =
-            Box::pin(late_hooks::if_failed(&self.performer.parts, &self.state, last, &target.package.1)).await;
+            Box::pin(late_hooks::if_failed(&self.performer.parts, &self.state, memory, last, &target.package.1)).await;
         let hooks = self.state.read(|app| app.loaded().map(|it| it.hooks.clone()).unwrap_or_default());
         DryRun { failure, if_failed, hooks, ..self.into_runs() }
     }

@@ -7,6 +7,7 @@ use barbless_domain::gate::DeletionRule;
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::GuardedWrite;
+use barbless_domain::run::PreviewMemory;
 use barbless_domain::run::facts::RevisionFailure;
 
 use super::{DryRun, hooks_at};
@@ -53,7 +54,13 @@ pub(super) fn without_preview(run: &DryRun) -> Vec<GuardedWrite> {
 }
 
 /// Runs the `onFailure` hooks as if the revision after `last` had failed. No later step sees their writes.
-pub(super) async fn if_failed(parts: &Parts, state: &Changes, last: Option<&Record>, version: &str) -> Vec<DryRunHook> {
+pub(super) async fn if_failed(
+    parts: &Parts,
+    state: &Changes,
+    mut memory: PreviewMemory,
+    last: Option<&Record>,
+    version: &str,
+) -> Vec<DryRunHook> {
     let hooks = state.read(|app| hooks_at(app, Stage::OnFailure));
     if hooks.is_empty() {
         return Vec::new();
@@ -71,7 +78,7 @@ pub(super) async fn if_failed(parts: &Parts, state: &Changes, last: Option<&Reco
         let trigger = Trigger::Lifecycle(Stage::OnFailure);
         // The real run has its own data check.
         let mut check = PreviewCheck::new(DeletionRule::Allowed);
-        match Box::pin(preview::run(&parts.runner, &hook, trigger, 1, &mut check)).await {
+        match Box::pin(preview::run(&parts.runner, &hook, trigger, 1, &mut check, &mut memory)).await {
             Ok(run) => runs.push(run),
             Err(failure) => {
                 parts.env.progress(format!("hook '{hook}' (onFailure) is not previewed: {}", failure.reason))
