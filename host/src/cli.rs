@@ -369,6 +369,8 @@ pub struct Render {
     /// Use real randomness and the current time, as Helm does.
     #[arg(long)]
     pub random: bool,
+    #[command(flatten)]
+    pub(crate) limits: barbless_engine::flags::Limits,
     /// Output format for the objects of a release. Default: a YAML stream.
     #[arg(short, long, value_enum, help_heading = "Cluster")]
     pub output: Option<Listing>,

@@ -98,3 +98,16 @@ fn an_invalid_jq_program_for_a_missing_object_fails_a_run_and_its_plan() {
     run("beforeHelm", body).assert_failure(&["JqBadProgram"]);
     package("beforeHelm", body).run(&["plan", ".", "--no-cluster"]).assert_failure(&["JqBadProgram"]);
 }
+
+#[test]
+fn a_render_takes_the_limit_that_its_error_advises() {
+    let script = format!(
+        "{HELPERS}\nhook('h', {{ afterRender: 1 }}, (ctx) => ctx.patches.mergePatch(target('a'), {{ a: maps(2000) }}));"
+    );
+    let chart = Folder::chart()
+        .file("templates/a.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}")
+        .file("a.js", script);
+    let render = |limit: &str| chart.run(&["render", ".", "--attach", "a.js", "--limit", limit]);
+    render("outputMemory=1Mi").assert_failure(&["HookMemoryExceeded", "--limit outputMemory="]);
+    render("outputMemory=2Mi").assert_success();
+}

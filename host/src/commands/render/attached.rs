@@ -53,7 +53,8 @@ async fn objects(args: &Render, request: Request, client: kube::Client) -> Resul
     let cluster = Cluster::new(harmless(client)).without_application();
     let role = Role::Render(RenderRole { release, repositories: args.attachments.repositories(&cluster) });
     let instance = Instance::launch(role, id, Arc::new(Folder::new(&args.package)), Grants::AsAsked);
-    Box::pin(with_hooks(args, cluster, setup::sandbox(setup::default_cache())?, instance, input, platform)).await
+    let sandbox = setup::sandbox(setup::default_cache())?.with_overrides(args.limits.overrides());
+    Box::pin(with_hooks(args, cluster, sandbox, instance, input, platform)).await
 }
 
 /// The objects of a dry run with [`Role::Render`], as a YAML stream.
