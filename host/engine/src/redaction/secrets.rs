@@ -18,6 +18,7 @@ use serde_json::{Map, Value};
 use super::{REDACTED, patterns};
 
 mod body;
+mod digests;
 pub mod output;
 
 /// In place of a secret that changes.
@@ -140,8 +141,14 @@ impl Secrets {
     #[must_use]
     pub fn mask_objects(&self, before: Option<&Value>, after: Option<&Value>) -> (Option<Value>, Option<Value>) {
         let places: Vec<Place> =
-            [before, after].into_iter().flatten().flat_map(places).chain([Place::Variables]).collect();
+            [before, after].into_iter().flatten().flat_map(places).chain([Place::Variables, Place::Digests]).collect();
         self.mask(before, after, &places)
+    }
+
+    /// An object for a hook that may not read Secrets. Digests stay, so that the hook can copy a Pod template.
+    pub(crate) fn mask_for_hook(&self, object: &Value) -> Value {
+        let places = [places(object), vec![Place::Variables]].concat();
+        self.mask(None, Some(object), &places).1.unwrap_or_default()
     }
 
     /// Two versions of settings or values, ready to be shown.
@@ -352,6 +359,8 @@ enum Place {
     SecretNames,
     /// In entries such as `{name: DB_PASSWORD, value: …}`.
     Variables,
+    /// In annotations such as `checksum/secret`.
+    Digests,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -430,6 +439,8 @@ impl Place {
             Self::Path(segments) => texts_along(document, segments, act),
             Self::Pointer(pointer) => document.pointer(pointer).into_iter().for_each(|value| texts(value, act)),
             Self::SecretNames | Self::Variables => named_texts(document, act),
+            // They are not searched for elsewhere.
+            Self::Digests => {}
         }
     }
 
@@ -447,6 +458,7 @@ impl Place {
                 variables(document, act);
             }
             Self::Variables => variables(document, act),
+            Self::Digests => digests::visit(document, act),
         }
     }
 }

@@ -4,6 +4,7 @@ use base64::prelude::*;
 use sha2::{Digest as _, Sha256};
 
 use super::*;
+use crate::charts::standalone::run;
 use crate::support::{TestEngine, nothing, with_script};
 
 const EXTENSION: &str = include_str!("../../../../host/engine/extensions/restart-on-change/hooks/main.ts");
@@ -61,6 +62,34 @@ async fn neither_the_annotation_nor_a_run_confirms_a_guess() {
     }
     assert!(!shown.contains(&digest), "{shown}");
     assert!(!snapshots.is_empty() && snapshots.iter().all(|it| it == "(redacted)"), "{snapshots:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_plan_of_a_new_release_is_the_same_for_a_right_and_a_wrong_guess() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    let mut entry = extension("restart-on-change", json!({"objects": [{"kind": "Secret", "name": "login"}]}));
+    entry["permissions"] = json!([permission("", "Secret", &["watch"])]);
+    let login = "{apiVersion: v1, kind: Secret, stringData: {password: {{ .Values.password }} }, \
+                 metadata: {name: login, annotations: {checksum/secret: '{{ sha256sum .Values.password }}'}}}";
+    std::fs::create_dir_all(env.path("web/templates")).unwrap();
+    for (path, text) in [
+        ("web/Chart.yaml", "{apiVersion: v2, name: web, version: 1.0.0}".to_owned()),
+        ("web/templates/login.yaml", login.to_owned()),
+        ("web/templates/server.yaml", server()),
+        ("restart.yaml", json!({"extensions": [entry]}).to_string()),
+    ] {
+        std::fs::write(env.path(path), text).unwrap();
+    }
+    let annotations = async |password: &str| {
+        let plan =
+            run(&env, &format!("plan web --no-cluster --attach restart.yaml --set password={password}"), 3).await;
+        let lines = plan.lines().filter(|it| it.contains("restart-on-change: ") || it.contains("checksum/secret: "));
+        Vec::from_iter(lines.filter(|it| it.trim_start().starts_with('+')).map(str::to_owned))
+    };
+    let right = annotations("winter2026").await;
+    assert_eq!(right.len(), 2, "{right:?}");
+    assert_eq!(right, annotations("spring2027").await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

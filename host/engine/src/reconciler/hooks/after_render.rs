@@ -171,8 +171,7 @@ pub(crate) fn view<'a>(
         let shown = secrets.as_ref().map_or_else(
             || object.clone(),
             |secrets| {
-                let masked = if is_readable() { None } else { secrets.mask_objects(None, Some(object)).1 };
-                let mut shown = masked.unwrap_or_else(|| object.clone());
+                let mut shown = if is_readable() { object.clone() } else { secrets.mask_for_hook(object) };
                 // An operation has to be able to name the object.
                 let identity = ["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"];
                 for pointer in if shown == *object { &[][..] } else { &identity } {
