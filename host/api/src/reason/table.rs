@@ -375,7 +375,7 @@ reasons! {
         HookError(Failed, "The hook returned an error. Statuses and commands show the hook's own code."),
         HookHostFault(Failed,
             "The host could not run the hook, through no fault of the hook. The run is retried."),
-        HookMemoryExceeded(Failed, "The hook exceeded its limit on memory, tables, stack or handles."),
+        HookMemoryExceeded(Failed, "The hook or its plan exceeded a limit on memory, output, tables, stack or handles."),
         HookNotSettled(Failed,
             "The hook's operations were not all applied, because of a timeout, a deletion or a suspension.")
             .fix("See the run record for the result of each operation."),

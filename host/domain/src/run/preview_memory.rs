@@ -57,9 +57,9 @@ impl PreviewMemory {
             return Ok(());
         }
         let message = format!(
-            "hook '{hook}': the changes of the hooks in this plan need more memory than {OUTPUTS_PER_PLAN} times {}, {}",
-            Limit::OutputMemory,
+            "hook '{hook}': the changes of the hooks in this plan need more memory than {}, which is {OUTPUTS_PER_PLAN} times {}",
             Limit::OutputMemory.format(limit),
+            Limit::OutputMemory,
         );
         let hint = "each operation counts with its whole object, so combine those on one object, or raise the limit";
         Err(Code::HookMemoryExceeded.failure(message).hint(hint))
@@ -92,7 +92,7 @@ mod tests {
         memory.keep_values("c", &large, LIMIT).unwrap();
         let failure = memory.clone().keep_values("d", &large, LIMIT).unwrap_err();
         assert_eq!(failure.reason, "HookMemoryExceeded");
-        assert!(failure.message.ends_with("8 times limits.outputMemory, 8Mi"), "{}", failure.message);
+        assert!(failure.message.ends_with("8Mi, which is 8 times limits.outputMemory"), "{}", failure.message);
         memory.keep_values("d", &large, 2 * LIMIT).unwrap();
     }
 }
