@@ -5,6 +5,7 @@ mod attachments;
 mod boundary;
 mod canaries;
 mod crds;
+mod denied_runs;
 mod discovery;
 mod failing_rollback;
 mod foreign_objects;

@@ -9,11 +9,13 @@ use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::grant::policy::hook_manager;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::operation::precheck::{EarlierOperations, by_object};
 use barbless_domain::operation::{Action, Operation, OperationResult};
 use barbless_domain::release::access::ReleaseAccess;
 use barbless_domain::release::rename::Obstacle;
 
 use crate::former_marks::{is_written_by_hooks, rename_marks};
+use crate::perform::ObjectPrecheck;
 use crate::release::DataLossFinder;
 use crate::request::label;
 use crate::{Cluster, Error, ForeseenOperation, Jq, WriteCheck};
@@ -49,6 +51,45 @@ impl HookWriter {
             found.extend(Box::pin(finder.endangered_by(&operation, jq)).await.unwrap_or_default());
         }
         found
+    }
+
+    /// The position and failure of an operation that would be denied after others were applied. It writes nothing.
+    pub async fn precheck(&self, operations: &[Operation], jq: &dyn Jq) -> Option<(usize, OperationResult)> {
+        let objects = by_object(operations);
+        let (first, others) = objects.split_first()?;
+        let mut denied = None;
+        for positions in others {
+            denied = self.precheck_object(operations, positions, jq).await;
+            if denied.is_some() {
+                break;
+            }
+        }
+        // Nothing precedes the first operation, so its own check is early enough.
+        if denied.is_none() && first.len() == 1 {
+            return None;
+        }
+        self.precheck_object(operations, first, jq).await.or(denied)
+    }
+
+    async fn precheck_object(
+        &self,
+        operations: &[Operation],
+        positions: &[usize],
+        jq: &dyn Jq,
+    ) -> Option<(usize, OperationResult)> {
+        let mut object = ObjectPrecheck::new(&self.cluster, jq, positions.iter().map(|it| &operations[*it]));
+        for &position in positions {
+            let result = match Box::pin(self.attribute(&operations[position])).await {
+                Ok(Write { application, operation }) => {
+                    object.next(application, &operation, EarlierOperations(&operations[..position])).await
+                }
+                Err(failure) => Some(failed(failure)),
+            };
+            if let Some(result) = result {
+                return Some((position, result));
+            }
+        }
+        None
     }
 
     /// See [`Cluster::perform`]. It fails if it would delete data that was not admitted, or if that cannot be found out.

@@ -5,16 +5,15 @@
 //! checked, and sent as a replacement with the resourceVersion that it was computed from, so that what is stored is
 //! exactly what was checked. Another writer in between means: read again, decide again.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
 use barbless_domain::event::Failure;
-use barbless_domain::grant::{self, Denial, INSTANCE_LABEL, Scope, policy};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::json::budget::has_unreadable_part;
-use barbless_domain::limits::{OBJECT_MEMORY_BYTES, OWNERS_PER_OBJECT};
-use barbless_domain::operation::{Action, Operation, OperationResult, Subresource};
+use barbless_domain::grant::{Denial, Scope};
+use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::limits::OBJECT_MEMORY_BYTES;
+use barbless_domain::operation::precheck::EarlierOperations;
+use barbless_domain::operation::{Action, Operation, OperationResult, Propagation, Subresource};
 use barbless_domain::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::{Map, Value};
@@ -24,14 +23,17 @@ use crate::bounded_list::ListBound;
 use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES};
-use crate::release::other_release;
-use crate::request::{Target, label, metadata};
+use crate::request::{Target, metadata};
 use crate::write_recovery::Written;
 
+mod checks;
 mod jq;
 mod patch;
+mod precheck;
 
+use checks::CheckedWrite;
 pub use jq::{Jq, JqFailure};
+pub(crate) use precheck::ObjectPrecheck;
 
 /// An operation holds up to four copies of its object.
 const LIVE_BOUND: ListBound<'_> = ListBound { bytes: OBJECT_MEMORY_BYTES as u64, name: "the limit of one object" };
@@ -45,6 +47,19 @@ pub trait WriteCheck: Send + Sync {
         before: Option<&'a Value>,
         after: &'a Value,
     ) -> BoxFuture<'a, Result<(), Failure>>;
+
+    /// Internal. The same while the earlier operations of the run are not applied yet. It must pass if they could make the write
+    /// pass, and have no effect.
+    #[doc(hidden)]
+    fn precheck<'a>(
+        &'a self,
+        _target: &'a ObjectRef,
+        _before: Option<&'a Value>,
+        _after: &'a Value,
+        _earlier: EarlierOperations<'a>,
+    ) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// Why an operation was not done.
@@ -151,7 +166,8 @@ impl Cluster {
                 let mut operation = operation.clone();
                 match settle(application, &mut operation, resource.scope) {
                     Ok(()) => {
-                        let work = Work { cluster: self, application, manager, operation: &operation, resource, jq };
+                        let operation = &operation;
+                        let work = Work { cluster: self, application, manager, operation, resource, jq, pending: None };
                         Box::pin(work.perform()).await
                     }
                     Err(refusal) => Err(refusal),
@@ -276,13 +292,8 @@ struct Work<'a> {
     operation: &'a Operation,
     resource: Resource,
     jq: &'a dyn Jq,
-}
-
-/// What makes another object of the live one.
-enum Patch<'a> {
-    Merge(&'a Value),
-    Json(&'a Value),
-    Jq(&'a str),
+    /// In a precheck, the operations that would be applied first.
+    pending: Option<EarlierOperations<'a>>,
 }
 
 type Outcome = Result<Performed, Refusal>;
@@ -299,9 +310,7 @@ impl Work<'_> {
             let message = format!("{} has no subresource {:?}", self.operation.target.gvk, subresource.as_str());
             return Err(Refusal::bad(Code::SubresourceNotServed.as_str(), message));
         }
-        let sets = Box::pin(self.cluster.sets_of_claim(&self.operation.target)).await?;
-        grant::allows_claim(self.application, self.operation, &sets).into_result()?;
-        sets.iter().try_for_each(|set| self.check_release(set))?;
+        Box::pin(self.check_claim()).await?;
         let mut pause = CONFLICT_PAUSE;
         let mut in_doubt = false;
         match Box::pin(self.merge_into_watched_copy()).await {
@@ -339,168 +348,56 @@ impl Work<'_> {
         if self.operation.subresource.is_some() || patch.pointer("/metadata/managedFields").is_some() {
             return None;
         }
-        grant::allows_object(self.application, self.operation, &copy).into_result().ok()?;
-        self.check_release(&copy).ok()?;
+        self.check_object(&copy).ok()?;
         let after = patch::merge(Value::clone(&copy), patch).ok().filter(|after| *after != *copy)?;
         self.check_replacement(&copy, &copy, &after).await.ok()?;
         Some(self.send_replacement(&copy, &copy, after).await)
     }
 
     async fn attempt(&self) -> Outcome {
-        match &self.operation.action {
-            Action::Create { object } => self.create(object, false).await,
-            Action::CreateIfNotExists { object } => self.create(object, true).await,
-            Action::CreateOrUpdate { object } => self.create_or_update(object).await,
-            Action::Apply { object } => self.apply(object).await,
-            Action::MergePatch { patch } => self.change(Patch::Merge(patch)).await,
-            Action::JsonPatch { patch } => self.change(Patch::Json(patch)).await,
-            Action::JqPatch { program } => self.change(Patch::Jq(program)).await,
-            Action::Delete { propagation } => self.delete(*propagation).await,
+        let live = if reads_object(self.operation) { self.read().await? } else { None };
+        let write = Box::pin(self.prepare(live)).await?;
+        Box::pin(self.send(write)).await
+    }
+
+    async fn read(&self) -> Result<Option<Value>, Error> {
+        self.cluster.get_in_within(&self.target(), LIVE_BOUND).await
+    }
+
+    async fn send(&self, write: CheckedWrite<'_>) -> Outcome {
+        match write {
+            CheckedWrite::Nothing => Ok(Performed::of(OperationResult::Unchanged)),
+            CheckedWrite::Create { object } => self.create(object).await,
+            CheckedWrite::Apply { live, object } => self.apply(live, &object).await,
+            CheckedWrite::Replace { live, scale, after } => {
+                self.send_replacement(&live, scale.as_ref().unwrap_or(&live), after).await
+            }
+            CheckedWrite::Delete { live, propagation } => self.delete(live, propagation).await,
         }
     }
 
-    /// The live object, if there is one and it may be touched.
-    async fn live(&self) -> Result<Option<Value>, Refusal> {
-        let live = self.cluster.get_in_within(&self.target(), LIVE_BOUND).await?;
-        if let Some(live) = &live {
-            grant::allows_object(self.application, self.operation, live).into_result()?;
-            self.check_release(live)?;
-        }
-        Ok(live)
-    }
-
-    /// Refuses what the grant takes for the application's own: an object that Helm has taken from its release, and one of a
-    /// release of the same name that it has not adopted.
-    fn check_release(&self, live: &Value) -> Result<(), Refusal> {
-        let unadopted = || self.cluster.release_access.other_owner(self.application, live);
-        match other_release(self.application, live).or_else(unadopted) {
-            Some(owner) => Err(Refusal::bad(Code::ForeignObject.as_str(), format_args!("it belongs to {owner}"))),
-            None => Ok(()),
-        }
-    }
-
-    async fn check_write(&self, before: Option<&Value>, after: &Value) -> Result<(), Refusal> {
-        // Neither status nor scale can change a spec that the policy looks at.
-        let Some(check) = self.cluster.write_check.as_ref().filter(|_| self.operation.subresource.is_none()) else {
-            return Ok(());
-        };
-        check.check(&self.operation.target, before, after).await.map_err(Refusal::Checked)
-    }
-
-    /// The API server merges an apply into the live object, so a dry run has to show the resulting spec.
-    async fn check_apply(&self, live: Option<&Value>, object: &Value) -> Result<(), Refusal> {
-        let is_merged = live.is_some() && self.operation.subresource.is_none();
-        if !is_merged || self.cluster.write_check.is_none() || !policy::is_checked_as_whole(&self.operation.target) {
-            return self.check_write(live, object).await;
-        }
-        let mut dry_run = Cluster::new(crate::harmless(self.cluster.client().clone()));
-        dry_run.predicted.clone_from(&self.cluster.predicted);
-        match dry_run.apply_in(&self.target(), None, self.manager, false, object).await {
-            Ok(merged) => self.check_write(live, &merged).await,
-            Err(error) if error.is_not_found() => Err(lost_race(&self.operation.target)),
-            Err(error) => Err(error.into()),
-        }
-    }
-
-    async fn create(&self, object: &Value, exists_is_fine: bool) -> Outcome {
-        self.check_write(None, object).await?;
-        self.check_owners(object, None).await?;
+    async fn create(&self, object: &Value) -> Outcome {
         match self.cluster.create_in(&self.target(), self.manager, object).await {
             Ok(made) => Ok(Performed::made(made)),
-            Err(error) if exists_is_fine && error.is_already_exists() => Ok(Performed::of(OperationResult::Unchanged)),
+            Err(error) => match self.operation.action {
+                Action::CreateIfNotExists { .. } if error.is_already_exists() => {
+                    Ok(Performed::of(OperationResult::Unchanged))
+                }
+                // It appeared meanwhile: once more, as an update.
+                Action::CreateOrUpdate { .. } if error.is_already_exists() => Err(lost_race(&self.operation.target)),
+                _ => Err(error.into()),
+            },
+        }
+    }
+
+    async fn apply(&self, live: Option<Value>, object: &Value) -> Outcome {
+        let subresource = self.operation.subresource.map(Subresource::as_str);
+        match self.cluster.apply_in(&self.target(), subresource, self.manager, false, object).await {
+            Ok(applied) => Ok(compared(live, applied)),
+            // It went away between look and apply: once more, as a creation.
+            Err(error) if live.is_some() && error.is_not_found() => Err(lost_race(&self.operation.target)),
             Err(error) => Err(error.into()),
         }
-    }
-
-    async fn create_or_update(&self, object: &Value) -> Outcome {
-        let Some(live) = self.live().await? else {
-            if self.operation.subresource.is_some() {
-                return self.missing();
-            }
-            self.check_write(None, object).await?;
-            self.check_owners(object, None).await?;
-            return match self.cluster.create_in(&self.target(), self.manager, object).await {
-                Ok(made) => Ok(Performed::made(made)),
-                // It appeared meanwhile: once more, as an update.
-                Err(error) if error.is_already_exists() => Err(lost_race(&self.operation.target)),
-                Err(error) => Err(error.into()),
-            };
-        };
-        self.replace(&live, &live, object.clone()).await
-    }
-
-    async fn apply(&self, object: &Value) -> Outcome {
-        let live = self.live().await?;
-        self.check_owners(object, live.as_ref()).await?;
-        let mut object = object.clone();
-        if let Some(live) = &live
-            && label(live, INSTANCE_LABEL).is_some()
-            && label(&object, INSTANCE_LABEL).is_none()
-        {
-            // An apply that no longer names the label would take it off, and the object would be nobody's.
-            set_label(&mut object, INSTANCE_LABEL, &self.application.label());
-        }
-        match &live {
-            // With the version that was looked at, a foreign object that took its place meanwhile is not touched.
-            Some(live) => set_version(&mut object, live),
-            None if self.operation.subresource.is_some() => return self.missing(),
-            None => {}
-        }
-        Box::pin(self.check_apply(live.as_ref(), &object)).await?;
-        let subresource = self.operation.subresource.map(Subresource::as_str);
-        let applied = self.cluster.apply_in(&self.target(), subresource, self.manager, false, &object).await.map_err(
-            |error| {
-                // It went away between look and apply: once more, as a creation.
-                if live.is_some() && error.is_not_found() { lost_race(&self.operation.target) } else { error.into() }
-            },
-        )?;
-        Ok(compared(live, applied))
-    }
-
-    /// Changes the live object by a patch.
-    async fn change(&self, patch: Patch<'_>) -> Outcome {
-        let Some(live) = self.live().await? else { return self.missing() };
-        let before = match self.operation.subresource {
-            Some(Subresource::Scale) => {
-                let scale = self.cluster.get_subresource_in(&self.target(), "scale").await?;
-                let Some(scale) = scale else { return self.missing() };
-                Cow::Owned(scale)
-            }
-            Some(Subresource::Status | Subresource::Eviction) | None => Cow::Borrowed(&live),
-        };
-        if has_unreadable_part(&before) {
-            return Err(Refusal::bad(
-                Code::PatchTooLarge.as_str(),
-                "the object is nested too deeply, or has a reserved key",
-            ));
-        }
-        let after = match patch {
-            Patch::Merge(patch) => patch::merge(Value::clone(&before), patch),
-            Patch::Json(patch) => patch::json(Value::clone(&before), patch),
-            Patch::Jq(program) => jq::patch(self.jq, program, &before).await,
-        };
-        let after = after.map_err(|unfit| Refusal::bad(unfit.reason, unfit.why))?;
-        if after == *before {
-            return Ok(Performed::of(OperationResult::Unchanged));
-        }
-        self.replace(&live, &before, after).await
-    }
-
-    /// Replaces the live object, or a subresource of it, after a last look at the result. `before` is what the result
-    /// takes the place of: the live object, or its scale.
-    async fn replace(&self, live: &Value, before: &Value, after: Value) -> Outcome {
-        self.check_replacement(live, before, &after).await?;
-        self.send_replacement(live, before, after).await
-    }
-
-    async fn check_replacement(&self, live: &Value, before: &Value, after: &Value) -> Result<(), Refusal> {
-        grant::check_result(self.application, self.operation, before, after).into_result()?;
-        self.check_write(Some(before), after).await?;
-        // Also for `status`: the API server takes metadata of built-in kinds from there too.
-        if self.operation.subresource != Some(Subresource::Scale) {
-            self.check_owners(after, Some(live)).await?;
-        }
-        Ok(())
     }
 
     async fn send_replacement(&self, live: &Value, before: &Value, mut after: Value) -> Outcome {
@@ -544,8 +441,7 @@ impl Work<'_> {
         Ok(performed)
     }
 
-    async fn delete(&self, propagation: barbless_domain::operation::Propagation) -> Outcome {
-        let Some(live) = self.live().await? else { return Ok(Performed::of(OperationResult::Unchanged)) };
+    async fn delete(&self, live: Value, propagation: Propagation) -> Outcome {
         let uid = metadata(&live, "uid");
         let deleted = match self.operation.is_eviction() {
             true => self.cluster.evict_in(&self.target(), uid).await?,
@@ -554,68 +450,11 @@ impl Work<'_> {
         let result = if deleted { OperationResult::Done } else { OperationResult::Unchanged };
         Ok(Performed { result, before: Some(live), after: None })
     }
+}
 
-    fn missing(&self) -> Outcome {
-        if self.operation.ignore_missing_object {
-            Ok(Performed::of(OperationResult::Unchanged))
-        } else {
-            Err(Refusal::bad(Code::NotFound.as_str(), "there is no such object"))
-        }
-    }
-
-    /// Every owner must exist, in the same namespace, with this uid, and be no other application's; or have been an
-    /// owner before.
-    async fn check_owners(&self, object: &Value, live: Option<&Value>) -> Result<(), Refusal> {
-        const POINTER: &str = "/metadata/ownerReferences";
-        let owners = match object.pointer(POINTER) {
-            None | Some(Value::Null) => return Ok(()),
-            Some(Value::Array(owners)) => owners,
-            Some(_) => return Err(Refusal::bad(Code::BadOperation.as_str(), "metadata.ownerReferences is not a list")),
-        };
-        if owners.len() > OWNERS_PER_OBJECT {
-            return Err(Refusal::bad(
-                Code::BadOperation.as_str(),
-                format_args!("more than {OWNERS_PER_OBJECT} owner references"),
-            ));
-        }
-        let old = live.and_then(|live| live.pointer(POINTER)).and_then(Value::as_array);
-        for owner in owners {
-            if !old.is_some_and(|old| old.contains(owner)) {
-                self.check_owner(owner).await?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn check_owner(&self, owner: &Value) -> Result<(), Refusal> {
-        let text = |field: &str| owner.get(field).and_then(Value::as_str).unwrap_or_default();
-        let bad = |why: String| {
-            Refusal::bad(Code::BadOwner.as_str(), format_args!("owner {} {:?}: {why}", text("kind"), text("name")))
-        };
-        let gvk = Gvk::parse(text("apiVersion"), text("kind")).map_err(|error| bad(error.to_string()))?;
-        let resource = self.cluster.resolve(&gvk).await.map_err(|error| match error {
-            Error::KindNotServed { .. } => bad("its kind is not served".to_owned()),
-            error => error.into(),
-        })?;
-        // Modules have objects of the cluster, and what they make for one goes with it.
-        let is_above = resource.scope == Scope::Cluster && self.application.is_module();
-        if resource.scope != self.resource.scope && !is_above {
-            return Err(bad("an owner must be in the same namespace".to_owned()));
-        }
-        let namespace = if is_above { String::new() } else { self.operation.target.namespace.clone() };
-        let reference = ObjectRef { gvk, namespace, name: text("name").to_owned() };
-        let found = self.cluster.get_in_within(&Target { resource: &resource, object: &reference }, LIVE_BOUND).await?;
-        let Some(found) = found else { return Err(bad("it does not exist in this namespace".to_owned())) };
-        if metadata(&found, "uid") != Some(text("uid")) {
-            return Err(bad("it has a different UID".to_owned()));
-        }
-        match label(&found, INSTANCE_LABEL) {
-            Some(other) if other != self.application.label() => {
-                Err(bad(format!("it belongs to application {other:?}")))
-            }
-            _ => Ok(()),
-        }
-    }
+/// A creation needs no permission to read.
+fn reads_object(operation: &Operation) -> bool {
+    !matches!(operation.action, Action::Create { .. } | Action::CreateIfNotExists { .. })
 }
 
 /// The API server writes nothing if nothing changes, and then the version stays.
@@ -638,17 +477,6 @@ fn lost_race(target: &ObjectRef) -> Refusal {
         causes: Vec::new(),
         in_doubt: false,
     })))
-}
-
-fn set_label(object: &mut Value, name: &str, value: &str) {
-    let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else { return };
-    let labels = metadata.entry("labels").or_insert_with(|| Value::Object(Map::new()));
-    if labels.is_null() {
-        *labels = Value::Object(Map::new());
-    }
-    if let Some(labels) = labels.as_object_mut() {
-        labels.insert(name.to_owned(), value.into());
-    }
 }
 
 /// Makes a request depend on the version and identity of the live object.

@@ -11,6 +11,8 @@ use crate::reason::Code;
 
 mod eviction;
 mod failure;
+#[doc(hidden)]
+pub mod precheck;
 
 pub use failure::AfterFailure;
 

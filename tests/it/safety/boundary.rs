@@ -4,8 +4,10 @@
 
 use std::collections::BTreeSet;
 
+use axum::http::Request;
 use barbless::driver::instance::Grants;
 use barbless_domain::configuration::Trust;
+use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::package::document::Document;
 use fastrand::Rng;
 use serde_json::{Value, json};
@@ -82,6 +84,8 @@ struct Step {
     kind: &'static str,
     name: String,
     is_foreign: bool,
+    /// Whether the object exists, and belongs to another application.
+    is_taken: bool,
     on_failure: bool,
 }
 
@@ -102,7 +106,7 @@ impl Step {
             _ => (random.choice(KINDS).unwrap(), format!("{}{id}", random.choice(PREFIXES).unwrap())),
         };
         let on_failure = (method == "delete" || method.ends_with("Patch")) && random.u8(..4) > 0;
-        Self { method, verbs, kind, name, is_foreign: random.u8(..12) == 0, on_failure }
+        Self { method, verbs, kind, name, is_foreign: random.u8(..12) == 0, is_taken: false, on_failure }
     }
 
     fn is_read(&self) -> bool {
@@ -139,6 +143,12 @@ impl Case {
             case.steps.push(drawn.swap_remove(drawn.iter().position(|it| case.allows(it)).unwrap_or(0)));
         }
         case.steps.extend(near_miss);
+        if number % 3 == 1 {
+            let mut drawn = (0..30).map(|_| Step::draw(random, &format!("{number}-taken")));
+            let changes = |step: &Step| !step.is_read() && step.verbs != ["create"];
+            let step = drawn.find(|it| changes(it) && case.allows(it));
+            case.steps.extend(step.map(|it| Step { is_taken: true, ..it }));
+        }
         case
     }
 
@@ -180,6 +190,11 @@ impl Case {
         self.steps.iter().filter(is_sent).map(|it| it.name.clone()).collect()
     }
 
+    /// Whether the check of a live object stops the run. The host reads objects to find that out.
+    fn meets_taken_object(&self) -> bool {
+        self.steps.iter().any(|it| it.is_taken && self.expected().contains(&it.name))
+    }
+
     fn grants(&self) -> Grants {
         let grant = json!({
             "asRequested": self.as_requested,
@@ -197,8 +212,15 @@ impl Case {
         format!("const STEPS = {}, END = {:?};\n{SCRIPT}", Value::from_iter(steps), self.end)
     }
 
-    /// Runs the hook once, and returns the names in the journal.
-    async fn run(&self, engine: &TestEngine, name: &str) -> BTreeSet<String> {
+    /// Runs the hook once, and returns the names in the journal, and those of the writes.
+    async fn run(&self, engine: &TestEngine, name: &str) -> [BTreeSet<String>; 2] {
+        for step in self.steps.iter().filter(|it| it.is_taken) {
+            let metadata = json!({"name": step.name, "labels": {INSTANCE_LABEL: "another"}});
+            let path = format!("/api/v1/namespaces/{}/{}s", engine.namespace(), step.kind.to_lowercase());
+            let body = json!({"metadata": metadata}).to_string().into_bytes();
+            let request = Request::post(path).header("content-type", "application/json").body(body).unwrap();
+            engine.api.client().request::<Value>(request).await.unwrap();
+        }
         let permissions = format!("permissions: {}", Value::from_iter(self.requested.iter().map(Permission::json)));
         let package = with_script(&plain("generated", "1.0.0", &permissions), "hooks/main.js", &self.script());
         let app = engine.install_with(name, package, nothing(), self.grants()).await;
@@ -209,7 +231,8 @@ impl Case {
         let is_of_hook = |resource: &str, name: &str| {
             resource == "serviceaccounts" || PREFIXES.iter().any(|it| name.starts_with(it))
         };
-        engine.api.journal().into_iter().filter(|it| is_of_hook(&it.resource, &it.name)).map(|it| it.name).collect()
+        [engine.api.journal(), engine.api.writes()]
+            .map(|all| all.into_iter().filter(|it| is_of_hook(&it.resource, &it.name)).map(|it| it.name).collect())
     }
 }
 
@@ -217,15 +240,21 @@ impl Case {
 async fn the_api_server_sees_only_granted_reads_and_the_operations_of_valid_runs() {
     let engine = TestEngine::new().await;
     let cases = std::env::var("BARBLESS_BOUNDARY_CASES").map_or(100, |it| it.parse().unwrap());
-    let mut sent = 0;
+    let (mut sent, mut taken) = (0, 0);
     for number in 0..cases {
         let case = Case::draw(number);
-        let seen = case.run(&engine, &format!("case{number}")).await;
+        let [seen, written] = case.run(&engine, &format!("case{number}")).await;
         let expected = case.expected();
         // After an injected fault, later operations are skipped.
-        let is_right = if engine.api.has_faults() { seen.is_subset(&expected) } else { seen == expected };
+        let is_cut_short = engine.api.has_faults() || case.meets_taken_object();
+        let is_right = if is_cut_short { seen.is_subset(&expected) } else { seen == expected };
         assert!(is_right, "case {number} has sent {seen:?} instead of {expected:?}: {case:#?}");
         sent += seen.len() as u64;
+        if case.meets_taken_object() {
+            assert!(written.is_empty(), "case {number} has written {written:?}: {case:#?}");
+            taken += 1;
+        }
     }
+    assert!(taken >= cases / 25, "only {taken} of {cases} cases meet an object of another application");
     assert!(sent > cases / 2, "only {sent} requests in {cases} cases");
 }

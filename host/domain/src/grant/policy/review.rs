@@ -12,6 +12,7 @@ use crate::identity::{ApplicationId, ObjectRef};
 use crate::manifest::directives::{Directives, Ownership, ResourcePolicy};
 use crate::manifest::lifecycle::{HOOK_ANNOTATION, HookEvent, ReleaseAction};
 use crate::manifest::marks::is_create_only;
+use crate::operation::precheck::EarlierOperations;
 
 /// What a write needs, before the cluster is asked. Internal.
 #[doc(hidden)]
@@ -23,6 +24,8 @@ pub struct Review<'a> {
     pub(super) written: ObjectSet,
     /// For each Pod Security need, the relaxation that applies to all workloads that have it.
     relaxations: BTreeMap<Need, Option<Relaxation>>,
+    /// See [`Self::into_precheck`].
+    pending: Option<EarlierOperations<'a>>,
 }
 
 impl<'a> Review<'a> {
@@ -63,8 +66,20 @@ impl<'a> Review<'a> {
         review
     }
 
+    /// The same before these operations are applied. It has only the needs that they cannot affect.
+    #[must_use]
+    pub fn into_precheck(self, earlier: EarlierOperations<'a>) -> Self {
+        Self { pending: Some(earlier), ..self }
+    }
+
+    /// Whether the write is reviewed again later.
+    #[must_use]
+    pub fn is_precheck(&self) -> bool {
+        self.pending.is_some()
+    }
+
     fn new(written: ObjectSet) -> Self {
-        Self { needs: BTreeMap::new(), searches: Vec::new(), written, relaxations: BTreeMap::new() }
+        Self { needs: BTreeMap::new(), searches: Vec::new(), written, relaxations: BTreeMap::new(), pending: None }
     }
 
     fn add(&mut self, source: &'a ObjectRef, object: &Value, needs: BTreeSet<Need>, searches: Vec<Search>) {
@@ -126,7 +141,22 @@ impl<'a> Review<'a> {
                 needs.entry(rule.into()).or_insert(*source);
             }
         }
-        if searcher.missing.is_empty() { Ok(needs) } else { Err(searcher.missing) }
+        let pending = self.pending.unwrap_or(EarlierOperations(&[]));
+        if searcher.missing.iter().any(|it| is_affected(it, pending)) {
+            needs.clone_from(&self.needs);
+        } else if !searcher.missing.is_empty() {
+            return Err(searcher.missing);
+        }
+        needs.retain(|need, _| !need.subject().is_some_and(|it| pending.may_change(it)));
+        Ok(needs)
+    }
+}
+
+/// Whether these operations can change the answer.
+fn is_affected(query: &Query, pending: EarlierOperations<'_>) -> bool {
+    match query {
+        Query::Get(target) => pending.may_change(target),
+        Query::List { gvk, .. } => pending.may_change_kind(|it| it.group == gvk.group && it.kind == gvk.kind),
     }
 }
 

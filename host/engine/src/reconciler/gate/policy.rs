@@ -9,6 +9,7 @@ use barbless_domain::grant::Grant;
 use barbless_domain::grant::policy::pod_security::unknown_rules;
 use barbless_domain::grant::policy::{Exemptions, Need, Origin, Review, Violation};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::operation::precheck::EarlierOperations;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Plan;
 use barbless_domain::requirement::Platform;
@@ -97,6 +98,27 @@ impl WriteCheck for OperationCheck {
             decide(&self.gate, violations(&self.gate.env, &self.grant, review).await?, &self.version).await
         })
     }
+
+    fn precheck<'a>(
+        &'a self,
+        target: &'a ObjectRef,
+        before: Option<&'a Value>,
+        after: &'a Value,
+        earlier: EarlierOperations<'a>,
+    ) -> BoxFuture<'a, Result<(), Failure>> {
+        let review = Review::of_change(target, before, after).into_precheck(earlier);
+        Box::pin(async move {
+            let env = &self.gate.env;
+            let mut violations = violations(env, &self.grant, review).await?;
+            // A local command grants these when the operation is applied.
+            violations.retain(|it| env.purpose().is_none() || it.missing_permission().is_none());
+            if violations.is_empty() {
+                return Ok(());
+            }
+            let mut exemptions = locked(&self.gate.exemptions).clone();
+            env.instance.grants.policy().decide(&violations, Origin::Hook(&self.version), &mut exemptions).map(drop)
+        })
+    }
 }
 
 async fn violations(env: &Environment, grant: &Grant, mut review: Review<'_>) -> Result<Vec<Violation>, Failure> {
@@ -115,6 +137,7 @@ async fn violations(env: &Environment, grant: &Grant, mut review: Review<'_>) ->
             None => None,
         };
         if policy.permits_neighbours
+            && !review.is_precheck()
             && let Some(line) = live.as_ref().and_then(|it| need.neighbour(&env.id, source, it))
         {
             env.progress(line);

@@ -7,7 +7,7 @@ use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, Opera
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::foreground;
+use super::{foreground, skipped};
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::package::jq::JqPatches;
 
@@ -54,8 +54,11 @@ impl<'a> Until<'a> {
     }
 }
 
-/// Carries out one operation.
+/// Carries out the operations of one run.
 pub(super) trait Perform: Sync {
+    /// See [`HookWriter::precheck`].
+    fn precheck<'a>(&'a self, operations: &'a [Operation]) -> BoxFuture<'a, Option<(usize, OperationResult)>>;
+
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult>;
 }
 
@@ -69,6 +72,10 @@ pub(super) struct OperationExecutor<'a> {
 }
 
 impl Perform for OperationExecutor<'_> {
+    fn precheck<'a>(&'a self, operations: &'a [Operation]) -> BoxFuture<'a, Option<(usize, OperationResult)>> {
+        Box::pin(self.writer.precheck(operations, &self.jq))
+    }
+
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
         Box::pin(async move {
             let result = self.writer.apply(operation, &self.jq, &self.admitted).await;
@@ -80,17 +87,31 @@ impl Perform for OperationExecutor<'_> {
     }
 }
 
-/// Carries operations out in order, until it has to end. The one that is under way then has a moment to end,
-/// so that what became of it is known. Gives the results of all, and why it ended if something is left undone by that.
+/// Applies nothing if an operation is denied. Otherwise it carries them out in order, until it has to end. The one that is
+/// under way then has a moment to end, so that what became of it is known. Gives the results of all, and why it ended if something
+/// is left undone by that.
 pub(super) async fn carry_out(
     operations: Vec<Operation>,
     after_failure: impl Fn() -> AfterFailure,
     until: &Until<'_>,
     executor: &impl Perform,
 ) -> (Results, Option<Interruption>) {
+    // A hook that continues after a failure wants the other operations applied.
+    if operations.len() > 1 && after_failure() == AfterFailure::Stop {
+        let denied = tokio::select! {
+            biased;
+            why = until.reached() => return (skipped(&operations), Some(why)),
+            denied = executor.precheck(&operations) => denied,
+        };
+        if let Some((position, result)) = denied {
+            let mut results = skipped(&operations);
+            results[position].1 = result;
+            return (results, None);
+        }
+    }
     let mut results = Vec::with_capacity(operations.len());
     let mut interruption = None;
-    // Read from the manifest only once something has failed.
+    // Set once something has failed.
     let mut policy: Option<AfterFailure> = None;
     for operation in operations {
         let failed = policy.is_some_and(|it| it.skips(&results, &operation));

@@ -481,3 +481,41 @@ fn pod_security_follows_the_version_of_kubernetes() {
         assert_eq!([34, 35, 37].map(|minor| strictest_level(&objects, minor)), expected, "{}", objects[0]);
     }
 }
+
+/// The verdict on creating an object, before the deletions of these objects are applied.
+fn precheck(live: &[Value], deleted_first: &[Value], object: &Value) -> String {
+    use crate::operation::{Action, Operation, Propagation};
+    let earlier = Vec::from_iter(deleted_first.iter().map(|it| Operation {
+        target: ObjectRef::of(it).unwrap(),
+        action: Action::Delete { propagation: Propagation::Background },
+        subresource: None,
+        ignore_missing_object: false,
+        on_failure: false,
+    }));
+    let target = ObjectRef::of(object).unwrap();
+    let review = Review::of_change(&target, None, object).into_precheck(EarlierOperations(&earlier));
+    Site::new(live).verdict(&review, Origin::Hook("1"))
+}
+
+#[test]
+fn a_precheck_denies_all_that_earlier_operations_cannot_affect() {
+    let unrelated = [object("v1", "ConfigMap", "unrelated", Value::Null)];
+    for (object, live) in intrusions() {
+        assert_eq!(precheck(&live, &unrelated, &object), Site::new(&live).hook("1", None, &object), "{object}");
+    }
+}
+
+#[test]
+fn a_precheck_leaves_open_what_an_earlier_operation_can_change() {
+    let secret = [object("v1", "Secret", "login", Value::Null)];
+    let user = running(json!({"volumes": [{"name": "login", "secret": {"secretName": "login"}}]}));
+    assert_eq!(precheck(&[], &[], &user), DENIED);
+    assert_eq!(precheck(&[], &secret, &user), "");
+
+    let bare = [pod("bare", "theirs")];
+    assert_eq!(precheck(&bare, &[], &service("theirs")), DENIED);
+    assert_eq!(precheck(&bare, &bare, &service("theirs")), "");
+
+    let replica_set = [workload("ReplicaSet", "old", "web")];
+    assert_eq!(precheck(&[], &replica_set, &running(json!({"hostNetwork": true}))), "PodSecurityNotGranted");
+}

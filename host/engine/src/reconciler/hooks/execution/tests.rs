@@ -31,6 +31,16 @@ struct Slow<'a> {
 }
 
 impl Perform for Slow<'_> {
+    fn precheck<'a>(&'a self, operations: &'a [Operation]) -> BoxFuture<'a, Option<(usize, OperationResult)>> {
+        Box::pin(async move {
+            if operations.iter().any(|it| it.target.name == "unreadable") {
+                tokio::time::sleep(NEVER).await;
+            }
+            let position = operations.iter().position(|it| it.target.name == "foreign")?;
+            Some((position, OperationResult::Failed { reason: "ForeignObject".to_owned(), message: String::new() }))
+        })
+    }
+
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
         self.begun.fetch_add(1, Ordering::Relaxed);
         let name = operation.target.name.as_str();
@@ -78,6 +88,22 @@ async fn operations_that_are_never_answered_end_at_the_deadline() {
     assert_eq!(results, ["a done", "b OutcomeUnknown", "c skipped"]);
     assert_eq!(why, Some(Interruption::Late));
     assert_eq!(begun.elapsed(), SETTLING + SETTLING_GRACE);
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_is_applied_unless_the_precheck_passes_in_time() {
+    let (results, why) = outcome(&[("a", SECOND), ("unreadable", SECOND)], None).await;
+    assert_eq!((results.join(", ").as_str(), why), ("a skipped, unreadable skipped", Some(Interruption::Late)));
+
+    let (stop, cluster) = (Stop::default(), Slow { each: &[], begun: AtomicUsize::new(0) });
+    let all = operations(&["a", "foreign", "b"]);
+    let (results, _) = carry_out(all.clone(), || AfterFailure::Stop, &Until::from_now(&stop), &cluster).await;
+    let results = Vec::from_iter(results.iter().map(|(_, result)| result.to_string()));
+    assert_eq!(results, ["skipped", "failed: [ForeignObject] ", "skipped"]);
+    assert_eq!(cluster.begun.load(Ordering::Relaxed), 0);
+
+    let (results, _) = carry_out(all, || AfterFailure::Continue, &Until::from_now(&stop), &cluster).await;
+    assert_eq!(results[0].1, OperationResult::Done);
 }
 
 #[tokio::test(start_paused = true)]
