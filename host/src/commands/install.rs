@@ -34,6 +34,7 @@ mod operator;
 mod operator_plan;
 pub(super) mod plan;
 mod plan_file;
+mod plan_key;
 mod preview;
 mod recovery;
 mod release;

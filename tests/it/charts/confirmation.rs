@@ -110,6 +110,37 @@ async fn an_open_prompt_does_not_undo_or_remove_a_later_upgrade() {
     }
 }
 
+/// The same values give other digests with another key.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_saved_plan_confirms_no_guess_at_a_setting_that_goes_into_a_secret() {
+    let hashed =
+        "{apiVersion: v1, kind: Secret, metadata: {name: web}, stringData: {auth: '{{ sha256sum .Values.pin }}'}}";
+    let (env, flags) = new_env().await;
+    let _server = env.serve(env.api.router()).await;
+    chart(&env.path(""), "web", &[("templates/login.yaml", hashed)]);
+    let saved = async |namespace: &str| {
+        run(&env, &format!("plan web ./web -n {namespace} --set pin=x42 --out plan.json {flags}"), 3).await;
+        serde_json::from_slice::<Value>(&std::fs::read(env.path("plan.json")).unwrap()).unwrap()
+    };
+    let missing = format!("{}-new", env.api.namespace());
+    let (existing, first) = (saved(env.api.namespace()).await, saved(&missing).await);
+    assert_eq!(first["digestKey"]["object"]["name"], "kube-system");
+    for digest in ["values", "attachments"] {
+        assert_ne!(existing["scope"]["inputs"][digest], first["scope"]["inputs"][digest], "{digest}");
+    }
+
+    let upgrade = |pin: &str| {
+        format!("upgrade web ./web -n {missing} --install --create-namespace --set pin={pin} --plan plan.json {flags}")
+    };
+    assert!(run(&env, &upgrade("x43"), 1).await.contains("the values differ"));
+    let mut elsewhere = first.clone();
+    elsewhere["digestKey"]["fingerprint"] = existing["digestKey"]["fingerprint"].clone();
+    write(&env.path("plan.json"), elsewhere.to_string().as_bytes());
+    assert!(run(&env, &upgrade("x42"), 1).await.contains("another cluster"));
+    write(&env.path("plan.json"), first.to_string().as_bytes());
+    run(&env, &upgrade("x42"), 0).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_saved_plan_applies_once_and_only_with_its_inputs() {
     let (env, _running) = with_operator(&[LOGIN, NOTE]).await;

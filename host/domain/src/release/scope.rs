@@ -67,7 +67,7 @@ pub struct BaseRevision {
     pub owner: ReleaseOwner,
 }
 
-/// The digests of what a plan is made from. None of them allows testing guesses of a secret without access to the cluster.
+/// The digests of what a plan is made from. Only [`Self::keyed`] ones may be shown or saved.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct InputDigests {
@@ -302,6 +302,14 @@ impl InputDigests {
     /// Notes that the plan leaves out the Helm hooks. That is a flag of the command, and no part of an Application.
     pub fn skip_helm_hooks(&mut self) {
         self.options = super::digest([&json!([self.options, "noHooks"])]);
+    }
+
+    /// The same, with a key in the digests of the values and attachments. Redaction misses a short or transformed value that goes
+    /// into a Secret, so without a key they confirm a guess at it.
+    #[must_use]
+    pub fn keyed(&self, key: &str) -> Self {
+        let keyed = |digest: &str| super::digest([&json!([key, digest])]);
+        Self { attachments: keyed(&self.attachments), values: keyed(&self.values), ..self.clone() }
     }
 
     fn differences(&self, current: &Self) -> Vec<&'static str> {

@@ -7,11 +7,18 @@ use serde_json::Value;
 
 use super::preview::Preview;
 use super::{Request, release};
+use crate::commands::debug::Session;
 use crate::output;
 
 /// Fails if `--plan` names another plan than this one.
-pub(super) fn check_saved(request: &Request<'_>, release: &release::Release, preview: &Preview) -> Result<(), Report> {
-    request.saved_plan.as_ref().map_or(Ok(()), |saved| saved.check(release, preview))
+pub(super) async fn check_saved(
+    session: &Session,
+    request: &Request<'_>,
+    release: &release::Release,
+    preview: &Preview,
+) -> Result<(), Report> {
+    let Some(saved) = &request.saved_plan else { return Ok(()) };
+    Box::pin(saved.check(session, release, preview)).await
 }
 
 /// The Application as the operator reads it: with the version that an automatic update or rollback has selected.

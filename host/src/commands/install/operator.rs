@@ -131,7 +131,7 @@ impl<'a> Backend for OperatorApply<'a> {
         let Self { query: PlanQuery { session, request, .. }, release, repository } = *self;
         let preview = Box::pin(first_plan(&self.query, release)).await?;
         if let Some(preview) = &preview {
-            confirmation::check_saved(request, release, preview)?;
+            confirmation::check_saved(session, request, release, preview).await?;
             terminal::show(request, preview)?;
         }
         let approvals =

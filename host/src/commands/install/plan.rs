@@ -53,7 +53,7 @@ pub(in crate::commands) async fn review(
     note_repetition(&mut preview.review.document, &release, reconciler);
     preview.review.document.notes.extend(release.git_warning(ApplicationWrite::Upgrade));
     if let Some(path) = plan.out.as_deref().filter(|_| preview.review.document.problems.is_empty()) {
-        plan_file::write(path, &release, &preview)?;
+        Box::pin(plan_file::write(path, &session, &release, &preview)).await?;
         if preview.scope.inputs.secrets.is_none() {
             output::tell(
                 "warning: the namespace does not exist or cannot be read, so the saved plan does not fix secret values",

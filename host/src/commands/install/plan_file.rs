@@ -9,35 +9,48 @@ use barbless_domain::release::scope::{PlanScope, outdated};
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
 
+use super::plan_key::KeySource;
 use super::preview::Preview;
 use super::release::Release;
+use crate::commands::debug::Session;
 
 const KIND: &str = "Plan";
-/// Format 1 has no `objectChanges`.
-const FORMAT_VERSION: u64 = 2;
+const FORMAT_VERSION: u64 = 3;
+
+enum Format {
+    /// Format 1.
+    WithoutChanges,
+    /// Format 2.
+    WithoutKey,
+    Current(KeySource),
+}
 
 /// The parts of the file that are compared.
 pub(super) struct SavedPlan {
     scope: PlanScope,
     application: Value,
-    is_first_format: bool,
+    format: Format,
     /// If not, applying it is no request for an upgrade.
     pub(super) makes_revision: bool,
 }
 
 impl SavedPlan {
     /// Fails unless it covers the plan that would be applied now.
-    pub(super) fn check(&self, release: &Release, preview: &Preview) -> Result<(), Report> {
+    pub(super) async fn check(&self, session: &Session, release: &Release, preview: &Preview) -> Result<(), Report> {
         let mut current = preview.scope.clone();
-        if self.is_first_format {
-            // It has wildcards for the objects that the same package and values now name.
-            for permission in preview.permissions.iter().filter(|it| it.names.is_some()) {
-                current.permissions.remove(&describe(&release.id, permission));
+        match &self.format {
+            Format::WithoutChanges => {
+                // It has wildcards for the objects that the same package and values now name.
+                for permission in preview.permissions.iter().filter(|it| it.names.is_some()) {
+                    current.permissions.remove(&describe(&release.id, permission));
+                }
+                // Less was redacted in it. The digest of the whole values decides.
+                if self.scope.inputs.secrets.is_some() && self.scope.inputs.secrets == current.inputs.secrets {
+                    current.inputs.values.clone_from(&self.scope.inputs.values);
+                }
             }
-            // Less was redacted in it. The digest of the whole values decides.
-            if self.scope.inputs.secrets.is_some() && self.scope.inputs.secrets == current.inputs.secrets {
-                current.inputs.values.clone_from(&self.scope.inputs.values);
-            }
+            Format::WithoutKey => {}
+            Format::Current(source) => current.inputs = current.inputs.keyed(&source.key(session).await?),
         }
         self.scope.covers(&current)?;
         // A change of the spec has no revision while it waits or fails to render, or if it changes no object.
@@ -66,12 +79,15 @@ pub(super) fn clear(path: &Path) -> Result<(), Report> {
     if existing.is_empty() { Ok(()) } else { std::fs::remove_file(path).map_err(|error| not_writable(path, &error)) }
 }
 
-pub(super) fn write(path: &Path, release: &Release, preview: &Preview) -> Result<(), Report> {
+pub(super) async fn write(path: &Path, session: &Session, release: &Release, preview: &Preview) -> Result<(), Report> {
+    let (source, key) = KeySource::find(session, release.id.namespace()).await?;
+    let scope = PlanScope { inputs: preview.scope.inputs.keyed(&key), ..preview.scope.clone() };
     let file = json!({
         "kind": KIND,
         "formatVersion": FORMAT_VERSION,
         "application": spec_version(release),
-        "scope": preview.scope,
+        "digestKey": source,
+        "scope": scope,
         "objectChanges": preview.scope.changes,
         "plan": preview.review,
     });
@@ -94,18 +110,24 @@ pub(super) fn read(path: &Path) -> Result<SavedPlan, Report> {
     if file["kind"] != KIND {
         return Err(refuse("this is not a saved plan".to_owned()));
     }
-    let is_first_format = file["formatVersion"] == 1;
-    if !is_first_format && file["formatVersion"] != FORMAT_VERSION {
-        return Err(refuse(format!("the plan has the format version {}, not {FORMAT_VERSION}", file["formatVersion"])));
-    }
+    let version = &file["formatVersion"];
+    let format = match version.as_u64() {
+        Some(1) => Format::WithoutChanges,
+        Some(2) => Format::WithoutKey,
+        Some(FORMAT_VERSION) => Format::Current(
+            serde_json::from_value(file["digestKey"].clone())
+                .map_err(|error| refuse(format!("the plan is damaged: digestKey: {error}")))?,
+        ),
+        _ => return Err(refuse(format!("the plan has the format version {version}, not {FORMAT_VERSION}"))),
+    };
     let scope =
         with_changes::deserialize(&file).map_err(|error| refuse(format!("the plan is damaged: scope: {error}")))?;
-    if !is_first_format && file.get("objectChanges").is_none() {
+    if !matches!(format, Format::WithoutChanges) && file.get("objectChanges").is_none() {
         return Err(refuse("the plan is damaged: objectChanges is missing".to_owned()));
     }
     Ok(SavedPlan {
         scope,
-        is_first_format,
+        format,
         application: file["application"].clone(),
         makes_revision: file["plan"]["action"] != "none",
     })

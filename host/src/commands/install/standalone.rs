@@ -113,7 +113,7 @@ impl Backend for LocalApply<'_> {
         if !is_helms && base != release.history.last().map(Record::as_base).as_ref() {
             return Err(scope::overtaken().into());
         }
-        confirmation::check_saved(request, release, &preview)?;
+        confirmation::check_saved(session, request, release, &preview).await?;
         let skipped = background_hooks(&preview.hooks);
         if !skipped.is_empty() && !args.skip_background_hooks {
             let message =
