@@ -410,6 +410,7 @@ impl Render {
             || self.name.is_some()
             || self.platform.is_some()
             || self.kube_version.is_some()
+            || self.limits.overrides() != barbless_domain::limits::LimitOverrides::default()
     }
 }
 
