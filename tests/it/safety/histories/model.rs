@@ -14,6 +14,7 @@ mod checks;
 mod cluster;
 mod features;
 mod history;
+mod inflation;
 mod laws;
 mod package;
 mod pinned;

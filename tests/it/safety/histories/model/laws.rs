@@ -42,6 +42,7 @@ const SUITE: Suite = Suite {
         "operator upgrade in maintenance",
         "large settings",
         "refused run",
+        "live object bound",
     ],
     required_features: features::LAW_HISTORIES,
 };
@@ -112,12 +113,13 @@ fn a_refused_run_during_a_migration_applies_nothing() {
         Action::Tenant(1),
         Action::Tenant(2),
         Action::Tenant(3),
+        Action::Tenant(4),
     ];
     let mut script = Script::of(Flavor::WithHooks, &actions, Noise::None);
     script.steps[1].is_overtaken = true;
     let (outcome, log) = play_or_panic(&script, packages.path());
     assert!(log.coverage.contains(&"refused run"));
-    assert_eq!(outcome.jobs, ["1 0 0", "2 0 0", "2 0 1", "2 0 2", "2 0 3"]);
+    assert_eq!(outcome.jobs, ["1 0 0", "2 0 0", "2 0 1", "2 0 2", "2 0 3", "2 0 4"]);
 }
 
 #[test]
@@ -127,6 +129,28 @@ fn settings_that_do_not_fit_into_the_status_survive_restarts_and_a_rollback() {
     let life = [Action::Install(Default::default()), Action::Word(1), Action::Rollback, Action::Uninstall];
     let script = Script { settings_size: SettingsSize::Large, ..Script::of(Flavor::Chart, &life, Noise::Restart) };
     assert_eq!(play_or_panic(&script, packages.path()).0.jobs, ["1 0 0", "1 1 0", "1 0 0", "1 0 0"]);
+}
+
+#[test]
+#[ignore = "sweeps: parses objects of 512 MiB"]
+fn changes_wait_while_objects_exceed_the_bounds_on_memory() {
+    let packages = package::publish();
+    let life = [
+        Action::Install(Default::default()),
+        Action::Words(1, 2),
+        Action::Tenant(1),
+        Action::Rollback,
+        Action::Uninstall,
+    ];
+    let mut script = Script::of(Flavor::WithHooks, &life, Noise::HugeObjects);
+    script.steps[0].noise = Noise::None;
+    script.auto_rollback = AutoRollback::Everything;
+    let (outcome, log) = play_or_panic(&script, packages.path());
+    let lines = log.lines.join("\n");
+    assert_eq!(outcome.jobs, ["1 0 0", "1 2 0", "1 2 1", "1 0 0", "1 0 1", "1 0 1"], "{lines}");
+    for bound in ["live object bound", "watch bound"] {
+        assert!(log.coverage.contains(&bound), "{bound}: {lines}");
+    }
 }
 
 #[test]

@@ -23,6 +23,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tower::ServiceExt as _;
 
 use super::cluster::ModelCluster;
+use super::inflation::ObjectInflator;
 use super::package::{self, VERSION_ANNOTATION};
 use super::runner::Violation;
 
@@ -108,11 +109,13 @@ pub(super) struct ModelOperator {
     packages: PathBuf,
     running: Option<Running>,
     recorder: Recorder,
+    pub(super) inflator: ObjectInflator,
 }
 
 impl ModelOperator {
     pub(super) fn new(packages: &Path, sandbox: Sandbox) -> Self {
-        Self { sandbox, packages: packages.to_owned(), running: None, recorder: Recorder::default() }
+        let (recorder, inflator) = (Recorder::default(), ObjectInflator::default());
+        Self { sandbox, packages: packages.to_owned(), running: None, recorder, inflator }
     }
 
     /// Installs the CRDs first if they are missing.
@@ -128,7 +131,8 @@ impl ModelOperator {
         };
         self.recorder.unanswered = Arc::default();
         let gate = cluster.gate();
-        let client = barbless::app::client_by(self.recorder.recording(gate.router()), "kube-system");
+        let api = self.recorder.recording(self.inflator.wrap(gate.router()));
+        let client = barbless::app::client_by(api, "kube-system");
         let config = Config::new(&args, "kube-system").unwrap();
         let operator = Box::pin(Operator::start(client, self.sandbox.clone(), config)).await.unwrap();
         let shared = Arc::clone(operator.shared());

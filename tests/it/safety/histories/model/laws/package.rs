@@ -15,7 +15,7 @@ pub(super) enum Flavor {
     Chart,
     /// A schedule stores the time, which no template reads. A watch copies the tenant, which they do read.
     /// Another hook derives the image, and an action runs a Job.
-    /// The runs of a further watch have a malformed, a denied or too large an operation after a valid one.
+    /// The runs of a further watch have a valid operation, and one that is malformed, not granted, too large or on a foreign object.
     WithHooks,
 }
 
@@ -98,12 +98,13 @@ hook("copy", { kubernetes: [source] }, (ctx) => {
 const events = { ...source, queue: "spoil", allowFailure: true, executeHookOnSynchronization: false };
 hook("spoil", { kubernetes: [events] }, (ctx) => {
   const { number, unused = 0 } = ctx.snapshot("tenant")[0].data;
-  const kind = (Number(number) + Number(unused)) % 3;
+  const kind = (Number(number) + Number(unused)) % 4;
   const tenant = { apiVersion: "v1", kind: "ConfigMap", name: "tenant" };
   ctx.patches.mergePatch(tenant, { data: { spoiled: "yes" } }, { ignoreHookError: kind !== 2 });
   if (kind === 0) ctx.patches.create({ apiVersion: "v1", kind: "ConfigMap", metadata: {} });
   if (kind === 1) ctx.patches.delete({ apiVersion: "v1", kind: "PersistentVolumeClaim", name: "data" });
   if (kind === 2) ctx.patches.mergePatch(tenant, { a: Array(50000).fill({ "": 0 }) });
+  if (kind === 3) ctx.patches.mergePatch({ ...tenant, name: "foreign" }, { data: { a: "b" } }, { ignoreHookError: true });
   throw new Error("it fails");
 });
 "#;
@@ -111,7 +112,7 @@ hook("spoil", { kubernetes: [events] }, (ctx) => {
 pub(super) fn permissions() -> serde_json::Value {
     json!([
         {"apiGroups": [""], "kinds": ["Secret", "ConfigMap"], "verbs": ["watch"]},
-        {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["patch"], "names": ["tenant"]},
+        {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["patch"], "names": ["tenant", "foreign"]},
         {"apiGroups": ["batch"], "kinds": ["Job"], "verbs": ["create", "watch"]},
     ])
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use barbless_domain::application::{CommandRequest, RollbackOnFailure};
 use barbless_domain::gitops::INSTANCE_LABEL;
+use barbless_domain::grant;
 use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -31,6 +32,8 @@ const STEP_MAX: Duration = Duration::from_secs(400);
 const STABLE_FOR: Duration = Duration::from_secs(10);
 /// When a restart or an unused value happens. A migration is running by then.
 const NOISE_AFTER: Duration = Duration::from_secs(3);
+/// How long [`Noise::HugeObjects`] lasts.
+const HUGE_FOR: Duration = Duration::from_secs(15);
 
 /// What two histories are compared by.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -114,6 +117,9 @@ impl<'a> Player<'a> {
             self.log.coverage.push("action during a step");
         }
         self.operator.set_fault(step.noise.fault());
+        if step.noise == Noise::HugeObjects {
+            self.operator.inflator.inflate_for(HUGE_FOR);
+        }
         Box::pin(self.perform(step)).await;
         let waited = Box::pin(self.wait(step)).await;
         self.operator.set_fault(None);
@@ -159,6 +165,7 @@ impl<'a> Player<'a> {
                 return Ok(());
             }
             match self.unfinished(step.action).await? {
+                None if self.operator.inflator.is_active() => unsettled_at = Instant::now(),
                 Some(violation) if begun.elapsed() > STEP_MAX => return Err(violation),
                 Some(_) => unsettled_at = Instant::now(),
                 None if unsettled_at.elapsed() >= STABLE_FOR => return Ok(()),
@@ -175,7 +182,7 @@ impl<'a> Player<'a> {
                 self.operator.kill(&self.cluster).await;
                 self.operator.start(&self.cluster).await;
             }
-            Noise::Restart if elapsed >= NOISE_AFTER => {
+            Noise::Restart | Noise::HugeObjects if elapsed >= NOISE_AFTER => {
                 self.operator.stop().await;
                 self.operator.start(&self.cluster).await;
             }
@@ -200,6 +207,11 @@ impl<'a> Player<'a> {
             return Err(Violation::new("no partial runs", "an operation of a refused run is applied"));
         }
         self.log.coverage.extend(self.operator.has_failed_run("spoil").then_some("refused run"));
+        if self.operator.inflator.is_active() {
+            let status = application["status"].to_string();
+            self.log.coverage.extend(status.contains("the live objects of the release").then_some("live object bound"));
+            self.log.coverage.extend(status.contains("WatchTooLarge").then_some("watch bound"));
+        }
         if action == Action::Uninstall {
             if application.is_null() && !self.get(&collection("ConfigMap"), "config").await.is_null() {
                 return Err(Violation::new(TRUE_SUCCESS, "the Application is gone, and its objects stay"));
@@ -245,6 +257,11 @@ impl<'a> Player<'a> {
             Action::Install(inputs) => self.install(inputs).await,
             Action::Version(version) => self.change(Inputs { version, ..self.spec }).await,
             Action::Word(word) => self.change(Inputs { word, ..self.spec }).await,
+            Action::Words(first, second) => {
+                self.change(Inputs { word: first, ..self.spec }).await;
+                sleep(NOISE_AFTER).await;
+                self.change(Inputs { word: second, ..self.spec }).await;
+            }
             Action::Tenant(tenant) => {
                 for inputs in [&mut self.spec, &mut self.outcome.expected, &mut self.last_healthy] {
                     inputs.tenant = tenant;
@@ -284,6 +301,8 @@ impl<'a> Player<'a> {
         self.outcome.expected = inputs;
         let tenant = json!({"metadata": {"name": "tenant"}, "data": {"number": inputs.tenant.to_string()}});
         self.cluster.send("POST", &collection("ConfigMap"), &tenant).await;
+        let foreign = json!({"metadata": {"name": "foreign", "labels": {grant::INSTANCE_LABEL: "another"}}});
+        self.cluster.send("POST", &collection("ConfigMap"), &foreign).await;
         let mut spec = json!({
             "packageName": self.script.flavor.package_name(),
             "packageVersion": version_name(inputs.version),

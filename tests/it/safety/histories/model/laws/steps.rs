@@ -34,6 +34,8 @@ pub(super) enum Action {
     Install(Inputs),
     Version(u8),
     Word(u8),
+    /// Two changes of the setting, a few seconds apart.
+    Words(u8, u8),
     /// Edits the ConfigMap that a hook watches.
     Tenant(u8),
     /// Returns to the first successful revision.
@@ -68,6 +70,8 @@ pub(super) enum Noise {
     Stall(u64),
     /// A hook changes a value that no template reads.
     UnusedValue,
+    /// For a while, objects exceed the bounds on live objects and on watches. The operator restarts meanwhile.
+    HugeObjects,
 }
 
 impl Noise {
@@ -77,7 +81,7 @@ impl Noise {
             Self::KillAtWrite(passed) => Some(Fault::killed_after(Scope::Writes, passed, true)),
             Self::LostResponse(passed) => Some(once(passed, Effect::Drop)),
             Self::Stall(passed) => Some(once(passed, Effect::Hang)),
-            Self::None | Self::Restart | Self::UnusedValue => None,
+            Self::None | Self::Restart | Self::UnusedValue | Self::HugeObjects => None,
         }
     }
 }
@@ -152,6 +156,9 @@ impl Script {
             has_word |= matches!(action, Action::Word(_));
             previous.is_overtaken = matches!(previous.action, Action::Word(_) | Action::Version(_)) && rng.bool();
             script.steps.push(Step::new(action, noise(disturbances)));
+        }
+        if seed % 7 == 1 {
+            script.steps[Rng::with_seed(seed).usize(1..=STEPS.into())].noise = Noise::HugeObjects;
         }
         if version != BROKEN_VERSION && rng.u8(..3) == 0 {
             script.steps.push(Step::new(Action::AbandonedUpgrade, noise(disturbances)));
