@@ -159,7 +159,7 @@ async fn a_jq_patch_that_changes_nothing_writes_nothing() {
     assert!(record.end.is_ok(), "{}", record.end);
     let journal = engine.api.journal();
     let asked: Vec<_> = journal.iter().filter(|request| request.name == "a14").map(|request| request.verb).collect();
-    assert_eq!(asked, ["get"; 4], "it is read each time and never written");
+    assert_eq!(asked, ["get"; 5], "it is read for the precheck and for each operation, and never written");
 }
 
 /// Upstream makes 4 attempts; here it is 8, for all operations that replace an object.

@@ -69,6 +69,10 @@ async fn an_operation_can_depend_on_earlier_ones() {
     let steps = "patches.create(login); patches.create(deployment({ volumes })); \
                  patches.mergePatch(web, { spec: { replicas: 2 } })";
     assert_eq!(run(&engine, "ordered", "", steps).await, (String::new(), true));
+
+    let steps =
+        "patches.create(deployment()); patches.jqPatch(web, '.spec.template.spec.hostPID = (.metadata.uid == null)')";
+    assert_eq!(run(&engine, "completed", "", steps).await, (String::new(), true));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -66,11 +66,16 @@ impl<'a> ObjectPrecheck<'a> {
         mut operation: Operation,
         earlier: EarlierOperations<'_>,
     ) -> Result<ObjectState, Refusal> {
-        let needs_dry_run = matches!(operation.action, Action::Apply { .. }) && is_checked_as_whole(&operation.target);
+        let needs_stored_object = match operation.action {
+            // It is checked with a dry run.
+            Action::Apply { .. } => is_checked_as_whole(&operation.target),
+            // It can read what the API server adds.
+            Action::JqPatch { .. } => true,
+            _ => false,
+        };
         match state {
             ObjectState::Unknown => return Ok(state),
-            // The dry run would start from the stored object.
-            ObjectState::Predicted(Some(_)) if needs_dry_run => return Ok(ObjectState::Unknown),
+            ObjectState::Predicted(Some(_)) if needs_stored_object => return Ok(ObjectState::Unknown),
             _ => {}
         }
         let resource = self.cluster.resolve(&operation.target.gvk).await?;
