@@ -492,7 +492,7 @@ pub struct Plan {
     /// An annotation of the Application, such as packages.deckhouse.io/rotate-secrets=db.
     #[arg(long, value_name = "KEY=VALUE", value_parser = install::annotation)]
     pub annotation: Vec<(String, String)>,
-    /// Also save the plan for `barbless upgrade --plan`. The file holds no secret.
+    /// Also save the plan for `barbless upgrade --plan`. The file is redacted like the plan.
     #[arg(long, value_name = "FILE", conflicts_with = "show_secrets")]
     pub out: Option<PathBuf>,
     /// Show the contents of Secrets and other redacted values.

@@ -139,6 +139,13 @@ async fn a_saved_plan_confirms_no_guess_at_a_setting_that_goes_into_a_secret() {
     assert!(run(&env, &upgrade("x42"), 1).await.contains("another cluster"));
     write(&env.path("plan.json"), first.to_string().as_bytes());
     run(&env, &upgrade("x42"), 0).await;
+
+    let shows_uid = "{apiVersion: v1, kind: ConfigMap, metadata: {name: id}, \
+                     data: {id: '{{ (lookup \"v1\" \"Namespace\" \"\" .Release.Namespace).metadata.uid }}'}}";
+    write(&env.path("web/templates/id.yaml"), shows_uid.as_bytes());
+    let revealing = saved(env.api.namespace()).await;
+    assert_eq!(revealing["digestKey"]["object"]["name"], "kube-system");
+    assert_ne!(revealing["scope"]["inputs"]["secrets"], existing["scope"]["inputs"]["secrets"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

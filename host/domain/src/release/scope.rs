@@ -304,12 +304,17 @@ impl InputDigests {
         self.options = super::digest([&json!([self.options, "noHooks"])]);
     }
 
-    /// The same, with a key in the digests of the values and attachments. Redaction misses a short or transformed value that goes
+    /// The same, with a key in each digest of values or attachments. Redaction misses a short or transformed value that goes
     /// into a Secret, so without a key they confirm a guess at it.
     #[must_use]
     pub fn keyed(&self, key: &str) -> Self {
         let keyed = |digest: &str| super::digest([&json!([key, digest])]);
-        Self { attachments: keyed(&self.attachments), values: keyed(&self.values), ..self.clone() }
+        Self {
+            attachments: keyed(&self.attachments),
+            values: keyed(&self.values),
+            secrets: self.secrets.as_deref().map(keyed),
+            ..self.clone()
+        }
     }
 
     fn differences(&self, current: &Self) -> Vec<&'static str> {

@@ -80,7 +80,8 @@ pub(super) fn clear(path: &Path) -> Result<(), Report> {
 }
 
 pub(super) async fn write(path: &Path, session: &Session, release: &Release, preview: &Preview) -> Result<(), Report> {
-    let (source, key) = KeySource::find(session, release.id.namespace()).await?;
+    let plan = json!(preview.review);
+    let (source, key) = KeySource::find(session, release.id.namespace(), &plan.to_string()).await?;
     let scope = PlanScope { inputs: preview.scope.inputs.keyed(&key), ..preview.scope.clone() };
     let file = json!({
         "kind": KIND,
@@ -89,7 +90,7 @@ pub(super) async fn write(path: &Path, session: &Session, release: &Release, pre
         "digestKey": source,
         "scope": scope,
         "objectChanges": preview.scope.changes,
-        "plan": preview.review,
+        "plan": plan,
     });
     std::fs::write(path, format!("{file:#}\n")).map_err(|error| not_writable(path, &error))
 }

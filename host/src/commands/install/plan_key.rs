@@ -20,17 +20,19 @@ pub(super) struct KeySource {
 }
 
 impl KeySource {
-    /// The first source that exists and can be read, with its key.
-    pub(super) async fn find(session: &Session, namespace: &str) -> Result<(Self, String), Report> {
+    /// The first source that can be read, with its key. A chart can render a UID, which `shown` then gives away.
+    pub(super) async fn find(session: &Session, namespace: &str, shown: &str) -> Result<(Self, String), Report> {
         for (kind, namespace, name) in [
             ("Namespace", "", namespace),
             ("Namespace", "", "kube-system"),
             ("ServiceAccount", namespace, "default"),
             ("ConfigMap", namespace, "kube-root-ca.crt"),
+            ("ServiceAccount", "kube-system", "default"),
+            ("ConfigMap", "kube-system", "kube-root-ca.crt"),
         ] {
             let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: kind.to_owned() };
             let object = ObjectRef { gvk, namespace: namespace.to_owned(), name: name.to_owned() };
-            if let Some(key) = read_uid(session, &object).await? {
+            if let Some(key) = read_uid(session, &object).await?.filter(|it| !shown.contains(it)) {
                 return Ok((Self { object, fingerprint: fingerprint(&key) }, key));
             }
         }
