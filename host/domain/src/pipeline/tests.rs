@@ -1,17 +1,15 @@
 //! The step function against a world that answers, fails, dawdles and interrupts.
-#![allow(
-    deprecated,
-    reason = "the tests describe inputs with the flat released type, which also covers its conversion"
-)]
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use barbless_api::crd::Maintenance;
 use proptest::prelude::*;
 use serde_json::json;
 
+use self::input_builder::{InputBuilder as _, input_of};
 use super::*;
-use crate::event::{Desired, Failure, Released, Rendered};
-use crate::fixtures::{at, desired, hook, objects, released, schedule};
+use crate::event::{Failure, Released, Rendered};
+use crate::fixtures::{at, hook, objects, released, schedule};
 use crate::hook::{Binding, Change, WatchEventType};
 use crate::limits;
 use crate::status::Status;
@@ -23,6 +21,8 @@ mod depends_on;
 mod drift;
 mod hooks;
 mod input;
+mod input_builder;
+mod legacy;
 mod policies;
 mod revision_hooks;
 mod rollback;
@@ -74,6 +74,15 @@ impl World {
             digest: "d1".into(),
             hooks: hooks(),
         }
+    }
+
+    /// Sends an input. Its generation rises with the spec, as it does in a cluster.
+    fn observe(&mut self, mut input: ApplicationInput) {
+        if let Some(last) = self.app.received_input() {
+            let least = last.observed.generation + i64::from(last.spec != input.spec);
+            input.observed.generation = input.observed.generation.max(least);
+        }
+        self.send(Event::Input(Box::new(input)));
     }
 
     fn send(&mut self, event: Event) {
@@ -213,7 +222,7 @@ fn word(effect: &Effect) -> String {
 #[test]
 fn an_application_is_installed_in_the_documented_order() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     assert_eq!(
         world.take_log(),
@@ -240,10 +249,10 @@ fn an_application_is_installed_in_the_documented_order() {
 #[test]
 fn a_deletion_runs_every_step_after_it_was_written_down() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.take_log();
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     world.settle();
     assert_eq!(
         world.take_log(),
@@ -271,7 +280,7 @@ fn a_deletion_runs_every_step_after_it_was_written_down() {
 fn a_new_process_goes_on_where_the_deletion_was() {
     let mut world = World::new();
     let step = Some(DeletionStep::AfterHooks);
-    world.send(Event::Observed(Desired { deleting: true, deletion_step: step, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted().at_deletion_step(step));
     world.settle();
     let log = world.take_log();
     assert_eq!(log[..5], ["Deploy", "Load", "Adopt", "persist AfterHooks", "StartBindings"]);
@@ -282,7 +291,7 @@ fn a_new_process_goes_on_where_the_deletion_was() {
 #[test]
 fn a_package_that_cannot_be_had_does_not_keep_the_application() {
     let mut world = World::new();
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     for _ in 1..limits::REMOVAL_LOAD_ATTEMPTS {
         world.fail("DownloadFailed");
         assert!(world.flying.is_empty(), "it waits for the registry to come back");
@@ -301,7 +310,7 @@ fn a_package_that_cannot_be_had_does_not_keep_the_application() {
 #[test]
 fn a_bundle_that_is_wrong_is_not_tried_again_before_a_removal() {
     let mut world = World::new();
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     assert!(world.answer(), "the bundle is fetched");
     world.fail("ManifestMissing");
     assert!(world.log.iter().any(|word| word.starts_with("persist")), "{:?}", world.log);
@@ -312,12 +321,12 @@ fn a_bundle_that_is_wrong_is_not_tried_again_before_a_removal() {
 #[test]
 fn changed_settings_cancel_a_running_apply_with_their_cause() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     while !world.log.iter().any(|word| word == "Apply") {
         world.answer();
     }
     world.take_log();
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     assert_eq!(world.take_log(), ["cancel SettingsChanged"]);
     let (ticket, _) = world.flying.pop_first().unwrap();
     world.send(Event::Answered(ticket, Answer::Cancelled));
@@ -328,11 +337,11 @@ fn changed_settings_cancel_a_running_apply_with_their_cause() {
 #[test]
 fn the_new_version_is_loaded_before_the_old_hooks_stop() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.take_log();
     world.digest = "d2".into();
-    world.send(Event::Observed(desired("2.0.0")));
+    world.observe(input_of("2.0.0"));
     world.settle();
     let log = world.take_log();
     assert_eq!(log[..5], ["Deploy", "Load", "StopBindings", "Adopt", "CheckRequirements"]);
@@ -342,10 +351,10 @@ fn the_new_version_is_loaded_before_the_old_hooks_stop() {
 #[test]
 fn an_unchanged_release_is_not_applied_again_and_a_missing_object_is() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.take_log();
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     world.settle();
     assert!(!world.take_log().contains(&"Apply".to_owned()));
     world.now = world.app.wake().unwrap();
@@ -360,28 +369,28 @@ fn an_unchanged_release_is_not_applied_again_and_a_missing_object_is() {
 #[test]
 fn maintenance_applies_once_and_leaving_it_applies_again() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.take_log();
-    let on = Desired { maintenance: true, ..desired("1.0.0") };
-    world.send(Event::Observed(on.clone()));
+    let on = input_of("1.0.0").in_maintenance();
+    world.observe(on.clone());
     world.settle();
     assert_eq!(world.take_log().iter().filter(|word| *word == "Apply").count(), 1);
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..on }));
+    world.observe(on.with_settings(json!({"a": 1})));
     world.settle();
     assert!(!world.take_log().contains(&"Apply".to_owned()));
     world.now = world.app.wake().unwrap();
     world.send(Event::Tick);
     assert_eq!(world.take_log(), [""; 0], "nothing is restored in maintenance");
     assert_eq!((world.app.next_drift_check(), world.protections), (None, 1));
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     world.settle();
     assert!(world.take_log().contains(&"Apply".to_owned()));
 }
 
 fn installed() -> World {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.take_log();
     world
@@ -396,18 +405,18 @@ fn condition(world: &World, kind: &str) -> Option<String> {
 #[test]
 fn requests_reach_the_effects_and_their_change_is_a_retry() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     while !world.log.iter().any(|word| word == "Apply") {
         world.answer();
     }
     world.fail("FieldConflict");
     world.take_log();
     let field_conflicts = "- {object: Deployment/web, field: .spec.replicas, do: yield}".to_owned();
-    world.send(Event::Observed(Desired {
-        take_over: true,
-        field_conflicts: field_conflicts.clone(),
-        ..desired("1.0.0")
-    }));
+    world.observe(
+        input_of("1.0.0")
+            .edited(|it| it.requests.take_over = true)
+            .edited(|it| it.requests.field_conflicts.clone_from(&field_conflicts)),
+    );
     let mut seen = (false, false);
     while let Some(effect) = world.flying.values().next().cloned() {
         match effect {
@@ -425,21 +434,21 @@ fn what_an_operator_wrote_wrongly_is_told() {
     let mut world = installed();
     let failure = Failure::new("BadAnnotation", "\"yes\" is neither true nor false").hint("set it to \"true\"");
     let refused = vec![crate::event::RefusedRequest { place: "packages.deckhouse.io/take-over".into(), failure }];
-    world.send(Event::Observed(Desired { refused: refused.clone(), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").edited(|it| it.refused = refused.clone()));
     assert_eq!(condition(&world, "RequestsAccepted"), Some("False BadAnnotation".into()));
     assert_eq!(world.status.as_ref().unwrap().summary.state, "Ready");
-    world.send(Event::Observed(Desired { refused, deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").edited(|it| it.refused = refused).deleted());
     assert_eq!(condition(&world, "RequestsAccepted"), Some("False BadAnnotation".into()), "in a deletion too");
 }
 
 #[test]
 fn settings_that_were_mended_are_no_longer_called_invalid() {
     let mut world = installed();
-    world.send(Event::Observed(Desired { settings: json!({"bad": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"bad": 1})));
     world.fail("UnknownKey");
     assert_eq!(condition(&world, "ConfigurationApplied").as_deref(), Some("False SettingsInvalid"));
     world.digest = "d2".into();
-    world.send(Event::Observed(Desired { settings: json!({"good": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"good": 1})));
     while !world.log.iter().any(|word| word == "Apply") {
         assert!(world.answer());
     }
@@ -455,7 +464,7 @@ fn progress(done: u32) -> Tracking {
 fn progress_is_shown_while_its_work_is_under_way_and_begins_anew_with_the_next() {
     let tracking = |world: &World| world.status.as_ref().unwrap().tracking.as_deref().map(|it| it.completed);
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.send(Event::Tracking(progress(1)));
     assert_eq!(tracking(&world), None, "nothing is applied yet");
     while !world.log.iter().any(|word| word == "Apply") {
@@ -470,7 +479,7 @@ fn progress_is_shown_while_its_work_is_under_way_and_begins_anew_with_the_next()
     assert_eq!(tracking(&world), Some(3), "the last word stays");
     world.digest = "d2".into();
     world.take_log();
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     while !world.log.iter().any(|word| word == "Apply") {
         world.answer();
     }
@@ -488,7 +497,7 @@ fn progress_is_shown_while_its_work_is_under_way_and_begins_anew_with_the_next()
     world.settle();
     // A removal shows its progress too.
     world.take_log();
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     while !world.log.iter().any(|word| word == "Uninstall") {
         world.answer();
     }
@@ -502,7 +511,7 @@ fn progress_is_shown_while_its_work_is_under_way_and_begins_anew_with_the_next()
 fn skipping_the_delete_hooks_skips_those_of_the_chart_too() {
     for skip in [false, true] {
         let mut world = installed();
-        world.send(Event::Observed(Desired { deleting: true, skip_delete_hooks: skip, ..desired("1.0.0") }));
+        world.observe(input_of("1.0.0").deleted().skipping_delete_hooks(skip));
         let mut skipped = None;
         while let Some(effect) = world.flying.values().next().cloned() {
             if let Effect::Uninstall { skip_hooks, .. } = effect {
@@ -520,13 +529,13 @@ fn skipping_the_delete_hooks_skips_those_of_the_chart_too() {
 #[test]
 fn delete_hooks_run_for_an_application_that_was_never_configured() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     while !world.log.iter().any(|word| word == "Configure") {
         world.answer();
     }
     world.fail("SettingsInvalid");
     world.take_log();
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     world.settle();
     let log = world.take_log();
     assert!(log.contains(&"beforeDeleteHelm c".to_owned()) && log.contains(&"afterDeleteHelm d".to_owned()), "{log:?}");
@@ -537,21 +546,21 @@ fn delete_hooks_run_for_an_application_that_was_never_configured() {
 #[test]
 fn a_removal_is_deaf_to_settings_and_versions() {
     let mut world = installed();
-    let going = Desired { deleting: true, ..desired("1.0.0") };
-    world.send(Event::Observed(going.clone()));
+    let going = input_of("1.0.0").deleted();
+    world.observe(going.clone());
     world.fail("HookFailed");
     world.take_log();
     for changed in [
-        Desired { settings: json!({"a": 1}), generation: 2, ..going.clone() },
-        Desired { version: "2.0.0".into(), generation: 3, ..going.clone() },
-        Desired { maintenance: true, generation: 4, ..going.clone() },
-        Desired { rollback_to: Some(1), ..going.clone() },
-        Desired { deleting: false, ..going.clone() },
+        going.clone().with_settings(json!({"a": 1})).with_generation(2),
+        going.clone().with_version("2.0.0").with_generation(3),
+        going.clone().in_maintenance().with_generation(4),
+        going.clone().with_rollback(1),
+        input_of("1.0.0"),
     ] {
-        world.send(Event::Observed(changed));
+        world.observe(changed);
         assert_eq!(world.take_log(), Vec::<String>::new());
     }
-    world.send(Event::Observed(Desired { retry: "now".into(), ..going }));
+    world.observe(going.with_retry("now"));
     assert!(!world.flying.is_empty(), "a retry is heard");
     world.settle();
     assert!(world.app.is_finished());
@@ -602,7 +611,7 @@ fn moves() -> impl Strategy<Value = Vec<Move>> {
     proptest::collection::vec(one, 0..120)
 }
 
-fn play(world: &mut World, wanted: &mut Desired, play: Move) {
+fn play(world: &mut World, wanted: &mut ApplicationInput, play: Move) {
     let pick = |world: &World, index: usize| {
         let keys: Vec<Ticket> = world.flying.keys().copied().collect();
         (!keys.is_empty()).then(|| keys[index % keys.len()])
@@ -622,9 +631,9 @@ fn play(world: &mut World, wanted: &mut Desired, play: Move) {
             Effect::RunHook { .. } => Answer::HookRan { values_changed: true },
             other => world.answer_of(other),
         }),
-        Move::Settings(value) => wanted.settings = json!({ "value": value }),
-        Move::Version(value) => wanted.version = format!("{value}.0.0"),
-        Move::Maintenance(on) => wanted.maintenance = on,
+        Move::Settings(value) => wanted.spec.settings = Some(json!({ "value": value })),
+        Move::Version(value) => wanted.spec.package_version = format!("{value}.0.0"),
+        Move::Maintenance(on) => wanted.spec.maintenance = on.then_some(Maintenance::NoResourceReconciliation),
         Move::Requirements(met) => {
             let unmet = if met { vec![] } else { vec!["missing".to_owned()] };
             world.send(Event::Requirements(unmet));
@@ -646,8 +655,8 @@ fn play(world: &mut World, wanted: &mut Desired, play: Move) {
                 world.send(Event::Tick);
             }
         }
-        Move::Retry(value) => wanted.retry = value.to_string(),
-        Move::Rollback(revision) => wanted.rollback_to = revision,
+        Move::Retry(value) => wanted.requests.retry = value.to_string(),
+        Move::Rollback(revision) => wanted.requests.rollback_to = revision,
         Move::Wait => {
             world.now = world.now.after(std::time::Duration::from_secs(7));
             world.send(Event::Tick);
@@ -661,7 +670,7 @@ fn play(world: &mut World, wanted: &mut Desired, play: Move) {
             }
             other => world.answer_of(other),
         }),
-        Move::Delete => wanted.deleting = true,
+        Move::Delete => wanted.observed.is_deleting = true,
     }
 }
 
@@ -677,13 +686,13 @@ proptest! {
             let watch = Binding::Kubernetes(objects("objects"));
             world.hooks.push(hook("e", vec![at(Stage::BeforeApply, 0), at(Stage::OnFailure, 0), watch]));
         }
-        let mut wanted = desired("1.0.0");
+        let mut wanted = input_of("1.0.0");
         let mut sent = None;
         for next in moves {
             let before = wanted.clone();
             if !world.app.is_finished() {
                 if sent.is_none() || before != *sent.as_ref().unwrap() {
-                    world.send(Event::Observed(wanted.clone()));
+                    world.observe(wanted.clone());
                     sent = Some(wanted.clone());
                 }
                 play(&mut world, &mut wanted, next);
@@ -691,19 +700,19 @@ proptest! {
         }
         // From here on the world is kind.
         if !world.app.is_finished() {
-            world.send(Event::Observed(wanted.clone()));
+            world.observe(wanted.clone());
             world.send(Event::Requirements(vec![]));
             world.settle();
-            if !wanted.deleting {
+            if !wanted.observed.is_deleting {
                 prop_assert!(world.app.is_idle());
                 prop_assert!(world.released.is_some(), "at rest, met and wanted, it is installed");
                 let released = world.released.clone().unwrap();
                 prop_assert!(released.deployed, "the last wish was carried out");
                 // Objects that a rollback brought back are not touched by maintenance.
-                prop_assert!(released.set_aside.is_some() || released.maintenance == wanted.maintenance);
-                prop_assert_eq!(&world.app.loaded().unwrap().version, &wanted.version);
-                wanted.deleting = true;
-                world.send(Event::Observed(wanted));
+                prop_assert!(released.set_aside.is_some() || released.maintenance == wanted.is_in_maintenance());
+                prop_assert_eq!(&world.app.loaded().unwrap().version, wanted.version());
+                wanted.observed.is_deleting = true;
+                world.observe(wanted);
                 world.settle();
             }
         }

@@ -76,7 +76,7 @@ fn a_request_during_a_deletion_is_refused_and_a_queued_one_is_cancelled() {
     let mut world = installed_with(vec![backup()]);
     request(&mut world, "running");
     request(&mut world, "queued");
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     request(&mut world, "late");
     world.settle();
     assert_eq!(world.log.iter().filter(|it| *it == "action h").count(), 1);
@@ -86,7 +86,7 @@ fn a_request_during_a_deletion_is_refused_and_a_queued_one_is_cancelled() {
 
 fn change_settings(world: &mut World) {
     world.digest = "d2".into();
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
 }
 
 #[test]

@@ -6,11 +6,11 @@ use crate::event::Recorded;
 use crate::status::Activity;
 
 /// Sends an input with the dependency `demo/db`, and returns the effects that follow without any time passing.
-fn tell(world: &mut World, desired: &Desired, state: DependencyState) -> Vec<String> {
-    let mut input = ApplicationInput::from(desired.clone());
+fn tell(world: &mut World, input: &ApplicationInput, state: DependencyState) -> Vec<String> {
+    let mut input = input.clone();
     let target = ApplicationRef { namespace: "demo".to_owned(), name: "db".to_owned() };
     input.observed.dependencies = vec![DependencyStatus { target, state }];
-    world.send(Event::Input(Box::new(input)));
+    world.observe(input);
     while world.answer() {}
     world.take_log()
 }
@@ -23,15 +23,15 @@ fn restarted(old: World) -> World {
     World { released: old.released, digest: old.digest, ..World::new() }
 }
 
-fn recorded(desired: Desired) -> Desired {
+fn recorded(input: ApplicationInput) -> ApplicationInput {
     let version = Some("1.0.0".to_owned());
     let recorded = Recorded { version, installed: true, ..Recorded::default() };
-    Desired { recorded, ..desired }
+    input.with_recorded(recorded)
 }
 
 #[test]
 fn an_installation_runs_no_hook_and_sets_no_timer_until_the_dependency_is_ready() {
-    let (mut world, wanted) = (World::new(), desired("1.0.0"));
+    let (mut world, wanted) = (World::new(), input_of("1.0.0"));
     let log = tell(&mut world, &wanted, DependencyState::NotFound);
     assert_eq!(log, ["Deploy", "Load", "Adopt", "CheckRequirements", "Configure"]);
     assert_eq!(world.app.wake(), None);
@@ -49,22 +49,22 @@ fn an_installation_runs_no_hook_and_sets_no_timer_until_the_dependency_is_ready(
 fn an_installed_application_is_left_alone_and_can_be_rolled_back_and_deleted() {
     let mut world = installed();
     let before = world.app.status();
-    assert!(tell(&mut world, &desired("1.0.0"), DependencyState::NotFound).is_empty());
+    assert!(tell(&mut world, &input_of("1.0.0"), DependencyState::NotFound).is_empty());
     assert_eq!((world.app.status().summary, world.app.status().activity), (before.summary, before.activity));
 
-    let changed = Desired { generation: 2, settings: json!({"a": 1}), ..desired("1.0.0") };
+    let changed = input_of("1.0.0").with_generation(2).with_settings(json!({"a": 1}));
     assert_eq!(tell(&mut world, &changed, DependencyState::NotFound), ["Configure"]);
-    let rollback = Desired { rollback_to: Some(1), ..changed.clone() };
+    let rollback = changed.clone().with_rollback(1);
     assert!(has(&tell(&mut world, &rollback, DependencyState::NotFound), "SettleRollback"));
     assert!(!world.app.is_waiting_for_dependencies());
-    assert_eq!(tell(&mut world, &desired("2.0.0"), DependencyState::NotFound), ["Deploy", "Load"]);
-    tell(&mut world, &Desired { deleting: true, ..desired("2.0.0") }, DependencyState::NotFound);
+    assert_eq!(tell(&mut world, &input_of("2.0.0"), DependencyState::NotFound), ["Deploy", "Load"]);
+    tell(&mut world, &input_of("2.0.0").deleted(), DependencyState::NotFound);
     assert!(world.app.is_finished());
 }
 
 #[test]
 fn the_installed_version_keeps_its_hooks_while_an_upgrade_waits_also_after_a_restart() {
-    let (mut world, wanted) = (installed(), recorded(Desired { generation: 2, ..desired("2.0.0") }));
+    let (mut world, wanted) = (installed(), recorded(input_of("2.0.0").with_generation(2)));
     world.digest = "d2".to_owned();
     assert_eq!(tell(&mut world, &wanted, DependencyState::NotReady), ["Deploy", "Load"]);
     let mut world = restarted(world);
@@ -78,7 +78,7 @@ fn the_installed_version_keeps_its_hooks_while_an_upgrade_waits_also_after_a_res
 
 #[test]
 fn after_a_restart_the_render_shows_whether_anything_waits() {
-    let wanted = recorded(desired("1.0.0"));
+    let wanted = recorded(input_of("1.0.0"));
     let mut world = restarted(installed());
     tell(&mut world, &wanted, DependencyState::NotReady);
     assert!(world.app.is_idle());

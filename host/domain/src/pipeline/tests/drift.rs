@@ -31,7 +31,7 @@ fn a_change_during_a_reconciliation_is_checked_after_it_and_none_in_maintenance(
     assert_eq!(world.app.wake(), Some(Time(world.now.0 + 1000)));
     world.send(Event::Edited(vec!["ConfigMap demo/a: .data.b".into()]));
     assert_eq!(condition(&world, "Drifted"), Some("True ObjectsEdited".into()));
-    world.send(Event::Observed(Desired { maintenance: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").in_maintenance());
     world.settle();
     world.send(Event::ObjectsTouched);
     assert_eq!((world.app.next_drift_check(), condition(&world, "Drifted")), (None, None));

@@ -8,7 +8,7 @@ use crate::queue::Backoff;
 pub(super) fn installed_with(hooks: Vec<HookDeclaration>) -> World {
     let mut world = World::new();
     world.hooks = hooks;
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.take_log();
     world
@@ -48,7 +48,7 @@ fn summary(world: &World) -> (String, String) {
 #[test]
 fn a_failing_hook_blocks_only_its_own_queue_and_is_repeated() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.take_log();
     world.send(Event::ScheduleDue { hook: "b".into(), schedule: "s".into() });
@@ -56,7 +56,7 @@ fn a_failing_hook_blocks_only_its_own_queue_and_is_repeated() {
     assert_eq!(world.status.as_ref().unwrap().summary.state, "Degraded");
     assert_eq!(world.app.wake(), Some(world.now.after(limits::RETRY_FIRST)));
     let settings = json!({"a": 1});
-    world.send(Event::Observed(Desired { settings, generation: 2, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(settings).with_generation(2));
     assert_eq!(world.take_log(), ["schedule b", "Configure"]);
     world.settle();
     assert_eq!(world.status.as_ref().unwrap().conditions[0].status, "True");
@@ -66,7 +66,7 @@ fn a_failing_hook_blocks_only_its_own_queue_and_is_repeated() {
 #[test]
 fn a_burst_of_events_is_one_run_and_at_most_one_more() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.take_log();
     for number in 0..100 {
@@ -150,7 +150,7 @@ fn a_hook_runs_once_at_a_time_whatever_asks_for_it() {
     wait(&mut world);
     assert_eq!(world.take_log(), ["event a"]);
     let event = *world.flying.first_key_value().expect("the run").0;
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     while world.answer_but(Some(event)) {}
     assert_eq!(world.take_log(), ["Configure", "beforeHelm c"], "the reconciliation waits for the run of the event");
     assert_eq!(world.app.wake(), None, "and for no moment");
@@ -193,7 +193,7 @@ fn a_hook_that_fails_again_and_again_lets_the_others_pass_and_says_what_can_be_d
     assert_eq!(message, "hook 'b': HookPanicked: it broke (10 failures in a row)");
     assert!(tip.contains("packages.deckhouse.io/retry") && tip.contains("packages.deckhouse.io/skip-hooks=b"), "{tip}");
     assert_eq!(world.app.wake(), Some(world.now.after(Backoff::HOOK.cap)), "it is repeated for ever");
-    world.send(Event::Observed(Desired { retry: "now".into(), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_retry("now"));
     assert!(world.take_log().contains(&"schedule b".to_owned()), "and at once if somebody asks for it");
     world.settle();
     assert_eq!(summary(&world).0, "");
@@ -202,7 +202,7 @@ fn a_hook_that_fails_again_and_again_lets_the_others_pass_and_says_what_can_be_d
 #[test]
 fn a_lifecycle_hook_that_fails_again_and_again_can_be_skipped() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     for failure in 1..=limits::BREAKER_FAILURES {
         while !world.log.iter().any(|word| word == "beforeHelm a") {
             assert!(world.answer(), "{:?}", world.log);
@@ -214,8 +214,8 @@ fn a_lifecycle_hook_that_fails_again_and_again_can_be_skipped() {
             wait(&mut world);
         }
     }
-    let skip = Desired { skip_hooks: vec!["a".into(), "zz".into()], ..desired("1.0.0") };
-    world.send(Event::Observed(skip));
+    let skip = input_of("1.0.0").skipping(&["a", "zz"]);
+    world.observe(skip);
     world.settle();
     let log = world.take_log();
     assert_eq!(log, ["beforeHelm c", "beforeHelm b", "Render", "Apply"]);
@@ -225,7 +225,7 @@ fn a_lifecycle_hook_that_fails_again_and_again_can_be_skipped() {
     world.send(changed("a", "o"));
     world.settle();
     assert_eq!(world.take_log(), Vec::<String>::new());
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     let log = world.take_log();
     assert!(log.contains(&"synchronization a".to_owned()), "what it missed it sees at once: {log:?}");
@@ -236,13 +236,13 @@ fn a_lifecycle_hook_that_fails_again_and_again_can_be_skipped() {
 #[test]
 fn skipping_drops_what_waits_and_lets_a_synchronization_go_on() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     while !world.log.iter().any(|word| word == "synchronization a") {
         world.answer();
     }
     world.fail("HookPanicked");
     world.take_log();
-    world.send(Event::Observed(Desired { skip_hooks: vec!["a".into()], ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").skipping(&["a"]));
     world.settle();
     assert_eq!(world.take_log(), ["onStartup d", "beforeHelm c", "beforeHelm b", "Render", "Apply"]);
 }
@@ -260,7 +260,7 @@ fn a_hook_does_not_run_on_a_snapshot_that_cannot_be_trusted() {
     assert_eq!(world.take_log(), ["schedule b"], "its queue goes on without it");
     while world.answer() {}
     // A reconciliation that needs it fails and says so.
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     while world.answer() {}
     assert_eq!(world.take_log(), ["Configure", "beforeHelm c"]);
     world.send(state_of(None));
@@ -271,7 +271,7 @@ fn a_hook_does_not_run_on_a_snapshot_that_cannot_be_trusted() {
     assert_eq!(summary(&world).0, "");
     // What is to be removed is not held up.
     world.send(state_of(Some("no")));
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     world.settle();
     assert!(world.app.is_finished());
 }
@@ -280,7 +280,7 @@ fn a_hook_does_not_run_on_a_snapshot_that_cannot_be_trusted() {
 fn what_an_earlier_process_has_installed_is_installed_whatever_goes_wrong_now() {
     let mut world = World::new();
     world.released = Some(released("d0", false));
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     until(&mut world, "Apply");
     world.fail("ImmutableField");
     assert_eq!(condition(&world, "Installed").as_deref(), Some("True Installed"));
@@ -291,7 +291,7 @@ fn what_an_earlier_process_has_installed_is_installed_whatever_goes_wrong_now() 
 fn n10_n11_n12_a_synchronization_sees_the_newest_state_and_events_come_after_it() {
     let mut world = World::new();
     world.hooks = vec![hook("a", vec![Binding::Kubernetes(objects("objects"))])];
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     while !world.log.iter().any(|word| word == "synchronization a") {
         assert!(world.answer());
     }
@@ -327,7 +327,7 @@ fn until(world: &mut World, wanted: &str) {
 #[test]
 fn what_was_wrong_with_bindings_that_could_not_start_is_forgotten_with_them() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     until(&mut world, "StartBindings");
     world.send(state_of(Some("KindNotServed")));
     world.fail(NOT_SYNCHRONISED);
@@ -360,7 +360,7 @@ fn a_failed_hook_that_waits_for_its_snapshot_does_not_hold_its_queue() {
 #[test]
 fn a_removal_does_not_wait_for_snapshots_that_cannot_be_had() {
     let mut world = World::new();
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     until(&mut world, "StartBindings");
     world.fail(NOT_SYNCHRONISED);
     world.settle();
@@ -369,7 +369,7 @@ fn a_removal_does_not_wait_for_snapshots_that_cannot_be_had() {
     // Without delete hooks nothing has to be looked at.
     let mut world = World::new();
     world.hooks = vec![hook("a", vec![Binding::Kubernetes(objects("objects"))])];
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     world.settle();
     assert!(world.app.is_finished() && !world.take_log().contains(&"StartBindings".to_owned()));
 }
@@ -378,7 +378,7 @@ fn a_removal_does_not_wait_for_snapshots_that_cannot_be_had() {
 fn a_hook_that_always_has_something_to_do_does_not_keep_the_lifecycle_waiting() {
     let mut world = installed();
     world.send(due("a"));
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     for round in 0..10 {
         // Another time is due before the run of the last one has ended.
         world.send(Event::ScheduleDue { hook: "a".into(), schedule: format!("s{round}") });
@@ -392,10 +392,10 @@ fn a_hook_that_always_has_something_to_do_does_not_keep_the_lifecycle_waiting() 
 #[test]
 fn a_synchronization_is_not_lost_when_a_reconciliation_is_stopped_just_then() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     until(&mut world, "StartBindings");
     // Other settings, and then the answer: the bindings are there, and their task is not.
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     world.settle();
     let log = world.take_log();
     assert!(log.contains(&"synchronization a".to_owned()), "{log:?}");
@@ -419,7 +419,7 @@ fn a_process_that_begins_with_a_suspension_gives_delete_hooks_their_snapshots() 
     let mut world = World::new();
     world.released = Some(released("d1", false));
     let recorded = crate::event::Recorded { version: Some("1.0.0".into()), ..Default::default() };
-    world.send(Event::Observed(Desired { recorded, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_recorded(recorded));
     until(&mut world, "CheckRequirements");
     let (ticket, _) = world.flying.pop_first().expect("the check");
     world.send(Event::Answered(ticket, Answer::Requirements(vec!["module 'x' is not enabled".into()])));
@@ -445,7 +445,7 @@ fn a_failure_that_is_allowed_is_no_failure_of_the_application() {
 fn startup_hooks_that_have_succeeded_are_not_repeated_with_one_that_fails() {
     let mut world = World::new();
     world.hooks = vec![hook("a", vec![at(Stage::OnStartup, 1)]), hook("b", vec![at(Stage::OnStartup, 2)])];
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     until(&mut world, "onStartup b");
     world.fail("HookPanicked");
     world.settle();
@@ -496,14 +496,14 @@ fn what_users_see_is_not_made_anew_for_events_that_change_nothing_of_it() {
 #[test]
 fn a_removal_is_told_to_a_run_that_was_cancelled_for_less() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     let lifecycle = |effect: &Effect| matches!(effect, Effect::RunHook { trigger: Trigger::Lifecycle(_), .. });
     while !world.flying.values().any(lifecycle) {
         assert!(world.answer(), "a hook of the lifecycle runs");
     }
     world.take_log();
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
-    world.send(Event::Observed(Desired { deleting: true, settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
+    world.observe(input_of("1.0.0").deleted().with_settings(json!({"a": 1})));
     let cancels: Vec<String> = world.take_log().into_iter().filter(|word| word.starts_with("cancel")).collect();
     assert_eq!(cancels, ["cancel SettingsChanged", "cancel RemovalStarted"]);
 }
@@ -511,7 +511,7 @@ fn a_removal_is_told_to_a_run_that_was_cancelled_for_less() {
 #[test]
 fn a_trigger_lists_the_newest_thousand_changes() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     for number in 0..=1_001 {
         world.send(changed("a", &number.to_string()));

@@ -7,10 +7,8 @@ use crate::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use crate::identity::ObjectRef;
 use crate::release::scope::{InputDigests, PlanScope, ReleaseOwner};
 
-fn input(desired: Desired, change: impl FnOnce(&mut ApplicationInput)) -> Event {
-    let mut input = ApplicationInput::from(desired);
-    change(&mut input);
-    Event::Input(Box::new(input))
+fn input(input: ApplicationInput, change: impl FnOnce(&mut ApplicationInput)) -> Event {
+    Event::Input(Box::new(input.edited(change)))
 }
 
 fn target(kind: &str) -> ObjectRef {
@@ -26,13 +24,13 @@ fn reply(world: &mut World, answer: Answer) {
 fn a_retained_release_is_not_touched_unless_its_uninstall_has_begun() {
     for retention in [Retention::DeletionPolicy, Retention::Cascade, Retention::DefinitionDeleted] {
         let mut world = installed();
-        world.send(input(Desired { deleting: true, ..desired("1.0.0") }, |it| it.observed.retention = Some(retention)));
+        world.send(input(input_of("1.0.0").deleted(), |it| it.observed.retention = Some(retention)));
         assert!(!world.app.is_removal_explicit());
         world.settle();
         assert_eq!(world.take_log(), ["warn ReleaseKept", "persist Finalize", "RemoveFinalizer"]);
     }
     let mut world = World::new();
-    let begun = Desired { deleting: true, deletion_step: Some(DeletionStep::Uninstall), ..desired("1.0.0") };
+    let begun = input_of("1.0.0").deleted().at_deletion_step(Some(DeletionStep::Uninstall));
     world.send(input(begun, |it| it.observed.retention = Some(Retention::DefinitionDeleted)));
     world.settle();
     assert!(world.take_log().contains(&"Uninstall".to_owned()));
@@ -40,7 +38,7 @@ fn a_retained_release_is_not_touched_unless_its_uninstall_has_begun() {
 
 fn correcting() -> World {
     let mut world = World::new();
-    world.send(input(desired("1.0.0"), |it| {
+    world.send(input(input_of("1.0.0"), |it| {
         it.spec.drift_detection = serde_json::from_value(json!({"mode": "Correct"})).unwrap();
     }));
     world.settle();
@@ -76,7 +74,7 @@ fn a_failed_protection_from_pruning_is_reported_and_retried() {
 fn tracked_claims_are_protected_after_an_apply_and_once_it_is_healthy() {
     for (label, expected) in [(None, [0, 0]), (Some("web"), [1, 2])] {
         let mut world = World::new();
-        world.send(input(desired("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
+        world.send(input(input_of("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
         world.settle();
         let protections = ["Progressing", "Healthy"].map(|status| {
             let health = crate::health::ApplicationHealth { status: status.into(), ..Default::default() };
@@ -91,7 +89,7 @@ fn tracked_claims_are_protected_after_an_apply_and_once_it_is_healthy() {
 fn a_tracked_release_is_protected_regularly_while_a_change_lasts() {
     for (label, expected) in [(None, 0), (Some("web"), 3)] {
         let mut world = World::new();
-        world.send(input(desired("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
+        world.send(input(input_of("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
         for _ in 0..6 {
             world.now = world.now.after(world.app.intervals.restoration / 2);
             world.send(Event::Tick);
@@ -116,7 +114,7 @@ fn correction_stops_in_a_fight_and_resumes_on_a_retry() {
     assert_eq!(world.take_log(), ["CheckDrift"]);
 
     let spec = world.app.input().unwrap().spec.clone();
-    world.send(input(Desired { retry: "1".into(), ..desired("1.0.0") }, |it| it.spec = spec));
+    world.send(input(input_of("1.0.0").with_retry("1"), |it| it.spec = spec));
     world.settle();
     world.take_log();
     find_edit(&mut world);
@@ -140,8 +138,8 @@ fn an_edit_that_changes_the_render_is_reconciled_and_a_denied_correction_is_repo
 fn a_pending_deletion_is_shown_until_it_is_approved_and_the_approval_is_then_removed() {
     let mut world = installed();
     world.digest = "d2".into();
-    let changed = Desired { generation: 2, settings: json!({"a": 1}), ..desired("1.0.0") };
-    world.send(Event::Observed(changed.clone()));
+    let changed = input_of("1.0.0").with_generation(2).with_settings(json!({"a": 1}));
+    world.observe(changed.clone());
     while !matches!(world.flying.first_key_value(), Some((_, Effect::Apply { .. }))) {
         assert!(world.answer());
     }
@@ -152,9 +150,7 @@ fn a_pending_deletion_is_shown_until_it_is_approved_and_the_approval_is_then_rem
     assert!(request.accept(&pending.id).is_some());
 
     world.take_log();
-    world.send(input(Desired { retry: "approved".into(), ..changed }, |it| {
-        it.requests.deletion_approval = Some(pending.id)
-    }));
+    world.send(input(changed.with_retry("approved"), |it| it.requests.deletion_approval = Some(pending.id)));
     world.settle();
     assert!(world.take_log().ends_with(&["Apply", "ClearApproval", "afterHelm a"].map(String::from)));
     assert_eq!(world.app.pending_deletion(), None);
@@ -173,12 +169,12 @@ fn a_confirmation_starts_one_reconciliation_which_removes_it() {
         changes: None,
     };
     let text = Confirmation::annotation(world.app.input().unwrap(), &scope, jiff::Timestamp::UNIX_EPOCH).unwrap();
-    world.send(input(desired("1.0.0"), |it| it.requests.confirmation = Confirmation::read(&text)));
+    world.send(input(input_of("1.0.0"), |it| it.requests.confirmation = Confirmation::read(&text)));
     assert_eq!(world.app.intent().confirmed_plan(crate::release::ReleaseAction::Upgrade).map(|it| &**it), Some(&scope));
     world.settle();
     assert!(world.take_log().ends_with(&["afterHelm a", "ClearApproval"].map(String::from)));
 
-    world.send(input(desired("1.0.0"), |_| {}));
+    world.send(input(input_of("1.0.0"), |_| {}));
     world.settle();
     assert_eq!(world.take_log(), [""; 0]);
 }
@@ -186,7 +182,7 @@ fn a_confirmation_starts_one_reconciliation_which_removes_it() {
 #[test]
 fn a_forbidden_delete_hook_is_skipped_only_in_a_terminating_namespace() {
     let mut world = installed();
-    world.send(Event::Observed(Desired { deleting: true, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").deleted());
     world.answer();
     world.fail("Forbidden");
     assert_eq!(world.take_log(), ["persist BeforeHooks", "beforeDeleteHelm c"]);
@@ -219,7 +215,7 @@ fn new_outputs_are_written_even_if_the_conditions_stay_the_same() {
 #[test]
 fn a_rotation_that_arrives_after_the_render_gets_one_more() {
     let mut world = installed();
-    let request = |item: &str| input(desired("1.0.0"), |it| it.requests.rotations = [item.to_owned()].into());
+    let request = |item: &str| input(input_of("1.0.0"), |it| it.requests.rotations = [item.to_owned()].into());
     world.send(request("db@1"));
     while !world.take_log().contains(&"Render".to_owned()) {
         assert!(world.answer());

@@ -9,7 +9,7 @@ use crate::status::Activity;
 fn installing(bindings: Vec<Binding>) -> World {
     let mut world = World::new();
     world.hooks = vec![hook("h", bindings)];
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world
 }
 
@@ -136,7 +136,7 @@ fn readiness_is_probed_after_the_apply_and_decides_the_ready_condition() {
     assert_eq!((ready(&world).0.as_str(), world.app.status().activity), ("Ready", Activity::Current));
 
     world.take_log();
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), generation: 2, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})).with_generation(2));
     run_until(&mut world, "schedule h");
     assert_eq!(ready(&world).0, "WaitForReadiness");
 }
@@ -147,8 +147,8 @@ fn a_skipped_readiness_hook_has_no_say_until_it_runs_again() {
     run_until(&mut world, "schedule h");
     healthy(&mut world);
     world.fail("NoLeader");
-    world.send(Event::Observed(Desired { skip_hooks: vec!["h".into()], ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").skipping(&["h"]));
     assert_eq!(ready(&world).0, "Ready");
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     assert_eq!((ready(&world).0.as_str(), queues(&world)), ("WaitForReadiness", vec!["readiness"]));
 }

@@ -8,13 +8,13 @@ fn starting_bindings() -> World {
     let mut world = World::new();
     world.released = Some(released("d1", false));
     world.hooks.push(hook("e", vec![at(Stage::OnFailure, 0), Binding::Kubernetes(objects("objects"))]));
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     while !world.log.iter().any(|it| it == "StartBindings") {
         assert!(world.answer());
     }
     world.fail("BindingNotSynchronised");
     world.take_log();
-    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_rollback(1));
     assert_eq!(world.take_log(), ["StartBindings"]);
     world
 }

@@ -5,13 +5,13 @@ use super::*;
 #[test]
 fn a_rollback_is_pinned_done_and_settled_and_holds_until_something_else_is_rendered() {
     let mut world = installed();
-    let wanted = Desired { rollback_to: Some(0), ..desired("1.0.0") };
-    world.send(Event::Observed(wanted.clone()));
+    let wanted = input_of("1.0.0").with_rollback(0);
+    world.observe(wanted.clone());
     assert_eq!(world.take_log(), ["PinRollback"]);
     world.answer();
     // The request has its number now, and the application hears of it while the rollback is under way.
-    let wanted = Desired { rollback_to: Some(1), ..wanted };
-    world.send(Event::Observed(wanted.clone()));
+    let wanted = wanted.with_rollback(1);
+    world.observe(wanted.clone());
     assert_eq!(world.take_log(), ["Rollback"]);
     assert_eq!(world.status.as_ref().unwrap().summary.message, "rolling back to revision 1");
     assert_eq!(condition(&world, "ConfigurationApplied"), Some("False ApplyingManifests".into()));
@@ -25,25 +25,25 @@ fn a_rollback_is_pinned_done_and_settled_and_holds_until_something_else_is_rende
     assert_eq!(log[..2], ["SettleRollback", "Configure"]);
     assert!(log.contains(&"Render".to_owned()) && !log.contains(&"Apply".to_owned()), "it holds: {log:?}");
     // The same request is still on the object, then it is gone.
-    world.send(Event::Observed(wanted));
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(wanted);
+    world.observe(input_of("1.0.0"));
     assert_eq!(world.take_log(), Vec::<String>::new());
     assert_eq!(condition(&world, "ConfigurationApplied"), Some("False RolledBack".into()));
     assert_eq!(condition(&world, "Ready"), condition(&world, "Scaled"), "nothing has failed");
     assert_eq!(world.status.as_ref().unwrap().current_version.as_deref(), Some("0.9.0"));
     assert_eq!(world.status.as_ref().unwrap().summary.state, "Ready");
     // Other settings that render the same change nothing; what renders something else ends it.
-    world.send(Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     world.settle();
     assert!(!world.take_log().contains(&"Apply".to_owned()));
     world.digest = "d2".into();
-    world.send(Event::Observed(Desired { settings: json!({"a": 2}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 2})));
     world.settle();
     assert!(world.take_log().contains(&"Apply".to_owned()));
     assert_eq!(condition(&world, "ConfigurationApplied"), Some("True ConfigurationApplied".into()));
     assert_eq!(world.status.as_ref().unwrap().current_version.as_deref(), Some("1.0.0"));
     // The same request again is another request.
-    world.send(Event::Observed(Desired { rollback_to: Some(1), settings: json!({"a": 2}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_rollback(1).with_settings(json!({"a": 2})));
     assert_eq!(world.take_log(), ["Rollback"]);
     world.settle();
 }
@@ -51,7 +51,7 @@ fn a_rollback_is_pinned_done_and_settled_and_holds_until_something_else_is_rende
 #[test]
 fn what_is_missing_after_a_rollback_comes_back_as_it_was() {
     let mut world = installed();
-    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_rollback(1));
     world.settle();
     world.take_log();
     world.now = world.app.wake().unwrap();
@@ -73,37 +73,37 @@ fn what_is_missing_after_a_rollback_comes_back_as_it_was() {
 }
 
 #[test]
-fn a_rollback_puts_aside_what_is_under_way_and_is_put_aside_by_nothing() {
+fn a_rollback_puts_aside_what_is_under_way_and_only_a_newer_change_replaces_it() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.digest = "d2".into();
-    world.send(Event::Observed(desired("2.0.0")));
+    world.observe(input_of("2.0.0"));
     world.take_log();
-    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("2.0.0") }));
+    world.observe(input_of("2.0.0").with_rollback(1));
     assert_eq!(world.take_log(), ["cancel RollbackRequested"]);
     world.answer();
     assert_eq!(world.take_log(), ["Rollback"]);
     world.fail("ObjectNotReady");
     assert_eq!(world.app.wake(), Some(world.now.after(limits::RETRY_FIRST)), "it is repeated like an apply");
     assert_eq!(world.status.as_ref().unwrap().summary.state, "Failed");
-    // A change of settings comes after it, and lets it try again at once; values of hooks do not.
+    // Values of hooks neither replace nor hurry it.
     world.send(Event::ScheduleDue { hook: "b".into(), schedule: "s".into() });
     let (ticket, _) = world.flying.pop_first().unwrap();
     world.send(Event::Answered(ticket, Answer::HookRan { values_changed: true }));
     assert_eq!(world.take_log(), ["schedule b"]);
-    world.send(Event::Observed(Desired { rollback_to: Some(1), settings: json!({"a": 1}), ..desired("2.0.0") }));
-    assert_eq!(world.take_log(), ["Rollback"]);
+    world.observe(input_of("2.0.0").with_rollback(1).with_settings(json!({"a": 1})));
     world.settle();
     let log = world.take_log();
-    assert_eq!(log[..3], ["SettleRollback", "Deploy", "Load"], "the update begins anew");
+    assert_eq!(log[..3], ["ClearApproval", "Deploy", "Load"], "the request is removed, and the update begins anew");
+    assert!(!log.contains(&"Rollback".to_owned()), "{log:?}");
 }
 
 #[test]
 fn a_rollback_that_is_asked_for_with_other_changes_loses_none_of_them() {
     let mut world = installed();
     let settings = json!({"a": 1});
-    world.send(Event::Observed(Desired { rollback_to: Some(1), settings: settings.clone(), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_rollback(1).with_settings(settings.clone()));
     let mut configured = None;
     while let Some(effect) = world.flying.values().next().cloned() {
         if let Effect::Configure { settings, .. } = effect {
@@ -114,7 +114,7 @@ fn a_rollback_that_is_asked_for_with_other_changes_loses_none_of_them() {
     assert_eq!(configured, Some(settings.clone()));
     world.take_log();
     world.digest = "d2".into();
-    world.send(Event::Observed(Desired { rollback_to: Some(2), settings, ..desired("2.0.0") }));
+    world.observe(input_of("2.0.0").with_rollback(2).with_settings(settings));
     world.settle();
     let log = world.take_log();
     assert_eq!(log[..3], ["Rollback", "SettleRollback", "Deploy"]);
@@ -124,10 +124,10 @@ fn a_rollback_that_is_asked_for_with_other_changes_loses_none_of_them() {
 #[test]
 fn a_rollback_that_cannot_be_is_told_and_stops_nothing() {
     let shown = |world: &World| condition(world, "RequestsAccepted");
-    let rollback = |revision| Desired { rollback_to: Some(revision), ..desired("1.0.0") };
+    let rollback = |revision| input_of("1.0.0").with_rollback(revision);
     // The world knows of no such revision.
     let mut world = installed();
-    world.send(Event::Observed(rollback(77)));
+    world.observe(rollback(77));
     let (ticket, _) = world.flying.pop_first().unwrap();
     let failure = Failure::new("NoSuchRevision", "there is no revision 77").hint("available revisions: 1");
     world.send(Event::Answered(ticket, Answer::Refused(failure)));
@@ -138,23 +138,23 @@ fn a_rollback_that_cannot_be_is_told_and_stops_nothing() {
     world.settle();
     assert_eq!(world.status.as_ref().unwrap().summary.state, "Ready");
     assert!(world.app.is_idle());
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     assert_eq!(shown(&world), None, "the request is gone");
     world.take_log();
     // In maintenance, and without its requirements, objects are not touched.
-    world.send(Event::Observed(Desired { maintenance: true, ..rollback(1) }));
+    world.observe(rollback(1).in_maintenance());
     assert_eq!(shown(&world), Some("False InMaintenance".into()));
     world.settle();
     assert!(!world.take_log().contains(&"Rollback".to_owned()));
     let mut world = installed();
     world.send(Event::Requirements(vec!["x".into()]));
-    world.send(Event::Observed(rollback(1)));
+    world.observe(rollback(1));
     world.settle();
     assert_eq!(shown(&world), Some("False Suspended".into()));
     assert!(!world.take_log().contains(&"Rollback".to_owned()));
     // Lost requirements end one that is under way.
     let mut world = installed();
-    world.send(Event::Observed(rollback(1)));
+    world.observe(rollback(1));
     world.send(Event::Requirements(vec!["x".into()]));
     world.settle();
     assert_eq!(shown(&world), Some("False Suspended".into()));
@@ -164,11 +164,11 @@ fn a_rollback_that_cannot_be_is_told_and_stops_nothing() {
 #[test]
 fn a_rollback_that_is_withdrawn_ends_in_what_is_rendered() {
     let mut world = installed();
-    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_rollback(1));
     world.fail("ObjectNotReady");
     world.released.as_mut().unwrap().deployed = false;
     world.take_log();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     let log = world.take_log();
     assert!(log.contains(&"Apply".to_owned()) && !log.contains(&"Rollback".to_owned()), "{log:?}");
@@ -179,7 +179,7 @@ fn a_rollback_that_is_withdrawn_ends_in_what_is_rendered() {
 fn a_new_process_does_a_rollback_first() {
     let mut world = World::new();
     world.released = Some(released("d1", false));
-    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_rollback(1));
     world.settle();
     let log = world.take_log();
     assert_eq!(log[..3], ["Rollback", "SettleRollback", "Deploy"]);

@@ -26,7 +26,7 @@ fn an_upgrade_fails_at_its_second_attempt_and_not_by_an_outage_or_a_wait() {
         let mut world = installed();
         assert_eq!(world.app.rollout(), Rollout::Unassessed);
         world.digest = "d2".into();
-        world.send(Event::Observed(desired("2.0.0")));
+        world.observe(input_of("2.0.0"));
         assert!(!matches!(fail_at(&mut world, effect, reason), Rollout::Failed(_)));
         assert_eq!(fail_at(&mut world, effect, reason), second, "{reason}");
     }
@@ -35,7 +35,7 @@ fn an_upgrade_fails_at_its_second_attempt_and_not_by_an_outage_or_a_wait() {
 #[test]
 fn a_rollback_that_holds_pauses_updates() {
     let mut world = installed();
-    world.send(Event::Observed(Desired { rollback_to: Some(1), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_rollback(1));
     assert_eq!(world.app.rollout(), Rollout::RollingBack);
     world.settle();
     assert_eq!(world.app.rollout(), Rollout::Paused);
@@ -47,7 +47,7 @@ fn a_rollback_that_holds_pauses_updates() {
 #[test]
 fn an_installed_version_is_judged_by_its_readiness_hook() {
     let mut world = World { hooks: vec![hook("h", vec![Binding::readiness(15)])], ..World::new() };
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     while world.log.last().is_none_or(|it| it != "schedule h") {
         assert!(world.answer());
     }

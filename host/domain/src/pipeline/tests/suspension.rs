@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn lost_requirements_suspend_and_met_ones_resume() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("1.0.0")));
+    world.observe(input_of("1.0.0"));
     world.settle();
     world.take_log();
     world.send(Event::Requirements(vec!["module 'x' is not enabled".into()]));
@@ -40,7 +40,7 @@ fn a_new_process_finishes_a_suspension_before_it_installs_again() {
     {
         let mut world = World::new();
         let recorded = crate::event::Recorded { suspension_step: Some(step), ..Default::default() };
-        world.send(Event::Observed(Desired { recorded, ..desired("1.0.0") }));
+        world.observe(input_of("1.0.0").with_recorded(recorded));
         world.settle();
         world.log.retain(|word| all.contains(&word.as_str()));
         assert_eq!(world.log, all[done..], "{step:?}");
@@ -51,7 +51,7 @@ fn a_new_process_finishes_a_suspension_before_it_installs_again() {
 fn a_new_process_refuses_a_rollback_during_a_suspension() {
     let mut world = World::new();
     let recorded = crate::event::Recorded { suspension_step: Some(DeletionStep::Uninstall), ..Default::default() };
-    world.send(Event::Observed(Desired { recorded, rollback_to: Some(1), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_recorded(recorded).with_rollback(1));
     world.settle();
     assert!(!world.log.iter().any(|it| it.to_lowercase().contains("rollback")), "{:?}", world.log);
     assert_eq!(world.app.facts().refused_rollback.as_ref().unwrap().reason, "Suspended");
@@ -60,12 +60,12 @@ fn a_new_process_refuses_a_rollback_during_a_suspension() {
 #[test]
 fn a_version_that_never_existed_delays_no_deletion_and_one_that_appears_is_fetched_at_once() {
     let mut world = World::new();
-    world.send(Event::Observed(desired("9.9.9")));
+    world.observe(input_of("9.9.9"));
     world.fail("VersionNotFound");
     world.send(Event::CatalogueChanged);
     assert_eq!(world.take_log(), ["Deploy", "Deploy"]);
     world.fail("VersionNotFound");
-    world.send(Event::Observed(Desired { deleting: true, ..desired("9.9.9") }));
+    world.observe(input_of("9.9.9").deleted());
     world.fail("VersionNotFound");
     while world.answer() {}
     assert!(world.app.is_finished());
@@ -76,7 +76,7 @@ fn a_restored_application_waits_for_its_requirements_and_one_that_was_served_is_
     for version in [None, Some("1.0.0".to_owned())] {
         let mut world = World { released: Some(released("d1", false)), ..World::new() };
         let recorded = crate::event::Recorded { version: version.clone(), ..Default::default() };
-        let event = Event::Observed(Desired { recorded, ..desired("1.0.0") });
+        let event = Event::Input(input_of("1.0.0").with_recorded(recorded).into());
         world.send(event);
         while world.log.last().is_none_or(|word| word != "CheckRequirements") {
             world.answer();
@@ -103,8 +103,8 @@ fn a_requirement_that_is_lost_and_met_again_within_a_pause_suspends_nothing() {
     }
 }
 
-fn in_maintenance() -> Desired {
-    Desired { maintenance: true, generation: 2, ..desired("1.0.0") }
+fn in_maintenance() -> ApplicationInput {
+    input_of("1.0.0").in_maintenance().with_generation(2)
 }
 
 fn lost() -> Event {
@@ -122,14 +122,14 @@ fn assert_frozen(world: &mut World) {
 fn maintenance_defers_a_suspension_until_it_ends() {
     for is_met_again in [false, true] {
         let mut world = installed();
-        world.send(Event::Observed(in_maintenance()));
+        world.observe(in_maintenance());
         world.settle();
         world.send(lost());
         assert_frozen(&mut world);
         if is_met_again {
             world.send(Event::Requirements(vec![]));
         }
-        world.send(Event::Observed(Desired { generation: 3, ..desired("1.0.0") }));
+        world.observe(input_of("1.0.0").with_generation(3));
         world.settle();
         assert_eq!(world.log.contains(&"Uninstall".to_owned()), !is_met_again);
         assert_eq!(world.app.status().summary.state, if is_met_again { "Ready" } else { "Suspended" });
@@ -149,7 +149,7 @@ fn maintenance_cancels_a_suspension_that_has_not_started() {
     for prepare in [awaits_approval, awaits_cancellation] {
         let mut world = installed();
         prepare(&mut world);
-        world.send(Event::Observed(in_maintenance()));
+        world.observe(in_maintenance());
         assert_frozen(&mut world);
         world.send(Event::Requirements(vec![]));
         world.settle();
@@ -162,7 +162,7 @@ fn maintenance_cancels_a_suspension_that_has_not_started() {
 fn a_new_process_does_not_suspend_an_application_in_maintenance() {
     let mut world = World { released: Some(released("d1", true)), ..World::new() };
     let recorded = crate::event::Recorded { version: Some("1.0.0".into()), installed: true, ..Default::default() };
-    world.send(Event::Observed(Desired { recorded, ..in_maintenance() }));
+    world.observe(in_maintenance().with_recorded(recorded));
     while world.log.last().is_none_or(|word| word != "CheckRequirements") {
         assert!(world.answer());
     }
@@ -171,7 +171,7 @@ fn a_new_process_does_not_suspend_an_application_in_maintenance() {
     assert_frozen(&mut world);
 
     // The version that ends the maintenance has no such requirement.
-    world.send(Event::Observed(Desired { generation: 3, ..desired("2.0.0") }));
+    world.observe(input_of("2.0.0").with_generation(3));
     world.settle();
     assert!(!world.log.contains(&"Uninstall".to_owned()), "{:?}", world.log);
     assert_eq!(world.app.installed_version(), Some("2.0.0"));

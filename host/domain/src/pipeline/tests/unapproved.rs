@@ -13,7 +13,7 @@ fn restarted() -> World {
 fn starting() -> World {
     let mut world = World { released: Some(released("d1", false)), ..World::new() };
     let recorded = crate::event::Recorded { version: Some("1.0.0".into()), installed: true, ..Default::default() };
-    world.send(Event::Observed(Desired { recorded, ..desired("2.0.0") }));
+    world.observe(input_of("2.0.0").with_recorded(recorded));
     world
 }
 
@@ -76,15 +76,15 @@ fn a_denied_package_holds_the_deletion_until_it_is_allowed_or_its_hooks_are_skip
             let mut world = World { released: Some(released("d1", false)), ..World::new() };
             let recorded =
                 crate::event::Recorded { version: Some("1.0.0".into()), installed: true, ..Default::default() };
-            let deleted = Desired { recorded, deleting: true, ..desired("1.0.0") };
-            world.send(Event::Observed(deleted.clone()));
+            let deleted = input_of("1.0.0").with_recorded(recorded).deleted();
+            world.observe(deleted.clone());
             for _ in 0..2 * limits::REMOVAL_LOAD_ATTEMPTS {
                 world.fail(reason);
                 assert!(world.flying.is_empty() && world.app.status().summary.tip.contains("skip-delete-hooks"));
                 world.send(Event::CatalogueChanged);
             }
             if skips {
-                world.send(Event::Observed(Desired { skip_delete_hooks: true, ..deleted }));
+                world.observe(deleted.skipping_delete_hooks(true));
                 world.fail(reason);
             }
             world.settle();
@@ -99,7 +99,7 @@ fn a_deletion_that_cancels_a_retry_has_not_failed() {
     let mut world = restarted();
     refuse_update(&mut world);
     world.send(Event::CatalogueChanged);
-    world.send(Event::Observed(Desired { deleting: true, ..desired("2.0.0") }));
+    world.observe(input_of("2.0.0").deleted());
     assert_eq!(world.app.status().milestone().unwrap().reason, "Deleting");
 }
 
@@ -119,11 +119,7 @@ fn the_installed_version_listens_while_the_update_rejects_its_settings() {
     assert_eq!(world.app.status().activity, crate::status::Activity::Stalled("SettingsInvalid".into()));
     assert!(!world.log.iter().any(|it| it == "Render"), "{:?}", world.log);
 
-    world.send(Event::Observed(Desired {
-        generation: 2,
-        settings: serde_json::json!({"fixed": true}),
-        ..desired("2.0.0")
-    }));
+    world.observe(input_of("2.0.0").with_generation(2).with_settings(serde_json::json!({"fixed": true})));
     while world.answer() {}
     assert_eq!(world.app.status().current_version.as_deref(), Some("2.0.0"));
 }

@@ -5,11 +5,11 @@ use crate::event::Recorded;
 use crate::release::uninstall_work::UninstallWork;
 
 /// `is_restart` is a process that finds the status of the deletion, in which `Installed` is false.
-fn deleted(is_restart: bool, deletion_step: Option<DeletionStep>) -> (World, Desired) {
+fn deleted(is_restart: bool, deletion_step: Option<DeletionStep>) -> (World, ApplicationInput) {
     let mut world = World { released: Some(released("d1", false)), ..World::new() };
     let recorded = Recorded { version: Some("1.0.0".into()), installed: !is_restart, ..Recorded::default() };
-    let deleted = Desired { recorded, deleting: true, deletion_step, ..desired("1.0.0") };
-    world.send(Event::Observed(deleted.clone()));
+    let deleted = input_of("1.0.0").with_recorded(recorded).deleted().at_deletion_step(deletion_step);
+    world.observe(deleted.clone());
     (world, deleted)
 }
 
@@ -37,7 +37,7 @@ fn the_deletion_waits_until_the_package_is_back_or_its_hooks_are_skipped() {
             }
             assert_eq!(attempts(&mut world, reason), None, "{reason}");
             if skips {
-                world.send(Event::Observed(Desired { skip_delete_hooks: true, ..deleted }));
+                world.observe(deleted.skipping_delete_hooks(true));
                 world.fail(reason);
             }
             world.settle();
@@ -82,7 +82,7 @@ fn only_delete_hooks_make_the_deletion_wait_without_end() {
 fn a_record_that_needs_a_decision_stalls_at_the_first_attempt() {
     for (reason, is_stalled) in [("RecordNotAuthentic", true), ("ReleaseNotAdopted", true), ("ApiTimedOut", false)] {
         let mut world = World::new();
-        world.send(Event::Observed(desired("1.0.0")));
+        world.observe(input_of("1.0.0"));
         world.answer();
         let (ticket, _) = world.flying.pop_first().unwrap();
         let failure = crate::event::Failure { retry_after_ms: Some(5_000), ..crate::event::Failure::new(reason, "no") };

@@ -40,7 +40,7 @@ fn is_waiting(world: &World) -> bool {
 
 fn restarted(is_reconciled: bool) -> World {
     let mut world = World { released: installed().released, ..World::new() };
-    let mut input = ApplicationInput::from(desired("1.0.0"));
+    let mut input = input_of("1.0.0");
     input.observed.is_reconciled = is_reconciled;
     world.send(Event::Input(Box::new(input)));
     world
@@ -89,7 +89,7 @@ fn a_change_that_only_the_render_shows_waits() {
 fn the_deployed_revision_is_repaired_while_a_change_waits_also_past_the_deadline() {
     let hook = "beforeHelm a";
     let mut world = installed();
-    world.send(Event::Observed(Desired { generation: 2, settings: json!({"a": 1}), ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_generation(2).with_settings(json!({"a": 1})));
     assert!(!has(&run(&mut world, hook, 0), "Render"));
     assert_eq!(wake(&mut world, hook, 1), ["CheckDrift", "CorrectDrift"]);
     assert!(is_waiting(&world));
@@ -102,7 +102,7 @@ fn the_deployed_revision_is_repaired_while_a_change_waits_also_past_the_deadline
     assert!(has(&log, "CorrectDrift") && !has(&log, "Render"), "{log:?}");
 
     // Taking the change back ends the wait.
-    world.send(Event::Observed(Desired { generation: 3, ..desired("1.0.0") }));
+    world.observe(input_of("1.0.0").with_generation(3));
     run(&mut world, hook, 0);
     assert!(world.app.is_idle() && !is_waiting(&world));
 }
