@@ -22,6 +22,7 @@ mod drift;
 mod hooks;
 mod input;
 mod input_builder;
+mod laws;
 mod legacy;
 mod policies;
 mod revision_hooks;

@@ -1,0 +1,51 @@
+//! Checks the five laws on [`step`], with simulated release records and a simulated clock.
+//!
+//! 1. Noise changes nothing: restarts, failed attempts and irrelevant events leave the same objects and Jobs.
+//! 2. History leaves no trace: a settled release has the objects of what was asked for last.
+//! 3. Every change ends: by its deadline it has a result, or its status has the failure or the wait.
+//! 4. Success is true: the status is Current, and a command succeeds, only if what was asked for runs.
+//! 5. Nothing runs unasked: every Job follows a request, a new value or a missing object.
+//!
+//! `PROPTEST_CASES` sets the number of histories.
+
+use proptest::prelude::*;
+
+use self::history::{Action, Noise, Step};
+use self::player::{Law, Outcome, Violation, play};
+
+mod application;
+mod history;
+mod operator;
+mod player;
+mod release;
+
+fn played(steps: &[Step]) -> Result<Outcome, TestCaseError> {
+    play(steps).map_err(|violation| TestCaseError::fail(violation.to_string()))
+}
+
+fn quiet(actions: &[Action]) -> Vec<Step> {
+    actions.iter().map(|&action| Step { action, noise: Noise::None, is_overtaken: false }).collect()
+}
+
+proptest! {
+    #[test]
+    fn the_laws_hold_after_any_history(steps in history::any()) {
+        let undisturbed = Vec::from_iter(steps.iter().map(|it| Step { noise: Noise::None, ..*it }));
+        prop_assert_eq!(played(&steps)?, played(&undisturbed)?, "noise changes nothing");
+    }
+}
+
+#[test]
+fn each_request_has_one_job() {
+    use Action::{Delete, Rollback, Rotate, Tenant, Upgrade, Version, Word};
+    let steps = quiet(&[Word(1), Version(2), Rollback, Tenant(1), Upgrade, Rotate, Delete]);
+    let expected = ["1 0 0 0", "1 1 0 0", "2 1 0 0", "1 0 0 0", "1 0 1 0", "2 1 1 0", "2 1 1 1", "2 1 1 1"];
+    assert_eq!(play(&steps).unwrap().jobs, expected);
+}
+
+/// A known fault: a change of the mode is carried out as an upgrade. [`history::any`] can draw it once that is fixed.
+#[test]
+fn maintenance_mode_breaks_the_fifth_law() {
+    let violation = play(&quiet(&[Action::EnterMaintenance])).unwrap_err();
+    assert!(matches!(violation, Violation { law: Law::NothingRunsUnasked, .. }), "{violation}");
+}

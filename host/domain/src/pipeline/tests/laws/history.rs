@@ -1,0 +1,71 @@
+//! What users do in a history, and what disturbs the operator meanwhile.
+
+use proptest::prelude::*;
+
+use super::release::BROKEN_WORD;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    Version(u8),
+    /// Edits the setting.
+    Word(u8),
+    /// Edits the object whose data a hook copies into the values.
+    Tenant(u8),
+    /// `barbless upgrade` with the same inputs.
+    Upgrade,
+    /// `barbless rollback` to the first revision that succeeded.
+    Rollback,
+    /// Asks for a new password.
+    Rotate,
+    DeleteObject,
+    /// The requirements are lost, and met again once the release is removed.
+    Suspend,
+    EnterMaintenance,
+    Delete,
+}
+
+/// A number is that of the effects that end before the noise.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Noise {
+    None,
+    Restart(u8),
+    /// The operator restarts a few seconds into the next Job.
+    RestartDuringJob,
+    /// An effect fails before it has done anything. That can be a hook.
+    Failure(u8),
+    /// The input is sent again, and the platform changes in a way that no template reads.
+    Echo(u8),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Step {
+    pub(super) action: Action,
+    pub(super) noise: Noise,
+    /// Whether the next step happens while the Job of this one runs.
+    pub(super) is_overtaken: bool,
+}
+
+/// The steps that follow an installation.
+pub(super) fn any() -> impl Strategy<Value = Vec<Step>> {
+    let action = prop_oneof![
+        2 => (1..3u8).prop_map(Action::Version),
+        3 => (0..3u8).prop_map(Action::Word),
+        1 => Just(Action::Word(BROKEN_WORD)),
+        2 => (0..3u8).prop_map(Action::Tenant),
+        2 => Just(Action::Upgrade),
+        3 => Just(Action::Rollback),
+        1 => Just(Action::Rotate),
+        2 => Just(Action::DeleteObject),
+        1 => Just(Action::Suspend),
+        1 => Just(Action::Delete),
+    ];
+    let noise = prop_oneof![
+        1 => Just(Noise::None),
+        4 => (0..16u8).prop_map(Noise::Restart),
+        2 => Just(Noise::RestartDuringJob),
+        2 => (0..16u8).prop_map(Noise::Failure),
+        1 => (0..16u8).prop_map(Noise::Echo),
+    ];
+    let step = (action, noise, proptest::bool::weighted(0.3));
+    proptest::collection::vec(step.prop_map(|(action, noise, is_overtaken)| Step { action, noise, is_overtaken }), 1..6)
+}

@@ -1,0 +1,264 @@
+//! Runs [`step`], and performs its effects on a simulated cluster.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use super::super::{hooks, id};
+use super::application::{StoredApplication, TIMEOUT_SECONDS};
+use super::release::{BROKEN_WORD, Objects, Plan, Release};
+use crate::application::status::{StatusHistory, merged};
+use crate::application::{AnnotationRequests, AttemptProgress, Intent};
+use crate::drift::{Correction, DriftReport};
+use crate::effect::Effect;
+use crate::event::{Answer, Event, Failure, Loaded};
+use crate::health::ApplicationHealth;
+use crate::hook::Trigger;
+use crate::pipeline::{App, step};
+use crate::queue::{Ticket, Time};
+use crate::release::ReleaseStatus;
+use crate::request::ROLLBACK_TO;
+
+pub(super) const JOB_DURATION: Duration = Duration::from_secs(20);
+const EFFECT_DURATION: Duration = Duration::from_millis(10);
+
+/// What outlives a process.
+pub(super) struct Cluster {
+    pub(super) now: Time,
+    /// `None` once its finalizer is removed.
+    pub(super) application: Option<StoredApplication>,
+    pub(super) release: Release,
+    /// The data of the object that the hook watches.
+    pub(super) tenant: u8,
+    pub(super) unmet: Vec<String>,
+}
+
+impl Cluster {
+    pub(super) fn application(&mut self) -> &mut StoredApplication {
+        self.application.as_mut().unwrap()
+    }
+}
+
+struct Work {
+    effect: Effect,
+    intent: Intent,
+    state: WorkState,
+    due: Time,
+}
+
+#[derive(Clone, Copy)]
+enum WorkState {
+    Queued,
+    /// A revision is pending.
+    Applying(Objects),
+}
+
+/// One process.
+pub(super) struct Operator {
+    pub(super) app: App,
+    work: BTreeMap<Ticket, Work>,
+    inbox: VecDeque<Event>,
+    plan: Option<Plan>,
+}
+
+impl Operator {
+    pub(super) fn start(cluster: &mut Cluster) -> Self {
+        let mut operator = Self { app: App::new(id()), work: BTreeMap::new(), inbox: VecDeque::new(), plan: None };
+        operator.observe(cluster);
+        operator
+    }
+
+    pub(super) fn observe(&mut self, cluster: &mut Cluster) {
+        let input = cluster.application().input();
+        self.send(cluster, Event::Input(Box::new(input)));
+    }
+
+    pub(super) fn send(&mut self, cluster: &mut Cluster, event: Event) {
+        let (app, effects) = step(std::mem::replace(&mut self.app, App::new(id())), event, cluster.now);
+        self.app = app;
+        for effect in effects {
+            match effect {
+                Effect::WriteStatus(status) => {
+                    let status = self.app.application_status(&status, StatusHistory::default());
+                    let now = Timestamp::from_millisecond(cluster.now.0.cast_signed()).unwrap();
+                    let stored = cluster.application();
+                    stored.status = merged(status, &stored.status, stored.is_deleting, now);
+                }
+                Effect::Cancel { ticket, .. } => {
+                    if let Some(work) = self.work.remove(&ticket) {
+                        if matches!(work.state, WorkState::Applying(_)) {
+                            cluster.release.end(ReleaseStatus::Failed);
+                        }
+                        self.inbox.push_back(Event::Answered(ticket, Answer::Cancelled));
+                    }
+                }
+                effect => {
+                    let Some(ticket) = effect.ticket() else { continue };
+                    let (intent, due) = (self.app.intent_for(&effect), cluster.now.after(EFFECT_DURATION));
+                    self.work.insert(ticket, Work { effect, intent, state: WorkState::Queued, due });
+                }
+            }
+        }
+    }
+
+    pub(super) fn is_applying(&self) -> bool {
+        self.work.values().any(|it| matches!(it.state, WorkState::Applying(_)))
+    }
+
+    /// Whether nothing is under way. A retry or a drift check may be waiting for its time.
+    pub(super) fn is_quiet(&self) -> bool {
+        self.work.is_empty() && self.inbox.is_empty()
+    }
+
+    /// Makes the next effect fail. False if none is about to begin.
+    pub(super) fn fail_next(&mut self, cluster: &mut Cluster) -> bool {
+        // Their performer reports no failure.
+        let can_fail =
+            |it: &Work| matches!(it.state, WorkState::Queued) && !matches!(it.effect, Effect::ClearApproval { .. });
+        let Some(ticket) = self.work.iter().find(|(_, it)| can_fail(it)).map(|(ticket, _)| *ticket) else {
+            return false;
+        };
+        let is_hook = matches!(self.work.remove(&ticket).unwrap().effect, Effect::RunHook { .. });
+        let failure = Failure::new(if is_hook { "HookFailed" } else { "ApiUnreachable" }, "it broke");
+        self.send(cluster, Event::Answered(ticket, Answer::Failed(failure)));
+        true
+    }
+
+    /// Handles whatever is next, and advances the clock to it.
+    pub(super) fn advance(&mut self, cluster: &mut Cluster) {
+        if let Some(event) = self.inbox.pop_front() {
+            return self.send(cluster, event);
+        }
+        let next = self.work.iter().map(|(ticket, it)| (it.due, *ticket)).min();
+        let wake = self.app.wake().unwrap_or(Time::NEVER);
+        let Some((due, ticket)) = next.filter(|(due, _)| *due <= wake) else {
+            assert_ne!(wake, Time::NEVER, "nothing is due: {:?}", self.app.lifecycle());
+            cluster.now = cluster.now.max(wake).after(EFFECT_DURATION);
+            return self.send(cluster, Event::Tick);
+        };
+        cluster.now = cluster.now.max(due);
+        let work = self.work.remove(&ticket).unwrap();
+        let annotations = cluster.application().annotations.clone();
+        let answer = match work.state {
+            WorkState::Applying(objects) => self.finish_revision(cluster, &work, objects),
+            WorkState::Queued => match self.begin_revision(cluster, &work) {
+                Ok(objects) => return self.await_revision(cluster, ticket, work, objects),
+                Err(answer) => answer,
+            },
+        };
+        self.send(cluster, Event::Answered(ticket, answer));
+        if cluster.application.as_ref().is_some_and(|it| it.annotations != annotations) {
+            self.observe(cluster);
+        }
+    }
+
+    /// The error is the answer of an effect that makes no revision.
+    fn begin_revision(&mut self, cluster: &mut Cluster, Work { effect, intent, .. }: &Work) -> Result<Objects, Answer> {
+        match effect {
+            Effect::Apply { .. } => Ok(cluster.release.begin_apply(intent, self.plan.clone().unwrap())),
+            Effect::Rollback { revision, .. } => cluster.release.begin_rollback(intent, *revision),
+            _ => Err(self.perform(cluster, effect, intent)),
+        }
+    }
+
+    fn await_revision(&mut self, cluster: &mut Cluster, ticket: Ticket, work: Work, objects: Objects) {
+        let timeout = work.intent.time_left.unwrap_or(Duration::from_secs(TIMEOUT_SECONDS));
+        let due = cluster.now.after(if objects.word == BROKEN_WORD { timeout } else { JOB_DURATION });
+        self.work.insert(ticket, Work { state: WorkState::Applying(objects), due, ..work });
+        let progress =
+            AttemptProgress { revision: Some(cluster.release.last_revision()), ..AttemptProgress::default() };
+        self.send(cluster, Event::Attempt(Box::new(progress)));
+    }
+
+    fn finish_revision(&mut self, cluster: &mut Cluster, work: &Work, objects: Objects) -> Answer {
+        if objects.word == BROKEN_WORD {
+            cluster.release.end(ReleaseStatus::Failed);
+            return Answer::Failed(Failure::new("ObjectNotReady", "the deadline has passed"));
+        }
+        cluster.release.end(ReleaseStatus::Deployed);
+        self.report_health();
+        if matches!(work.effect, Effect::Rollback { .. }) {
+            return cluster.release.rollback_answer(&work.intent);
+        }
+        if objects.tenant != cluster.release.tenant {
+            self.inbox.push_back(Event::HookValuesPending);
+        }
+        Answer::Done
+    }
+
+    fn report_health(&mut self) {
+        let health = ApplicationHealth { status: "Healthy".to_owned(), ..ApplicationHealth::default() };
+        self.inbox.push_back(Event::Health(health.into()));
+    }
+
+    fn perform(&mut self, cluster: &mut Cluster, effect: &Effect, intent: &Intent) -> Answer {
+        let release = &mut cluster.release;
+        match effect {
+            Effect::Load { version, .. } => {
+                let loaded = Loaded {
+                    version: version.clone(),
+                    hooks: hooks(),
+                    release: release.last_revision() > 0,
+                    installed: release.installed_version(),
+                };
+                release.restored(intent).filter(|_| intent.looks_for_hold).unwrap_or(Answer::Loaded(loaded))
+            }
+            Effect::CheckRequirements { .. } => Answer::Requirements(cluster.unmet.clone()),
+            Effect::RunHook { trigger: Trigger::Synchronization(_) | Trigger::Events(_), .. } => {
+                let before = std::mem::replace(&mut release.tenant, cluster.tenant);
+                Answer::HookRan { values_changed: before != cluster.tenant }
+            }
+            Effect::RunHook { .. } => Answer::HookRan { values_changed: false },
+            Effect::Render { maintenance, .. } => {
+                let (plan, rendered) = release.render(intent, *maintenance);
+                self.plan = Some(plan);
+                if rendered.released.as_ref().is_some_and(|it| it.deployed) {
+                    self.report_health();
+                }
+                Answer::Rendered(rendered)
+            }
+            Effect::CheckDrift { .. } => {
+                Answer::Drifted(DriftReport { missing: release.lacks_object.into(), ..DriftReport::default() })
+            }
+            Effect::CorrectDrift { .. } => {
+                release.lacks_object = false;
+                Answer::Corrected(Correction::Applied(Vec::new()))
+            }
+            Effect::Uninstall { .. } => {
+                release.uninstall();
+                Answer::Done
+            }
+            _ => write_application(cluster, effect, intent),
+        }
+    }
+}
+
+fn write_application(cluster: &mut Cluster, effect: &Effect, intent: &Intent) -> Answer {
+    let application = cluster.application();
+    let remove_rollback = |application: &mut StoredApplication, revision| {
+        if let Some(patch) = intent.rollback_removal(&application.annotations, revision) {
+            application.patch_annotations(&patch);
+        }
+    };
+    match effect {
+        Effect::SettleRollback { revision, .. } => remove_rollback(application, *revision),
+        Effect::ClearApproval { id, .. } => {
+            let mut annotations = application.annotations.clone().into_iter();
+            match annotations.find(|(name, value)| AnnotationRequests::has_id(name, value, id)) {
+                Some((name, value)) if name == ROLLBACK_TO => remove_rollback(application, value.parse().unwrap()),
+                Some((name, _)) => drop(application.annotations.remove(&name)),
+                None => {}
+            }
+            return Answer::ApprovalCleared;
+        }
+        Effect::PersistDeletion { step, .. } => application.status.deletion_step = Some(step.as_str().to_owned()),
+        Effect::PersistSuspension { step, .. } => {
+            application.status.suspension_step = step.map(|it| it.as_str().to_owned());
+            return Answer::Persisted(*step);
+        }
+        Effect::RemoveFinalizer { .. } => cluster.application = None,
+        _ => {}
+    }
+    Answer::Done
+}

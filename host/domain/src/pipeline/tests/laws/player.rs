@@ -1,0 +1,289 @@
+//! Plays a history, and checks the laws that need no second one.
+
+use std::fmt;
+use std::time::Duration;
+
+use barbless_api::crd::{ChangePhase, Maintenance};
+use serde_json::json;
+
+use super::application::{StoredApplication, TIMEOUT_SECONDS};
+use super::history::{Action, Noise, Step};
+use super::operator::{Cluster, JOB_DURATION, Operator};
+use super::release::{BROKEN_WORD, Objects, Release};
+use crate::application::CommandRequest;
+use crate::event::Event;
+use crate::hook::{Change, WatchEventType};
+use crate::queue::Time;
+use crate::request::{ROLLBACK_TO, ROTATE_SECRETS, UPGRADE};
+
+/// One attempt that runs into its deadline, and the backoff after one failure. A restart does not extend it.
+const STEP_MAX: Duration = Duration::from_secs(TIMEOUT_SECONDS + 45);
+/// The same if a regular drift check has to find the work.
+const REPAIR_MAX: Duration = Duration::from_secs(800);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Law {
+    HistoryLeavesNoTrace,
+    EveryChangeEnds,
+    SuccessIsTrue,
+    NothingRunsUnasked,
+}
+
+#[derive(Debug)]
+pub(super) struct Violation {
+    pub(super) law: Law,
+    details: String,
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}: {}", self.law, self.details)
+    }
+}
+
+/// What two histories are compared by.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Outcome {
+    live: Option<Objects>,
+    pub(super) jobs: Vec<String>,
+}
+
+/// What users have asked for, as the manual explains it.
+#[derive(Clone, Copy)]
+enum Expected {
+    Spec,
+    /// A rollback holds with this version and setting.
+    Restored(Objects),
+    /// A rollback holds with exactly these objects.
+    Frozen(Objects),
+}
+
+struct Player {
+    cluster: Cluster,
+    operator: Operator,
+    spec: Objects,
+    expected: Expected,
+    /// The last command, and the version and setting that its success stands for.
+    command: Option<(CommandRequest, Objects)>,
+    /// How many Jobs have a cause. One that is not used lapses when the release settles.
+    jobs_asked_for: usize,
+}
+
+pub(super) fn play(steps: &[Step]) -> Result<Outcome, Violation> {
+    let mut cluster = Cluster {
+        now: Time(1_800_000_000_000),
+        application: Some(StoredApplication::new()),
+        release: Release::default(),
+        tenant: 0,
+        unmet: Vec::new(),
+    };
+    let operator = Operator::start(&mut cluster);
+    let spec = Objects { version: 1, ..Objects::default() };
+    let mut player = Player { cluster, operator, spec, expected: Expected::Spec, command: None, jobs_asked_for: 1 };
+    player.wait(Noise::None, false)?;
+    for (index, step) in steps.iter().enumerate() {
+        if player.cluster.application.is_none() {
+            break;
+        }
+        let is_request = matches!(step.action, Action::Version(_) | Action::Word(_) | Action::Upgrade);
+        player.take(step.action, step.noise)?;
+        player.wait(step.noise, step.is_overtaken && is_request && index + 1 < steps.len())?;
+    }
+    let release = &player.cluster.release;
+    Ok(Outcome { live: release.live, jobs: release.jobs.iter().map(Objects::to_string).collect() })
+}
+
+impl Player {
+    fn take(&mut self, action: Action, noise: Noise) -> Result<(), Violation> {
+        let application = self.cluster.application();
+        let id = format!("{}-{}", application.generation, self.jobs_asked_for);
+        let command = CommandRequest { id, generation: application.generation, ..CommandRequest::default() };
+        match action {
+            Action::Version(version) => {
+                self.spec.version = version;
+                if application.edit(|it| it.package_version = format!("{version}.0.0")) {
+                    self.expected = Expected::Spec;
+                }
+            }
+            Action::Word(word) => {
+                self.spec.word = word;
+                if application.edit(|it| it.settings = Some(json!({"word": word}))) {
+                    self.expected = Expected::Spec;
+                }
+            }
+            Action::Tenant(tenant) => self.edit_tenant(tenant),
+            Action::Upgrade => {
+                application.request(&command, (UPGRADE, command.id.clone()), ROLLBACK_TO);
+                (self.expected, self.command) = (Expected::Spec, Some((command, self.spec)));
+            }
+            Action::Rollback => self.roll_back(command),
+            Action::Rotate => {
+                self.spec.password += 1;
+                let items = Vec::from_iter((0..self.spec.password).map(|it| format!("db@{it}")));
+                application.annotations.insert(ROTATE_SECRETS.to_owned(), items.join(","));
+            }
+            Action::DeleteObject => self.cluster.release.lacks_object = true,
+            Action::Suspend => self.suspend(noise)?,
+            Action::EnterMaintenance => {
+                application.edit(|it| it.maintenance = Some(Maintenance::NoResourceReconciliation));
+            }
+            Action::Delete => application.is_deleting = true,
+        }
+        self.jobs_asked_for += usize::from(action != Action::EnterMaintenance);
+        self.operator.observe(&mut self.cluster);
+        Ok(())
+    }
+
+    fn edit_tenant(&mut self, tenant: u8) {
+        (self.spec.tenant, self.cluster.tenant) = (tenant, tenant);
+        let (binding, namespace, name) = ("objects".to_owned(), "demo".to_owned(), "tenant".to_owned());
+        let change = Change { binding, event: WatchEventType::Modified, namespace, name, last: None };
+        self.operator.send(&mut self.cluster, Event::ObjectsChanged { hook: "a".to_owned(), changes: vec![change] });
+    }
+
+    fn roll_back(&mut self, command: CommandRequest) {
+        let Some((revision, target)) = self.cluster.release.first_success() else { return };
+        let live = self.cluster.release.live.unwrap();
+        // A command refuses these before it writes a request.
+        if target.password != self.spec.password || revision == self.cluster.release.last_revision() {
+            return;
+        }
+        let inputs = |it: Objects| (it.version, it.word);
+        self.expected = match self.expected {
+            _ if inputs(target) != inputs(self.spec) => Expected::Restored(target),
+            Expected::Frozen(_) => Expected::Frozen(target),
+            _ if inputs(live) == inputs(target) && live != target => Expected::Frozen(target),
+            _ => Expected::Spec,
+        };
+        // The values of hooks follow in a revision of their own.
+        self.jobs_asked_for += usize::from(target.tenant != self.spec.tenant);
+        let command = CommandRequest { rollback_to: Some(revision), ..command };
+        self.cluster.application().request(&command, (ROLLBACK_TO, revision.to_string()), UPGRADE);
+        self.command = Some((command, target));
+    }
+
+    fn suspend(&mut self, noise: Noise) -> Result<(), Violation> {
+        self.jobs_asked_for += 1;
+        self.set_unmet(vec!["a module is missing".to_owned()]);
+        self.wait(noise, false)?;
+        self.expected = Expected::Spec;
+        self.set_unmet(Vec::new());
+        Ok(())
+    }
+
+    fn set_unmet(&mut self, unmet: Vec<String>) {
+        self.cluster.unmet.clone_from(&unmet);
+        self.operator.send(&mut self.cluster, Event::Requirements(unmet));
+    }
+
+    fn expected_objects(&self) -> Option<Objects> {
+        let objects = match self.expected {
+            Expected::Spec => self.spec,
+            Expected::Restored(it) => Objects { version: it.version, word: it.word, ..self.spec },
+            Expected::Frozen(it) => it,
+        };
+        (self.cluster.application.is_some() && self.cluster.unmet.is_empty()).then_some(objects)
+    }
+
+    /// Runs the operator until the release has settled, or until a Job starts if the step is overtaken.
+    fn wait(&mut self, mut noise: Noise, is_overtaken: bool) -> Result<(), Violation> {
+        let jobs_before = self.cluster.release.jobs.len();
+        let deadline = self.cluster.now.after(self.time_allowed());
+        loop {
+            self.disturb(&mut noise);
+            if self.is_settled() {
+                break;
+            }
+            self.operator.advance(&mut self.cluster);
+            self.check_success()?;
+            if self.cluster.release.jobs.len() > self.jobs_asked_for {
+                return Err(self.violation(Law::NothingRunsUnasked));
+            }
+            if self.cluster.now > deadline {
+                return Err(self.violation(Law::EveryChangeEnds));
+            }
+            if is_overtaken && self.cluster.release.jobs.len() > jobs_before && self.operator.is_applying() {
+                return Ok(());
+            }
+        }
+        self.jobs_asked_for = self.cluster.release.jobs.len();
+        if self.cluster.release.live != self.expected_objects() {
+            return Err(self.violation(Law::HistoryLeavesNoTrace));
+        }
+        Ok(())
+    }
+
+    fn time_allowed(&self) -> Duration {
+        let is_retrying = self.operator.app.lifecycle().iter().any(|it| it.failures > 0);
+        if self.cluster.release.lacks_object || is_retrying { REPAIR_MAX } else { STEP_MAX }
+    }
+
+    /// Makes the noise if it is due, and then clears it.
+    fn disturb(&mut self, noise: &mut Noise) {
+        let (cluster, operator) = (&mut self.cluster, &mut self.operator);
+        match noise {
+            _ if cluster.application.is_none() => {}
+            Noise::Restart(0) => *operator = Operator::start(cluster),
+            Noise::RestartDuringJob if operator.is_applying() => {
+                cluster.now = cluster.now.after(JOB_DURATION / 2);
+                *operator = Operator::start(cluster);
+            }
+            Noise::Failure(0) if operator.fail_next(cluster) => {}
+            Noise::Echo(0) => {
+                operator.observe(cluster);
+                operator.send(cluster, Event::PlatformChanged);
+            }
+            Noise::Restart(left) | Noise::Failure(left) | Noise::Echo(left) => return *left = left.saturating_sub(1),
+            Noise::None | Noise::RestartDuringJob => return,
+        }
+        *noise = Noise::None;
+    }
+
+    /// Whether the operator has nothing more to do, or has reported that the objects cannot become ready.
+    fn is_settled(&self) -> bool {
+        let Some(application) = &self.cluster.application else { return true };
+        let app = &self.operator.app;
+        if !self.operator.is_quiet() || self.cluster.release.lacks_object || !application.is_observed() {
+            return false;
+        }
+        let change = application.status.change.as_ref().unwrap();
+        if self.expected_objects().is_some_and(|it| it.word == BROKEN_WORD) && !application.is_deleting {
+            let has_failed = app
+                .lifecycle()
+                .head()
+                .and_then(|it| it.failure.as_ref())
+                .is_some_and(|it| it.reason == "ObjectNotReady");
+            let is_reported = change.phase == ChangePhase::Retrying && application.has_condition("Stalled");
+            return has_failed && is_reported && self.cluster.release.live == self.expected_objects();
+        }
+        app.is_idle() && (change.phase.is_result() || (change.phase == ChangePhase::Waiting && change.reason.is_some()))
+    }
+
+    fn check_success(&mut self) -> Result<(), Violation> {
+        let Some(application) = &self.cluster.application else { return Ok(()) };
+        let runs = |wanted: Objects| {
+            let live = self.cluster.release.live;
+            wanted.word != BROKEN_WORD && live.is_some_and(|it| (it.version, it.word) == (wanted.version, wanted.word))
+        };
+        let result = self.command.as_ref().and_then(|(command, wanted)| {
+            let change = command.change_in(&application.status).filter(|it| it.phase.is_result())?;
+            Some(change.phase != ChangePhase::Succeeded || runs(*wanted))
+        });
+        if result == Some(false) || (application.is_current() && !runs(self.spec)) {
+            return Err(self.violation(Law::SuccessIsTrue));
+        }
+        self.command.take_if(|_| result.is_some());
+        Ok(())
+    }
+
+    fn violation(&self, law: Law) -> Violation {
+        let Release { live, jobs, .. } = &self.cluster.release;
+        let status = self.cluster.application.as_ref().map(|it| json!(it.status)).unwrap_or_default();
+        let (expected, jobs) = (self.expected_objects(), Vec::from_iter(jobs.iter().map(Objects::to_string)));
+        let queue = self.operator.app.lifecycle();
+        Violation {
+            law,
+            details: format!("{live:?} runs, {expected:?} is expected; Jobs: {jobs:?}; {status}; {queue:?}"),
+        }
+    }
+}

@@ -1,0 +1,240 @@
+//! The records and objects of a release. It follows the engine, and leaves the engine's decisions to the same functions.
+//!
+//! As in the engine, every revision starts the package's Job, unless it repeats an attempt at the same work.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde_json::json;
+
+use crate::application::Intent;
+use crate::application::hold::{self, RestoredInputs, RevisionInputs};
+use crate::event::{Answer, Failure, Released, Rendered};
+use crate::release::revision::{self, RestoredRevision};
+use crate::release::revisions::{RollbackVerdict, StoredRevision, check_rollback};
+use crate::release::{Hold, ReleaseIdentity, ReleaseStatus};
+
+/// With this setting, the objects never become ready.
+pub(super) const BROKEN_WORD: u8 = 9;
+const PACKAGE_DIGEST: &str = "package";
+
+/// Everything that the objects follow from.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Objects {
+    pub(super) version: u8,
+    pub(super) word: u8,
+    pub(super) tenant: u8,
+    /// How often it was rotated.
+    pub(super) password: usize,
+}
+
+impl fmt::Display for Objects {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {} {}", self.version, self.word, self.tenant, self.password)
+    }
+}
+
+#[derive(Clone)]
+struct Record {
+    status: ReleaseStatus,
+    objects: Objects,
+    version: String,
+    digest: String,
+    maintenance: bool,
+    rollback_of: Option<u32>,
+    identity: ReleaseIdentity,
+    work: String,
+}
+
+/// The result of a render, which an apply needs.
+#[derive(Clone)]
+pub(super) struct Plan {
+    objects: Objects,
+    maintenance: bool,
+    identity: ReleaseIdentity,
+}
+
+#[derive(Default)]
+pub(super) struct Release {
+    /// Revision 1 is first.
+    records: Vec<Record>,
+    pub(super) live: Option<Objects>,
+    pub(super) lacks_object: bool,
+    /// What the hook has stored.
+    pub(super) tenant: u8,
+    /// The objects of each Job that has started.
+    pub(super) jobs: Vec<Objects>,
+}
+
+impl Release {
+    fn stored(&self) -> Vec<StoredRevision<'_>> {
+        let records = (1..).zip(&self.records).map(|(number, it)| StoredRevision {
+            number,
+            status: it.status,
+            version: &it.version,
+            digest: &it.digest,
+            maintenance: it.maintenance,
+            rollback_of: it.rollback_of,
+            set_aside: None,
+            is_authentic: true,
+        });
+        records.collect()
+    }
+
+    fn deployed(&self) -> Option<&Record> {
+        self.records.iter().rfind(|it| it.status == ReleaseStatus::Deployed)
+    }
+
+    pub(super) fn last_revision(&self) -> u32 {
+        self.records.len().try_into().unwrap()
+    }
+
+    pub(super) fn installed_version(&self) -> Option<String> {
+        self.deployed().map(|it| it.version.clone())
+    }
+
+    /// The first revision that has succeeded.
+    pub(super) fn first_success(&self) -> Option<(u32, Objects)> {
+        let has_succeeded = |it: &Record| matches!(it.status, ReleaseStatus::Deployed | ReleaseStatus::Superseded);
+        (1..).zip(&self.records).find(|(_, it)| has_succeeded(it)).map(|(number, it)| (number, it.objects))
+    }
+
+    /// The inputs of the rollback that holds, unless its objects are frozen.
+    pub(super) fn restored(&self, intent: &Intent) -> Option<Answer> {
+        let mut holding = self.records.iter().rev().take_while(|it| hold::is_in_force(&it.identity, intent));
+        let record = holding.find(|it| it.status == ReleaseStatus::Deployed)?;
+        let settings = json!({"word": record.objects.word});
+        RestoredInputs::of(&record.version, &settings, record.identity.clone()).map(Arc::new).map(Answer::Restored)
+    }
+
+    /// An interrupted attempt continues with the values that it began with.
+    fn tenant_for(&self, intent: &Intent) -> u8 {
+        let is_continued = |it: &&Record| {
+            let change = it.identity.change.as_ref();
+            it.status == ReleaseStatus::PendingUpgrade
+                && it.rollback_of.is_none()
+                && change.is_some_and(|it| it.id == intent.change && it.inputs == intent.input.inputs_digest())
+        };
+        self.records.last().filter(is_continued).map_or(self.tenant, |it| it.objects.tenant)
+    }
+
+    pub(super) fn render(&self, intent: &Intent, maintenance: bool) -> (Plan, Rendered) {
+        let input = &intent.input;
+        let objects = Objects {
+            version: input.version()[..1].parse().unwrap(),
+            word: serde_json::from_value(input.settings()["word"].clone()).unwrap(),
+            tenant: self.tenant_for(intent),
+            password: input.requests.rotations.len(),
+        };
+        let deployed = self.deployed().map(|it| it.identity.clone());
+        let is_requested = revision::is_upgrade_requested(intent, || deployed.clone());
+        let earlier = deployed.unwrap_or_else(|| ReleaseIdentity::new("web".to_owned()));
+        let identity = ReleaseIdentity {
+            hold: input.restored().map(|it| it.hold.clone()),
+            upgrade_request: input.requests.upgrade.clone().or(earlier.upgrade_request),
+            change: Some(revision::recorded_change(intent, PACKAGE_DIGEST, earlier.change.filter(|_| !is_requested))),
+            ..ReleaseIdentity::new("web".to_owned())
+        };
+        let digest = objects.to_string();
+        let released = self.records.last().map(|last| {
+            let is_frozen =
+                last.identity.hold.as_ref().is_some_and(|it| it.is_frozen) && hold::is_in_force(&last.identity, intent);
+            let released = Released {
+                revision: self.last_revision(),
+                version: last.version.clone(),
+                digest: last.digest.clone(),
+                deployed: last.status == ReleaseStatus::Deployed,
+                maintenance: last.maintenance,
+                set_aside: (is_frozen && last.digest != digest).then(|| digest.clone()),
+            };
+            if is_requested { revision::outdated(released) } else { released }
+        });
+        (Plan { objects, maintenance, identity }, Rendered { digest, released, missing: self.lacks_object.into() })
+    }
+
+    pub(super) fn begin_apply(&mut self, intent: &Intent, plan: Plan) -> Objects {
+        self.begin(plan, None, intent.apply_work(PACKAGE_DIGEST))
+    }
+
+    /// The error is the answer if no revision follows.
+    pub(super) fn begin_rollback(&mut self, intent: &Intent, revision: u32) -> Result<Objects, Answer> {
+        let verdict = check_rollback(&self.stored(), revision, &[]).map_err(Answer::Refused)?;
+        let (target, last) = (&self.records[revision as usize - 1], self.records.last().unwrap());
+        if target.objects.password != last.objects.password {
+            return Err(Answer::Refused(Failure::new("RotatedSince", "the password was rotated")));
+        }
+        let hold = self.hold_of(intent, revision);
+        if verdict == RollbackVerdict::AlreadyDone && (hold.is_none() || hold::is_in_force(&last.identity, intent)) {
+            return Err(self.rollback_answer(intent));
+        }
+        let restored = RestoredRevision {
+            identity: Some(target.identity.clone()),
+            settings: &json!({"word": target.objects.word}),
+            chart_values: serde_json::Map::new(),
+            requested: Vec::new(),
+            hold,
+        };
+        let identity = revision::restored_identity(last.identity.clone(), restored, intent);
+        let plan = Plan { objects: target.objects, maintenance: false, identity };
+        Ok(self.begin(plan, Some(revision), Intent::rollback_work(revision)))
+    }
+
+    fn hold_of(&self, intent: &Intent, revision: u32) -> Option<Hold> {
+        let target = revision as usize - 1;
+        if intent.input.rollback_to().is_none() {
+            return self.records[target].identity.hold.clone();
+        }
+        let inputs = |index: usize| RevisionInputs {
+            stored: self.stored()[index],
+            inputs: self.records[index].identity.change.as_ref().map(|it| it.inputs.clone()),
+        };
+        let from = self.records.iter().rposition(|it| it.rollback_of != Some(revision))?;
+        hold::of_rollback(intent, &inputs(from), &inputs(target))
+    }
+
+    pub(super) fn rollback_answer(&self, intent: &Intent) -> Answer {
+        match self.records.last().and_then(|it| it.identity.hold.as_ref()) {
+            Some(_) => self.restored(intent).unwrap_or(Answer::RollbackHolds),
+            None => Answer::Done,
+        }
+    }
+
+    fn begin(
+        &mut self,
+        Plan { objects, maintenance, identity }: Plan,
+        rollback_of: Option<u32>,
+        work: String,
+    ) -> Objects {
+        let attempt = self.records.last().filter(|it| it.status != ReleaseStatus::Deployed);
+        if attempt.is_none_or(|it| it.work != work || it.objects != objects) {
+            self.jobs.push(objects);
+        }
+        (self.live, self.lacks_object) = (Some(objects), false);
+        self.records.push(Record {
+            status: ReleaseStatus::PendingUpgrade,
+            objects,
+            version: format!("{}.0.0", objects.version),
+            digest: objects.to_string(),
+            maintenance,
+            rollback_of,
+            identity,
+            work,
+        });
+        objects
+    }
+
+    /// Ends the last revision.
+    pub(super) fn end(&mut self, status: ReleaseStatus) {
+        let (last, earlier) = self.records.split_last_mut().unwrap();
+        last.status = status;
+        for record in earlier.iter_mut().filter(|it| it.status == status && status == ReleaseStatus::Deployed) {
+            record.status = ReleaseStatus::Superseded;
+        }
+    }
+
+    pub(super) fn uninstall(&mut self) {
+        self.jobs.extend(self.live.take());
+        self.records.clear();
+        self.lacks_object = false;
+    }
+}
