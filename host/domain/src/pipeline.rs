@@ -11,32 +11,32 @@
 //! answer of a cancelled effect changes nothing but what is known of the world; if every effect ends well, a deletion
 //! ends with the finalizer removed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use self::reaction::{Changes, Reaction};
 use crate::application::status::Publication;
-use crate::application::{ApplicationInput, Intent, ReconcileMode, Retention};
+use crate::application::{ApplicationInput, Intent, ReconcileMode};
 use crate::approval::PendingSubject;
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Event, Loaded};
 use crate::hook::{HookDeclaration, Stage, Trigger};
 use crate::identity::ApplicationId;
 use crate::legacy::desired::DesiredCache;
-use crate::pace::RateLimiter;
 use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::reason::Code;
 use crate::release::tracking::Tracking;
-use crate::release::uninstall_work::UninstallWork;
 use crate::schedule::Occurrence;
-use crate::status::{Facts, Probe, Status, StatusCondition};
+use crate::status::{Facts, Status};
 
 mod actions;
 mod acts;
 mod answers;
 mod approval;
 mod arrival;
+mod bindings;
 mod change;
+mod cleanup;
 mod depends_on;
 mod drift;
 mod drift_correction;
@@ -52,14 +52,17 @@ mod postponed_hook;
 mod prune_protection;
 mod reaction;
 mod readiness;
-mod rebinding;
 mod rejected;
+mod removal;
+mod requirements;
 mod revision_hooks;
+mod rollback;
 mod rollout;
 mod run_task;
 mod schedules;
+mod shown;
+mod suspension;
 mod task;
-mod terminating;
 #[cfg(test)]
 mod tests;
 mod throttle;
@@ -68,6 +71,15 @@ mod turn;
 mod unapproved;
 mod unloadable;
 
+use bindings::Bindings;
+use cleanup::Cleanup;
+use hooks::HookRuns;
+use rejected::Rejection;
+use removal::Removal;
+use requirements::{Modules, Requirements};
+use rollback::Rollback;
+use shown::ShownStatus;
+use suspension::Suspension;
 use tracked::Tracked;
 use turn::Turns;
 
@@ -81,12 +93,6 @@ pub use rollout::Rollout;
 pub(crate) use rollout::TRANSIENT;
 pub use task::{DeletionStep, DisableAt, EnableAt, HookTask, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 pub use turn::{Order, Turn};
-
-#[cfg(test)]
-thread_local! {
-    /// How often a status was made.
-    static MADE: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
-}
 
 /// How long an application waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -113,88 +119,42 @@ pub struct App {
     mode: ReconcileMode,
     /// The input that it runs with: without expired requests, and with what a rollback has restored.
     input: Tracked<Option<Arc<ApplicationInput>>>,
+    pub(crate) desired_cache: DesiredCache,
     change: change::ChangeState,
-    arrival: arrival::Arrival,
-    /// The inputs of the rollback that holds.
-    restored: Option<Arc<crate::application::hold::RestoredInputs>>,
+    /// Why the last operation of the lifecycle began.
+    cause: Cause,
     /// Why another reconciliation follows the running one.
     follow_up: Option<Cause>,
-    /// Whether the last failure came from the inputs, before anything was applied.
-    is_rejected: bool,
-    /// Whether the installed version is loaded in place of that of the spec, which has rejected its settings.
-    runs_accepted_version: bool,
-    pub(crate) desired_cache: DesiredCache,
-    /// What the applied release shows in the status. Absent until this process has rendered or applied it.
-    publication: Tracked<Option<Box<Publication>>>,
-    /// Set if the object is deleted and its release stays.
-    retention: Option<Retention>,
-    /// What the last effect that needed approval asked for.
-    pending: Option<Box<PendingSubject>>,
-    /// The ID of a deletion approval that has served its purpose and is removed next.
-    used_approval: Option<String>,
-    /// The IDs of the single-use requests that the current run has removed.
-    removed_requests: BTreeSet<String>,
-    package_conditions: Tracked<Vec<StatusCondition>>,
+    loaded: Tracked<Option<Loaded>>,
+    candidate: Option<Loaded>,
+    requirements: Requirements,
+    bindings: Bindings,
+    /// Whether the hooks of the loaded package have started.
+    started: bool,
+    /// Whether there may be a release in the cluster.
+    release: bool,
+    rejection: Rejection,
+    rollback: Rollback,
+    suspension: Suspension,
+    removal: Removal,
     /// The ModuleConfig of this module has `enabled: false`.
     is_switched_off: bool,
     is_namespace_terminating: bool,
-    /// Known only once a deletion has failed to get the package, and only if the records say it.
-    uninstall_work: Option<UninstallWork>,
-    loaded: Tracked<Option<Loaded>>,
-    candidate: Option<Loaded>,
-    unmet: Tracked<Option<Vec<String>>>,
-    bindings: bool,
-    started: bool,
-    release: bool,
-    removing: bool,
-    /// Revision of the request for a rollback that was begun last, until the request is gone from the object.
-    rollback: Option<u32>,
+    /// What the last effect that needed approval asked for.
+    pending: Option<Box<PendingSubject>>,
+    cleanup: Cleanup,
     lifecycle: Tracked<Queue<Task>>,
     hooks: BTreeMap<String, Queue<HookTask>>,
-    /// What is left of the rate limits of hooks.
-    paces: BTreeMap<String, RateLimiter>,
-    /// Until when the next change for a hook counts as part of a burst.
-    bursts: BTreeMap<String, Time>,
-    /// The hook that the head of the lifecycle queue runs.
-    running_in_lifecycle: Option<String>,
-    /// The synchronization runs of the bindings that are there were asked for.
-    synchronised: bool,
-    /// onStartup hooks of the package in force that have succeeded.
-    started_hooks: BTreeSet<String>,
+    runs: HookRuns,
     budget: throttle::Budget,
     actions: actions::Requests,
     schedules: schedules::Schedules,
-    /// The settings have changed the bindings, and the running ones are still the old ones.
-    are_bindings_outdated: bool,
-    /// The bindings run only for the hooks of a rollback and the actions before it, and trigger nothing.
-    are_bindings_for_rollback: bool,
-    /// Hooks that had something to do while they were skipped.
-    missed: BTreeSet<String>,
-    next_ticket: u64,
-    next_drift: Option<Time>,
-    next_protection: Option<Time>,
-    next_regular_protection: Option<Time>,
-    drift_alerts: drift::Alerts,
-    corrections: drift_correction::Corrections,
     postponement: postponed_hook::Postponement,
-    finished: bool,
+    drift: drift::DriftChecks,
+    protection: prune_protection::ProtectionTimes,
+    next_ticket: u64,
     facts: Tracked<Facts>,
-    cause: Cause,
-    /// The status as it was made last.
-    shown: Option<Box<Status>>,
-    /// The status of an earlier process stands until this moment, or until this one knows better.
-    quiet_until: Option<Time>,
-    /// Step of a suspension that is written down.
-    suspension: Option<DeletionStep>,
-    /// When a postponed suspension is retried.
-    recheck_at: Option<Time>,
-    /// It begins nothing, for modules are at work.
-    paused: Tracked<bool>,
-    /// What its requirements have become during the pause. Only the last of that counts: one module may be taking the place
-    /// of another.
-    unmet_meanwhile: Option<Vec<String>>,
-    /// Applies to the next evaluation of the requirements.
-    requirements_unknown: Option<crate::event::Failure>,
+    shown: ShownStatus,
     /// Only of a module.
     turns: Tracked<Turns>,
 }
@@ -211,11 +171,11 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         // The answer that follows shows it, together with the conditions that it belongs to.
         Event::Published(publication) => {
             if app.publication() != Some(&*publication) {
-                *app.publication = Some(publication);
+                *app.shown.publication = Some(publication);
             }
             return (app, out);
         }
-        Event::PackageConditions(conditions) => *app.package_conditions = conditions,
+        Event::PackageConditions(conditions) => *app.shown.package_conditions = conditions,
         Event::SwitchedOff(is_off) => {
             app.is_switched_off = is_off;
             return (app, out);
@@ -229,11 +189,13 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::ActionCancelled { id, user } => app.cancel_action(&id, &user),
         Event::ActionsFound(stored) => app.resume_actions(stored, now),
         Event::NamespaceTerminating => app.is_namespace_terminating = true,
-        Event::UninstallWork(work) => app.uninstall_work = Some(work),
+        Event::UninstallWork(work) => app.removal.learn_work(work),
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
         Event::Requirements(unmet) if app.id.is_module() => app.decided(unmet),
-        Event::Requirements(unmet) if *app.paused => app.unmet_meanwhile = Some(unmet),
-        Event::Requirements(unmet) => app.requirements(unmet, now, &mut out),
+        Event::Requirements(unmet) if app.is_paused() => {
+            *app.requirements.modules = Modules::AtWork { unmet: Some(unmet) }
+        }
+        Event::Requirements(unmet) => app.requirements_changed(unmet, now, &mut out),
         Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
         Event::HookValuesPending => app.reschedule(Cause::HookValuesChanged, now, &mut out),
         Event::CatalogueChanged => app.catalogue_changed(now, &mut out),
@@ -258,18 +220,13 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::ProtectionFailed(failure) => app.protection_failed(&failure, now, &mut out),
         Event::Edited(objects) => app.facts.edited = objects,
         Event::Tracking(tracking) => app.tracked(tracking),
-        Event::Paused(paused) => {
-            *app.paused = paused;
-            if let Some(unmet) = app.unmet_meanwhile.take_if(|_| !paused) {
-                app.requirements(unmet, now, &mut out);
-            }
-        }
+        Event::Paused(paused) => app.set_paused(paused, now, &mut out),
         Event::HeldUp(by) => app.facts.held_up_by = by,
         Event::Found => app.release = true,
         Event::Turn(turn) => app.take_turn(turn, now, &mut out),
         // Nothing may start before the requirements that follow.
         Event::Unsettled(why) if !app.id.is_module() => {
-            app.requirements_unknown = why;
+            app.requirements.unknown = why;
             return (app, out);
         }
         Event::Unsettled(why) if !app.id.is_global() => app.facts.frozen = why,
@@ -305,60 +262,36 @@ impl App {
             intervals,
             mode: ReconcileMode::Continuous,
             input: Tracked::default(),
-            change: change::ChangeState::default(),
-            arrival: arrival::Arrival::default(),
-            restored: None,
-            follow_up: None,
-            is_rejected: false,
-            runs_accepted_version: false,
             desired_cache: DesiredCache::default(),
-            publication: Tracked::default(),
-            retention: None,
-            pending: None,
-            used_approval: None,
-            removed_requests: BTreeSet::new(),
-            package_conditions: Tracked::default(),
-            is_switched_off: false,
-            is_namespace_terminating: false,
-            uninstall_work: None,
+            change: change::ChangeState::default(),
+            cause: Cause::Scheduled,
+            follow_up: None,
             loaded: Tracked::default(),
             candidate: None,
-            unmet: Tracked::default(),
-            bindings: false,
+            requirements: Requirements::default(),
+            bindings: Bindings::Stopped,
             started: false,
             release: false,
-            removing: false,
-            rollback: None,
+            rejection: Rejection::None,
+            rollback: Rollback::default(),
+            suspension: Suspension::NotBegun,
+            removal: Removal::NotRequested,
+            is_switched_off: false,
+            is_namespace_terminating: false,
+            pending: None,
+            cleanup: Cleanup::default(),
             lifecycle: Tracked::new(Queue::new(intervals.lifecycle, OnFailure::Block)),
             hooks: BTreeMap::new(),
-            paces: BTreeMap::new(),
-            bursts: BTreeMap::new(),
-            running_in_lifecycle: None,
-            synchronised: false,
-            started_hooks: BTreeSet::new(),
+            runs: HookRuns::default(),
             budget: throttle::Budget::new(&Default::default()),
             actions: actions::Requests::default(),
             schedules: schedules::Schedules::default(),
-            are_bindings_outdated: false,
-            are_bindings_for_rollback: false,
-            missed: BTreeSet::new(),
-            next_ticket: 0,
-            next_drift: None,
-            next_protection: None,
-            next_regular_protection: None,
-            drift_alerts: drift::Alerts::default(),
-            corrections: drift_correction::Corrections::default(),
             postponement: postponed_hook::Postponement::default(),
-            finished: false,
+            drift: drift::DriftChecks::default(),
+            protection: prune_protection::ProtectionTimes::default(),
+            next_ticket: 0,
             facts: Tracked::default(),
-            cause: Cause::Scheduled,
-            shown: None,
-            quiet_until: None,
-            suspension: None,
-            recheck_at: None,
-            paused: Tracked::default(),
-            unmet_meanwhile: None,
-            requirements_unknown: None,
+            shown: ShownStatus::default(),
             turns: Tracked::default(),
         }
     }
@@ -397,7 +330,7 @@ impl App {
     /// Whether nothing of the application is left: it can be forgotten.
     #[must_use]
     pub fn is_finished(&self) -> bool {
-        self.finished
+        matches!(self.removal, Removal::Finished(_))
     }
 
     /// Whether nothing is under way or waiting.
@@ -415,7 +348,9 @@ impl App {
             Task::Remove { step: BeforeHooks | AfterHooks, at: RemoveAt::Act(_) }
             | Task::Remove { step: Uninstall | StopHooks, at: RemoveAt::Persist } => true,
             Task::ReportFailure(_) => true,
-            Task::Disable(at) => at != DisableAt::Bindings && matches!(self.suspension, Some(BeforeHooks | AfterHooks)),
+            Task::Disable(at) => {
+                at != DisableAt::Bindings && matches!(self.suspension.step(), Some(BeforeHooks | AfterHooks))
+            }
             _ => false,
         })
     }
@@ -425,7 +360,7 @@ impl App {
     pub fn status(&self) -> Status {
         let mut status = crate::status::of(self);
         self.await_objects(&mut status);
-        status.conditions.extend_from_slice(&self.package_conditions);
+        status.conditions.extend_from_slice(&self.shown.package_conditions);
         status
     }
 
@@ -438,12 +373,12 @@ impl App {
             input: Option::clone(&self.input).unwrap_or_default(),
             mode: self.mode,
             is_removal_explicit: self.is_removal_explicit(),
-            is_deletion_begun: self.removing
+            is_deletion_begun: self.is_removing()
                 && (self.facts.deletion.is_some()
                     || self.input().is_some_and(|it| it.observed.deletion_step.is_some())),
-            retention: self.retention,
-            is_change_waiting: is_checking_drift && self.corrections.is_change_waiting(),
-            is_repair: is_checking_drift && self.corrections.recreates(),
+            retention: self.removal.retention(),
+            is_change_waiting: is_checking_drift && self.drift.corrections.is_change_waiting(),
+            is_repair: is_checking_drift && self.drift.corrections.recreates(),
             change: self.changes().current.as_ref().map(|it| it.id.clone()).unwrap_or_default(),
             is_follow_up: self.changes().current.as_ref().is_some_and(|it| it.phase.is_result()),
             is_first_try: self.changes().unfinished().is_some_and(|it| it.failures == 0),
@@ -479,20 +414,20 @@ impl App {
             .lifecycle
             .wake()
             .filter(|at| moves && *at != Time::NEVER)
-            .map(|at| at.max(self.next_lifecycle_run_at()).max(self.arrival.quiet_until));
-        let drift = self.next_drift.filter(|_| self.may_check_drift());
+            .map(|at| at.max(self.next_lifecycle_run_at()).max(self.change.arrival.quiet_until));
+        let drift = self.drift.next.filter(|_| self.may_check_drift());
         self.hooks_wake()
             .into_iter()
             .chain(lifecycle)
             .chain(drift)
-            .chain(self.next_protection)
-            .chain(self.next_regular_protection)
+            .chain(self.protection.requested)
+            .chain(self.protection.regular)
             .chain(self.budget_wake())
             .chain(self.actions_wake())
             .chain(self.postponed_hook_wake())
-            .chain(self.recheck_at.filter(|_| self.lifecycle.is_empty()))
-            .chain(self.quiet_until)
-            .chain(self.arrival.wake())
+            .chain(self.suspension.wake().filter(|_| self.lifecycle.is_empty()))
+            .chain(self.shown.quiet_until)
+            .chain(self.change.arrival.wake())
             .chain(self.facts.availability.wake())
             .chain(self.turns.withdraw_at)
             .min()
@@ -510,79 +445,21 @@ impl App {
     }
 
     pub(crate) fn publication(&self) -> Option<&Publication> {
-        self.publication.as_deref()
+        self.shown.publication.as_deref()
     }
 
     pub(crate) fn unmet(&self) -> &[String] {
-        self.unmet.as_deref().unwrap_or_default()
+        self.requirements.unmet.as_deref().unwrap_or_default()
     }
 
     pub(crate) fn is_removing(&self) -> bool {
-        self.removing
+        self.removal != Removal::NotRequested
     }
 
     /// Why the last operation of the lifecycle began.
     #[must_use]
     pub fn last_cause(&self) -> Cause {
         self.cause
-    }
-
-    /// Asks for the status to be written if it is another one. It is made anew only if something that it is made of was
-    /// touched: most events are about hooks, and most runs of hooks change nothing that users see.
-    fn show(&mut self, now: Time, out: &mut Vec<Effect>) {
-        if self.quiet_until.is_some_and(|until| now < until && self.is_catching_up()) {
-            return;
-        }
-        self.quiet_until = None;
-        let is_published = self.publication.take_touched()
-            | self.change.take_news()
-            | self.actions.take_news()
-            | self.schedules.take_news();
-        let touched = [
-            is_published,
-            self.arrival.expire(now),
-            self.facts.take_touched(),
-            self.lifecycle.take_touched(),
-            self.input.take_touched(),
-            self.loaded.take_touched(),
-            self.unmet.take_touched(),
-            self.paused.take_touched(),
-            self.turns.take_touched(),
-            self.package_conditions.take_touched(),
-        ];
-        if !touched.contains(&true) {
-            return;
-        }
-        #[cfg(test)]
-        MADE.with(|made| made.set(made.get() + 1));
-        let status = self.status();
-        self.follow_arrival(&status, now);
-        let known = match self.shown.take() {
-            Some(known) => *known == status,
-            None => status == Self::new(self.id.clone()).status(),
-        };
-        // Once the finalizer is gone there is no object to write to.
-        if (!known || is_published) && !self.finished {
-            out.push(Effect::WriteStatus(Box::new(status.clone())));
-        }
-        self.shown = Some(Box::new(status));
-    }
-
-    /// Whether this process is only on its way to where an earlier one was. Showing each step of that would turn every
-    /// application of a cluster from ready to pending and back at each restart.
-    fn is_catching_up(&self) -> bool {
-        let same_wish = self.input().is_some_and(|it| it.observed.recorded.generation == it.observed.generation);
-        let on_its_way = match self.lifecycle.head() {
-            Some(head) => head.failure.is_none(),
-            None => self.facts.awaits_health() || self.facts.probes.values().any(|it| *it == Probe::Pending),
-        };
-        same_wish
-            && on_its_way
-            && self.missing_settings().is_none()
-            && !self.is_waiting_for_dependencies()
-            && !self.removing
-            && self.unmet().is_empty()
-            && !self.facts.has_news()
     }
 
     // ---- events ----
@@ -610,10 +487,10 @@ impl App {
             let recorded = &new.observed.recorded;
             self.facts.taken_over(recorded);
             self.postponement.start(new);
-            self.suspension = recorded.suspension_step;
+            self.suspension.stored(recorded.suspension_step);
             // A disabled module has a status that stands, and no version.
             let shown = recorded.version.is_some() || (self.id.is_module() && recorded.generation > 0);
-            self.quiet_until = shown.then(|| now.after(crate::limits::TAKE_OVER_QUIET));
+            self.shown.quiet_until = shown.then(|| now.after(crate::limits::TAKE_OVER_QUIET));
         }
         self.follow_dependencies(old.as_deref(), new, now, out);
         self.turns.asked = false;
@@ -625,7 +502,7 @@ impl App {
         let changes = old.as_ref().map(|old| Changes::between(old, new, self.id.is_module()));
         // What is being removed follows no new wishes: neither settings nor a version make a difference to it. Its
         // operator can ask for another attempt, and for one without the delete hooks.
-        if self.removing {
+        if self.is_removing() {
             if new.requests.skip_delete_hooks && old.as_ref().is_some_and(|old| !old.requests.skip_delete_hooks) {
                 self.restart_uninstall(out);
             }
@@ -641,7 +518,10 @@ impl App {
             self.begin_removal(now, out);
             return;
         }
-        let wanted = self.rollback_wanted(old.as_ref().and_then(|old| old.rollback_to()), new.rollback_to());
+        if new.rollback_to().is_none() {
+            self.facts.refused_rollback = None;
+        }
+        let wanted = self.rollback.follow_request(old.as_ref().and_then(|old| old.rollback_to()), new.rollback_to());
         // A module that is not loaded finds the request at its first run.
         if let Some(revision) = wanted.filter(|_| !self.id.is_module() || self.loaded.is_some()) {
             self.begin_rollback(revision, now, out);
@@ -652,8 +532,8 @@ impl App {
             return;
         };
         if changes.may_unblock || old.observed.generation != new.observed.generation {
-            self.recheck_at = Some(now);
-            self.corrections.reset();
+            self.suspension.recheck(now);
+            self.drift.corrections.reset();
             self.facts.waiting = None;
         }
         if old.requests.rotations != new.requests.rotations {
@@ -673,22 +553,9 @@ impl App {
         self.follow_maintenance(old.is_in_maintenance(), now, out);
     }
 
-    /// The revision of a request for a rollback that is new. A request is known by its number: the one that was begun
-    /// last may still be on the object, and 0 becomes the number that it was found to mean.
-    fn rollback_wanted(&mut self, old: Option<u32>, new: Option<u32>) -> Option<u32> {
-        if new.is_none() {
-            self.rollback = None;
-            self.facts.refused_rollback = None;
-        }
-        new.filter(|_| new != old && new != self.rollback)
-    }
-
     fn tracked(&mut self, tracking: Tracking) {
         let Some(head) = self.lifecycle.head().filter(|head| head.running.is_some() && !head.cancelled) else { return };
-        let applies = matches!(
-            head.task,
-            Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. } | Task::Rollback(RollbackAt::Apply(_))
-        );
+        let applies = head.task.makes_revision();
         let removes = matches!(
             head.task,
             Task::Disable(DisableAt::Uninstall) | Task::Remove { step: DeletionStep::Uninstall, at: RemoveAt::Act(_) }
@@ -703,24 +570,6 @@ impl App {
             head.failure.take_if(|it| it.reason == crate::approval::APPROVAL_REQUIRED);
         }
         self.facts.tracking = Some(Arc::new(tracking.bounded()));
-    }
-
-    fn requirements(&mut self, unmet: Vec<String>, now: Time, out: &mut Vec<Effect>) {
-        let unmet = self.freeze_if_unknown(unmet);
-        // An update asks by itself; its new version may be waiting for just this change.
-        if self.loaded.is_none() || self.removing || self.updating() {
-            if self.lifecycle.head().is_some_and(|head| matches!(head.task, Task::Load { .. })) {
-                self.lifecycle.hurry();
-            }
-            return;
-        }
-        let before = self.unmet.replace(unmet);
-        let was_met = before.is_some_and(|before| before.is_empty());
-        match (was_met, self.unmet().is_empty()) {
-            (true, false) => self.suspend(now, out),
-            (false, true) => self.reschedule(Cause::RequirementsMet, now, out),
-            _ => {}
-        }
     }
 
     fn answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
@@ -765,12 +614,6 @@ impl App {
 
     fn detects_drift(&self) -> bool {
         self.input().is_some_and(ApplicationInput::detects_drift)
-    }
-
-    fn rollback_under_way(&self) -> bool {
-        self.lifecycle.iter().any(|entry| {
-            !entry.cancelled && matches!(entry.task, Task::Rollback(at) if !matches!(at, RollbackAt::Settle(_)))
-        })
     }
 
     fn hooks_running(&self) -> bool {

@@ -40,6 +40,20 @@ pub struct AttemptProgress {
     pub has_applied_objects: bool,
 }
 
+/// What an input has started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Transition {
+    /// The current change continues.
+    None,
+    /// A change that no command waits for.
+    Change,
+    /// An upgrade or an uninstall that one waits for.
+    Command,
+    RollbackCommand,
+    /// The annotation of a rollback was removed and set again.
+    RepeatedRollback,
+}
+
 /// The one-off requests of an input, by their IDs.
 struct Requests {
     /// All that the annotations have.
@@ -120,6 +134,24 @@ impl ChangeLog {
         Self { current: status.change.clone(), previous: status.previous_change.clone() }
     }
 
+    /// Takes the next input.
+    pub(crate) fn receive(&mut self, input: &ApplicationInput, is_installed: bool, now: Time) -> Transition {
+        let is_repeated = self.forget_cleared_rollback(input);
+        let is_new = self.follow(input, is_installed, now);
+        // The last process may have cleared it during a change that it never wrote to the status.
+        if self.forget_cleared_rollback(input) {
+            self.follow(input, is_installed, now);
+        }
+        let is_command = is_new && self.unfinished().is_some_and(|it| it.command.is_some());
+        match self.unfinished().map(|it| it.kind) {
+            Some(ChangeKind::Rollback) if is_command => Transition::RollbackCommand,
+            Some(ChangeKind::Rollback) if is_repeated => Transition::RepeatedRollback,
+            _ if is_command => Transition::Command,
+            _ if is_new => Transition::Change,
+            _ => Transition::None,
+        }
+    }
+
     /// Continues the current change or replaces it. Returns whether a new one has started.
     pub(crate) fn follow(&mut self, input: &ApplicationInput, is_installed: bool, now: Time) -> bool {
         let Requests { present, new, starts_change, command } = Requests::of(input, self.current.as_deref());
@@ -186,7 +218,7 @@ impl ChangeLog {
     }
 
     /// Forgets a request for a rollback that was removed during the current change. Returns whether it has been made again.
-    pub(crate) fn forget_cleared_rollback(&mut self, input: &ApplicationInput) -> bool {
+    fn forget_cleared_rollback(&mut self, input: &ApplicationInput) -> bool {
         let current = self.current.as_mut().filter(|it| input.requests.rollback_cleared.as_ref() == Some(&it.id));
         let Some((current, id)) = current.zip(input.requests.rollback_to.map(rollback_id)) else { return false };
         current.requests.retain(|it| *it != id);

@@ -83,7 +83,7 @@ impl App {
         let obstacle = self
             .lasting_obstacle(request)
             .or_else(|| self.passing_obstacle(request))
-            .or(self.paused.then_some("modules are being installed or configured"))
+            .or(self.is_paused().then_some("modules are being installed or configured"))
             .or(is_full.then_some("too many actions are under way"));
         let state = obstacle.map_or(ActionState::Running, |why| {
             let failure = Code::ActionUnavailable.failure(format!("the action has not run: {why}"));
@@ -120,9 +120,9 @@ impl App {
             .declaration(&request.hook)
             .is_some_and(|it| it.actions().any(|action| action.name == request.call.name));
         let obstacles = [
-            (self.removing, "the application is being deleted"),
+            (self.is_removing(), "the application is being deleted"),
             (!self.unmet().is_empty() || self.is_suspending(), "the application is suspended"),
-            (self.bindings && !is_declared, "the package has changed"),
+            (self.is_listening() && !is_declared, "the package has changed"),
             (self.is_skipped(&request.hook), "its hook is skipped"),
         ];
         obstacles.into_iter().find_map(|(holds, why)| holds.then_some(why))
@@ -131,7 +131,10 @@ impl App {
     fn passing_obstacle(&self, request: &Request) -> Option<&'static str> {
         let obstacles = [
             (self.frozen().is_some(), "the application is frozen"),
-            (!self.bindings || (self.are_bindings_for_rollback && !request.is_active()), "the hooks have not started"),
+            (
+                !(self.bindings.trigger_runs() || (self.is_listening() && request.is_active())),
+                "the hooks have not started",
+            ),
             (self.degraded(&request.hook).is_some(), "a snapshot of its hook is not synchronised"),
         ];
         obstacles.into_iter().find_map(|(holds, why)| holds.then_some(why))
@@ -182,7 +185,7 @@ impl App {
         }
         self.actions.set_state(id, &state);
         if matches!(answer, Answer::HookRan { values_changed: true }) {
-            if self.facts.held.is_some() && self.restored.is_none() {
+            if self.facts.held.is_some() && self.rollback.restored.is_none() {
                 let message = format!(
                     "the objects of this rollback are frozen, so the values of hook '{hook}' wait until it ends"
                 );

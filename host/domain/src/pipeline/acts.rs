@@ -1,6 +1,7 @@
 //! What the head of the lifecycle queue does next: an effect, another state of its task, or nothing more.
 
 use super::App;
+use super::bindings::{Bindings, Phase};
 use super::hooks::{NOT_SYNCHRONISED, not_synchronised};
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 use crate::application::ApplicationInput;
@@ -55,7 +56,7 @@ impl App {
         if self.end_hold_without_release(now, out) || self.start_follow_up(now, out) {
             return true;
         }
-        if self.lifecycle_waits() || self.is_held() || now < self.arrival.quiet_until {
+        if self.lifecycle_waits() || self.is_held() || now < self.change.arrival.quiet_until {
             return false;
         }
         let Some(head) = self.lifecycle.due(now) else { return false };
@@ -76,7 +77,7 @@ impl App {
                     self.begin_attempt(now);
                 }
                 if let Effect::RunHook { hook, .. } = effect.as_ref() {
-                    self.running_in_lifecycle = Some(hook.clone());
+                    self.runs.in_lifecycle = Some(hook.clone());
                 }
                 if let (Some(head), Some(ticket)) = (self.lifecycle.head_mut(), effect.ticket()) {
                     head.running = Some(ticket);
@@ -121,8 +122,8 @@ impl App {
 
     /// What the head of the lifecycle queue has to do next.
     fn next_act(&mut self, task: &Task, attempt: u32) -> Act {
-        if let Some(id) = self.used_approval.take().or_else(|| self.change.to_remove.pop()) {
-            return Act::effect(Effect::ClearApproval { ticket: self.ticket(), id });
+        if let Some(act) = self.remove_stale_request() {
+            return act;
         }
         match task {
             Task::Deploy { version } => Act::effect(Effect::Deploy { ticket: self.ticket(), version: version.clone() }),
@@ -151,7 +152,7 @@ impl App {
 
     fn switch_act(&mut self, at: SwitchAt) -> Act {
         match at {
-            SwitchAt::Stop if self.bindings => Act::effect(Effect::StopBindings { ticket: self.ticket() }),
+            SwitchAt::Stop if self.is_listening() => Act::effect(Effect::StopBindings { ticket: self.ticket() }),
             SwitchAt::Stop => Act::StopHookRuns(Task::Switch(SwitchAt::Idle)),
             SwitchAt::Idle => Act::Become(Task::Switch(SwitchAt::Adopt)),
             // Nothing was loaded: a removal goes on without the package.
@@ -162,9 +163,9 @@ impl App {
 
     fn enable_act(&mut self, at: EnableAt, attempt: u32) -> Act {
         match at {
-            EnableAt::Bindings if self.bindings && !self.are_bindings_outdated => {
+            EnableAt::Bindings if matches!(self.bindings, Bindings::Running(_)) => {
                 // An earlier reconciliation may have been stopped between the two.
-                if !self.synchronised {
+                if self.bindings != Bindings::Running(Phase::Synchronised) {
                     self.enqueue_synchronization(Time::default());
                 }
                 Act::Become(Task::Enable(EnableAt::Synchronization))
@@ -187,16 +188,6 @@ impl App {
             self.turns.webhooks = None;
             Act::effect(Effect::SetWebhooks { ticket: self.ticket(), registered })
         })
-    }
-
-    /// Removes the next single-use request at the end of a run. If that fails, the next run tries again.
-    fn remove_used_request(&mut self) -> Option<Act> {
-        let of_command =
-            self.changes().current.iter().flat_map(|it| &it.requests).filter(|it| *it == crate::request::TAKE_OVER);
-        let id =
-            of_command.cloned().chain(self.input()?.single_use_ids()).find(|id| !self.removed_requests.contains(id))?;
-        self.removed_requests.insert(id.clone());
-        Some(Act::effect(Effect::ClearApproval { ticket: self.ticket(), id }))
     }
 
     fn run_act(&mut self, at: RunAt, applies: u32, changed: bool, attempt: u32) -> Act {
@@ -270,7 +261,7 @@ impl App {
 
     fn disable_act(&mut self, at: DisableAt, attempt: u32) -> Act {
         // Before anything else, because this is what waits for approval.
-        if at == DisableAt::Bindings && self.suspension.is_none() {
+        if at == DisableAt::Bindings && !self.suspension.has_begun() {
             return Act::effect(Effect::PersistSuspension {
                 ticket: self.ticket(),
                 step: Some(DeletionStep::BeforeHooks),
@@ -282,7 +273,7 @@ impl App {
             return act;
         }
         let step = match at {
-            DisableAt::Bindings => self.suspension,
+            DisableAt::Bindings => self.suspension.step(),
             DisableAt::Before(_) => Some(DeletionStep::BeforeHooks),
             DisableAt::Uninstall => Some(DeletionStep::Uninstall),
             DisableAt::After(_) | DisableAt::Gone => Some(DeletionStep::AfterHooks),
@@ -290,11 +281,13 @@ impl App {
         };
         match at {
             // An earlier process came further.
-            DisableAt::Before(_) if self.suspension > step => Act::Become(Task::Disable(DisableAt::Uninstall)),
-            DisableAt::Uninstall if self.suspension > step => Act::Become(Task::Disable(DisableAt::After(0))),
-            _ if self.suspension != step => Act::effect(Effect::PersistSuspension { ticket: self.ticket(), step }),
+            DisableAt::Before(_) if self.suspension.step() > step => Act::Become(Task::Disable(DisableAt::Uninstall)),
+            DisableAt::Uninstall if self.suspension.step() > step => Act::Become(Task::Disable(DisableAt::After(0))),
+            _ if self.suspension.step() != step => {
+                Act::effect(Effect::PersistSuspension { ticket: self.ticket(), step })
+            }
             // A process that begins with a suspension has none, and hooks need their snapshots.
-            DisableAt::Bindings if self.bindings || !self.has_delete_hooks() => {
+            DisableAt::Bindings if self.is_listening() || !self.has_delete_hooks() => {
                 Act::Become(Task::Disable(DisableAt::Before(0)))
             }
             DisableAt::Bindings => Act::effect(Effect::StartBindings { ticket: self.ticket() }),
@@ -309,7 +302,7 @@ impl App {
                 Act::effect(Effect::AwaitRemoval { ticket: self.ticket() })
             }
             DisableAt::Gone => Act::Become(Task::Disable(DisableAt::Stop)),
-            DisableAt::Stop if self.bindings => Act::effect(Effect::StopBindings { ticket: self.ticket() }),
+            DisableAt::Stop if self.is_listening() => Act::effect(Effect::StopBindings { ticket: self.ticket() }),
             DisableAt::Stop => Act::StopHookRuns(Task::Disable(DisableAt::Idle)),
             DisableAt::Idle => Act::Become(Task::Disable(DisableAt::Purge)),
             DisableAt::Purge if self.purges_module() => Act::effect(Effect::Purge { ticket: self.ticket() }),
@@ -329,7 +322,7 @@ impl App {
         };
         match (at, step) {
             (RemoveAt::Persist, _) => Act::effect(Effect::PersistDeletion { ticket: self.ticket(), step }),
-            (RemoveAt::Bindings, _) if !hook_step || skip_hooks || self.bindings || !self.has_delete_hooks() => {
+            (RemoveAt::Bindings, _) if !hook_step || skip_hooks || self.is_listening() || !self.has_delete_hooks() => {
                 Act::Become(Task::Remove { step, at: RemoveAt::Act(0) })
             }
             (RemoveAt::Bindings, _) => Act::effect(Effect::StartBindings { ticket: self.ticket() }),
@@ -341,7 +334,7 @@ impl App {
                 self.stage_act(Stage::AfterDeleteHelm, index, attempt).unwrap_or_else(|| next(step))
             }
             (RemoveAt::Act(_), DeletionStep::Uninstall) => self.uninstall(skipped),
-            (RemoveAt::Act(_), DeletionStep::StopHooks) if self.bindings => {
+            (RemoveAt::Act(_), DeletionStep::StopHooks) if self.is_listening() => {
                 Act::effect(Effect::StopBindings { ticket: self.ticket() })
             }
             (RemoveAt::Act(_), DeletionStep::StopHooks) => Act::StopHookRuns(Task::Remove { step, at: RemoveAt::Idle }),
@@ -364,7 +357,7 @@ impl App {
 
     pub(super) fn stage_act(&mut self, stage: Stage, index: usize, attempt: u32) -> Option<Act> {
         let hook = self.hooks_at(stage).into_iter().nth(index)?;
-        let done = stage == Stage::OnStartup && self.started_hooks.contains(&hook);
+        let done = stage == Stage::OnStartup && self.runs.started.contains(&hook);
         let is_detached = matches!(stage, Stage::BeforeApply | Stage::OnFailure) && self.is_detached(&hook);
         if (done || is_detached || self.is_skipped(&hook))
             && let Some(head) = self.lifecycle.head()

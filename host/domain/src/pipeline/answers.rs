@@ -1,9 +1,9 @@
 //! What an answer to an effect of the lifecycle leads to.
 
-use super::App;
 use super::hooks::NOT_SYNCHRONISED;
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
-use crate::effect::{Cause, Effect};
+use super::{App, Rejection};
+use crate::effect::Effect;
 use crate::event::{Answer, Failure, Rendered};
 use crate::hook::Stage;
 use crate::limits;
@@ -16,65 +16,49 @@ impl App {
     pub(super) fn lifecycle_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
         let Some(head) = self.lifecycle.head_mut() else { return };
         head.running = None;
-        let cancelled = head.cancelled;
-        let task = head.task.clone();
-        self.running_in_lifecycle = None;
-        if answer != Answer::ApprovalCleared {
-            self.learn(&task, &answer);
+        let (task, is_cancelled) = (head.task.clone(), head.cancelled);
+        self.runs.in_lifecycle = None;
+        // The removal of an annotation only borrows the place of the task.
+        let answer = Some(answer).filter(|it| *it != Answer::ApprovalCleared);
+        if let Some(answer) = &answer {
+            self.learn(&task, answer);
             if matches!(task, Task::Run { at: RunAt::Apply, .. } | Task::Rollback(RollbackAt::Apply(_))) {
                 self.protect_new_claims(now);
             }
-            self.attempt_answered(&task, &answer, cancelled);
+            self.attempt_answered(&task, answer, is_cancelled);
         }
-        if cancelled {
+        if is_cancelled {
             self.lifecycle.pop();
             return;
         }
-        if std::mem::take(&mut self.change.is_step_stopped) && answer == Answer::Cancelled {
+        let starts_again = std::mem::take(&mut self.change.is_step_stopped);
+        let Some(answer) = answer.filter(|it| !(starts_again && *it == Answer::Cancelled)) else { return };
+        match (&task, failure_of(&answer)) {
+            (Task::CheckDrift, _) => self.drift_answered(answer, now, out),
+            (Task::ReportFailure(at), _) => self.report_answered(at, &answer, now, out),
+            (_, Some(failure)) if matches!(answer, Answer::Refused(_)) => self.refused(&task, failure, now),
+            (_, Some(failure)) => self.step_failed(&task, failure, now, out),
+            (_, None) => self.step_succeeded(task, answer, now, out),
+        }
+    }
+
+    fn step_failed(&mut self, task: &Task, mut failure: Failure, now: Time, out: &mut Vec<Effect>) {
+        if self.skip_hopeless_delete_hook(task, &failure, out) || self.wait_for_hook(&mut failure, now, out) {
             return;
         }
-        if task == Task::CheckDrift && answer != Answer::ApprovalCleared {
-            self.drift_answered(answer, now, out);
-            return;
+        let reason = failure.reason.clone();
+        self.task_failed(task, failure, now);
+        if task.makes_revision() {
+            self.report_failure(Some(reason), now);
         }
-        if let Task::ReportFailure(at) = &task
-            && answer != Answer::ApprovalCleared
-        {
-            self.report_answered(at, &answer, now, out);
-            return;
-        }
-        if let Answer::Refused(failure) = answer {
-            self.refused(&task, failure, now);
-            return;
-        }
-        if let Some(mut failure) = failure_of(&answer) {
-            if !self.skip_hopeless_delete_hook(&task, &failure, out) && !self.wait_for_hook(&mut failure, now, out) {
-                let reason = failure.reason.clone();
-                self.task_failed(&task, failure, now);
-                if matches!(
-                    task,
-                    Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. } | Task::Rollback(RollbackAt::Apply(_))
-                ) {
-                    self.report_failure(Some(reason), now);
-                }
-            }
-            return;
-        }
+    }
+
+    fn step_succeeded(&mut self, task: Task, answer: Answer, now: Time, out: &mut Vec<Effect>) {
         if matches!(answer, Answer::HookRan { .. }) {
             self.end_wait_for_hook();
         }
         if self.ends_approval(&task, &answer) && self.hooks_awaiting_approval().next().is_none() {
-            self.used_approval = self.input().and_then(|it| it.requests.deletion_approval.clone());
-        }
-        if matches!(answer, Answer::Rendered(_)) && self.detects_drift() {
-            // The rules may have changed.
-            self.objects_touched(now, out);
-        }
-        if let Answer::Rendered(rendered) = &answer
-            && matches!(self.needed(rendered), Needed::Apply)
-            && self.delays_change(rendered, now)
-        {
-            return;
+            self.cleanup.used_approval = self.input().and_then(|it| it.requests.deletion_approval.clone());
         }
         match (task, answer) {
             // The release has another owner: only the application's own hooks stop.
@@ -83,50 +67,29 @@ impl App {
                 self.become_task(Task::Disable(DisableAt::Stop));
             }
             // The step itself is still to be done.
-            (_, Answer::Persisted(_) | Answer::Registered(_) | Answer::ApprovalCleared)
-            | (Task::CheckDrift | Task::ReportFailure(_), _) => {}
+            (_, Answer::Persisted(_) | Answer::Registered(_))
+            | (Task::Switch(SwitchAt::Stop) | Task::CheckDrift | Task::ReportFailure(_), _) => {}
             (Task::Deploy { .. } | Task::Load { .. }, Answer::Restored(restored)) => {
                 self.set_restored(Some(restored), now, out)
             }
-            (Task::Deploy { .. } | Task::StartBindings, _) => {
-                self.lifecycle.pop();
-            }
+            (Task::Deploy { .. } | Task::StartBindings, _) => _ = self.lifecycle.pop(),
             (Task::Load { version }, Answer::Loaded(loaded)) => {
                 self.candidate = Some(loaded);
                 self.lifecycle.pop();
                 self.resume_before_dependencies(&version, now);
             }
-            (Task::Switch(SwitchAt::Stop), _) => self.become_task(Task::Switch(SwitchAt::Stop)),
             (Task::Switch(_), _) => {
                 self.adopt();
                 self.lifecycle.pop();
             }
-            (Task::Requirements, Answer::Requirements(unmet)) => {
-                self.lifecycle.pop();
-                let unmet = self.freeze_if_unknown(unmet);
-                let met = unmet.is_empty();
-                *self.unmet = Some(unmet);
-                // A suspension that an earlier process began is finished, also if its reason is gone.
-                // A release that a new object finds, as after a restore, waits: what it requires may be restored next.
-                if self.suspension.is_some() || (!met && self.release && self.facts.served) {
-                    self.cause = Cause::RequirementsLost;
-                    self.push(Task::Disable(DisableAt::Bindings), now);
-                }
-                if met {
-                    self.begin_reconciliation(now);
-                }
-            }
+            (Task::Requirements, Answer::Requirements(unmet)) => self.requirements_checked(unmet, now),
             (Task::Configure, answer) => {
-                if let Answer::Bound(hooks) = answer {
-                    self.rebind(hooks);
-                }
+                self.rebind(answer);
                 self.lifecycle.pop();
                 self.facts.settings_are_valid();
             }
             (Task::ConfigureAccepted, answer) => {
-                if let Answer::Bound(hooks) = answer {
-                    self.rebind(hooks);
-                }
+                self.rebind(answer);
                 self.start_accepted_hooks();
             }
             (Task::Enable(EnableAt::Bindings), _) => {
@@ -134,80 +97,68 @@ impl App {
                 self.follow_schedules(now);
                 self.become_task(Task::Enable(EnableAt::Synchronization));
             }
-            (
-                task @ (Task::Enable(EnableAt::Startup(_))
-                | Task::GlobalHook(..)
-                | Task::Rollback(RollbackAt::BeforeApply(..))),
-                _,
-            ) => self.become_task(task.past_hook()),
-            (Task::Run { at, applies, changed }, answer) => {
-                self.run_answered(at, applies, changed, &answer);
-                // An earlier process may have ended before it reported the failure.
-                if matches!(&answer, Answer::Rendered(it) if it.released.as_ref().is_some_and(|last| !last.deployed)) {
-                    self.report_failure(None, now);
-                }
+            (task @ (Task::Enable(EnableAt::Startup(_)) | Task::GlobalHook(..)), _) => {
+                self.become_task(task.past_hook())
             }
-            (Task::Rollback(RollbackAt::Apply(revision)), Answer::NeedsPackage(version)) => {
-                self.load_for_rollback(revision, version, now)
+            (Task::Run { applies, changed, .. }, Answer::Rendered(rendered)) => {
+                self.render_answered(&rendered, applies, changed, now, out)
             }
-            (Task::Rollback(RollbackAt::Admit(revision)), Answer::Revision(_)) => {
-                self.become_task(Task::Rollback(RollbackAt::BeforeApply(revision, 0)))
-            }
-            (Task::Rollback(RollbackAt::Admit(revision)), _) => {
-                self.become_task(Task::Rollback(RollbackAt::Apply(revision)))
-            }
-            (Task::Rollback(RollbackAt::Pin), Answer::Revision(revision)) => {
-                self.rollback = Some(revision);
-                self.become_task(Task::Rollback(self.first_rollback_step(revision)));
-            }
-            (Task::Rollback(RollbackAt::Apply(revision)), answer) => {
-                self.release = true;
-                self.become_task(Task::Rollback(RollbackAt::Settle(revision)));
-                let restored = if let Answer::Restored(restored) = &answer { Some(restored.clone()) } else { None };
-                self.set_restored(restored, now, out);
-                if answer == Answer::RollbackHolds {
-                    self.facts.rolled_back();
-                }
-            }
-            (Task::Rollback(RollbackAt::Settle(_)), _) => {
-                self.facts.manifests = Condition::True;
-                self.lifecycle.pop();
-            }
-            (Task::Disable(at), _) => self.become_task(Task::Disable(match at {
-                DisableAt::Bindings => DisableAt::Before(0),
-                DisableAt::Before(index) => DisableAt::Before(index + 1),
-                DisableAt::Uninstall => DisableAt::After(0),
-                DisableAt::After(index) => DisableAt::After(index + 1),
-                DisableAt::Gone | DisableAt::Stop | DisableAt::Idle => DisableAt::Stop,
-                DisableAt::Purge | DisableAt::Purged => DisableAt::Purged,
-            })),
+            (Task::Run { at, applies, changed }, answer) => self.run_answered(at, applies, changed, &answer),
+            (Task::Rollback(at), answer) => self.rollback_answered(at, answer, now, out),
+            (Task::Disable(at), _) => self.become_task(Task::Disable(at.after_effect())),
             (Task::Remove { step, at }, _) => self.remove_answered(step, at),
-            // An answer that does not belong to the task; the driver is wrong. The task goes on from where it was, and
-            // its next attempt is paced, so that a wrong thought about one application does not spin.
-            (
-                Task::Load { .. }
-                | Task::Requirements
-                | Task::Enable(EnableAt::Synchronization | EnableAt::Schedules | EnableAt::Webhooks)
-                | Task::Rollback(RollbackAt::Pin | RollbackAt::Prepare(_)),
-                answer,
-            ) => {
-                let message = format!("unexpected response {answer:?}");
-                self.lifecycle.fail(Code::InternalError.failure(message), now);
-            }
+            (Task::Load { .. } | Task::Requirements | Task::Enable(_), answer) => self.unexpected(&answer, now),
         }
+    }
+
+    /// The performer is wrong. The task goes on from where it was, after a pause, so that one application does not spin.
+    pub(super) fn unexpected(&mut self, answer: &Answer, now: Time) {
+        self.lifecycle.fail(Code::InternalError.failure(format!("unexpected response {answer:?}")), now);
     }
 
     /// Whether the operation that a deletion approval could be for has succeeded, or is no longer needed.
     fn ends_approval(&self, task: &Task, answer: &Answer) -> bool {
         match (task, answer) {
             (Task::Run { .. }, Answer::Rendered(rendered)) => matches!(self.needed(rendered), Needed::Nothing),
-            (
-                Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }
-                | Task::Rollback(RollbackAt::Apply(_))
-                | Task::Disable(DisableAt::Uninstall),
-                Answer::Done | Answer::RollbackHolds | Answer::Restored(_),
-            ) => true,
+            (_, Answer::Done | Answer::RollbackHolds | Answer::Restored(_)) => {
+                task.makes_revision() || *task == Task::Disable(DisableAt::Uninstall)
+            }
             _ => false,
+        }
+    }
+
+    fn render_answered(&mut self, rendered: &Rendered, applies: u32, changed: bool, now: Time, out: &mut Vec<Effect>) {
+        if self.detects_drift() {
+            // The rules may have changed.
+            self.objects_touched(now, out);
+        }
+        let next = match self.needed(rendered) {
+            Needed::Apply if self.delays_change(rendered, now) => return,
+            Needed::Apply if self.defers_apply(rendered) => {
+                self.facts.is_change_pending = true;
+                Task::Run { at: RunAt::Before(0), applies: 0, changed: false }
+            }
+            Needed::Apply if self.runs_before_apply(rendered) => Task::Run { at: RunAt::Admit, applies, changed },
+            Needed::Apply => {
+                self.facts.applying();
+                Task::Run { at: RunAt::Apply, applies, changed }
+            }
+            Needed::Restore(revision) => {
+                self.facts.held = rendered.released.as_ref().map(|last| last.version.clone());
+                self.facts.applying();
+                Task::Run { at: RunAt::Restore(revision), applies, changed }
+            }
+            Needed::Nothing => {
+                let held = rendered.released.as_ref().filter(|last| last.set_aside.is_some());
+                let held = held.filter(|last| self.maintenance() || last.holds_against(&rendered.digest));
+                self.facts.held = held.map(|last| last.version.clone()).or_else(|| self.restored_version());
+                self.after_apply(applies, changed)
+            }
+        };
+        self.become_task(next);
+        // An earlier process may have ended before it reported the failure.
+        if rendered.released.as_ref().is_some_and(|last| !last.deployed) {
+            self.report_failure(None, now);
         }
     }
 
@@ -216,30 +167,8 @@ impl App {
             (RunAt::Before(index), _) => Task::Run { at: RunAt::Before(index + 1), applies, changed },
             (RunAt::Admit, _) => Task::Run { at: RunAt::BeforeApply(0), applies, changed },
             (RunAt::BeforeApply(index), _) => Task::Run { at: RunAt::BeforeApply(index + 1), applies, changed },
-            (RunAt::Render, Answer::Rendered(rendered)) => match self.needed(rendered) {
-                Needed::Apply if self.defers_apply(rendered) => {
-                    self.facts.is_change_pending = true;
-                    Task::Run { at: RunAt::Before(0), applies: 0, changed: false }
-                }
-                Needed::Apply if self.runs_before_apply(rendered) => Task::Run { at: RunAt::Admit, applies, changed },
-                Needed::Apply => {
-                    self.facts.applying();
-                    Task::Run { at: RunAt::Apply, applies, changed }
-                }
-                Needed::Restore(revision) => {
-                    self.facts.held = rendered.released.as_ref().map(|last| last.version.clone());
-                    self.facts.applying();
-                    Task::Run { at: RunAt::Restore(revision), applies, changed }
-                }
-                Needed::Nothing => {
-                    let held = rendered.released.as_ref().filter(|last| last.set_aside.is_some());
-                    let held = held.filter(|last| self.maintenance() || last.holds_against(&rendered.digest));
-                    self.facts.held = held.map(|last| last.version.clone()).or_else(|| self.restored_version());
-                    self.after_apply(applies, changed)
-                }
-            },
             (RunAt::Render | RunAt::Restore(_), _) => self.after_apply(applies, changed),
-            (RunAt::Apply, _) if self.restored.is_some() => self.after_apply(applies, changed),
+            (RunAt::Apply, _) if self.rollback.restored.is_some() => self.after_apply(applies, changed),
             (RunAt::Apply, _) => {
                 self.facts.held = None;
                 // In maintenance, too: what was applied with the label are these settings.
@@ -298,35 +227,10 @@ impl App {
         }
     }
 
-    fn remove_answered(&mut self, step: DeletionStep, at: RemoveAt) {
-        let next = match (at, step) {
-            (RemoveAt::Persist, _) => {
-                self.facts.deletion = Some(step);
-                Task::Remove { step, at: RemoveAt::Bindings }
-            }
-            (RemoveAt::Bindings, _) => Task::Remove { step, at: RemoveAt::Act(0) },
-            (RemoveAt::Act(index), DeletionStep::BeforeHooks | DeletionStep::AfterHooks) => {
-                Task::Remove { step, at: RemoveAt::Act(index + 1) }
-            }
-            // Bindings have stopped; now the runs that are under way have to end.
-            (RemoveAt::Act(_) | RemoveAt::Idle, DeletionStep::StopHooks) => Task::Remove { step, at: RemoveAt::Act(0) },
-            (RemoveAt::Act(_) | RemoveAt::Idle, DeletionStep::Finalize) => {
-                self.finished = true;
-                self.lifecycle.pop();
-                return;
-            }
-            (RemoveAt::Act(_) | RemoveAt::Idle, step) => match step.next() {
-                Some(step) => Task::Remove { step, at: RemoveAt::Persist },
-                None => return,
-            },
-        };
-        self.become_task(next);
-    }
-
     /// What an answer tells of the world, whether or not anybody still waits for it.
     fn learn(&mut self, task: &Task, answer: &Answer) {
         if let Answer::Persisted(step) = answer {
-            self.suspension = *step;
+            self.suspension.stored(*step);
             return;
         }
         if let Answer::Registered(registered) = answer {
@@ -338,20 +242,12 @@ impl App {
             Task::Enable(EnableAt::Bindings)
             | Task::StartBindings
             | Task::Disable(DisableAt::Bindings)
-            | Task::Remove { at: RemoveAt::Bindings, .. } => {
-                // Whatever was known of their snapshots was about others; what is wrong with these is told after this.
-                if !ended_well || self.are_bindings_outdated {
-                    self.no_bindings();
-                }
-                if ended_well {
-                    self.finish_rebinding();
-                }
-                self.bindings = ended_well;
-                self.are_bindings_for_rollback = *task == Task::StartBindings && !self.is_for_action();
-                self.synchronised = false;
-            }
+            | Task::Remove { at: RemoveAt::Bindings, .. } => match ended_well {
+                true => self.bindings_started(task),
+                false => self.bindings_stopped(),
+            },
             Task::Enable(EnableAt::Startup(index)) if ended_well => {
-                self.started_hooks.extend(self.hooks_at(Stage::OnStartup).into_iter().nth(*index));
+                self.runs.started.extend(self.hooks_at(Stage::OnStartup).into_iter().nth(*index));
             }
             Task::Switch(SwitchAt::Adopt) if ended_well => self.adopt(),
             Task::Switch(SwitchAt::Stop)
@@ -359,7 +255,7 @@ impl App {
             | Task::Remove { step: DeletionStep::StopHooks, at: RemoveAt::Act(_) }
                 if ended_well =>
             {
-                self.no_bindings();
+                self.bindings_stopped();
             }
             Task::Disable(DisableAt::Uninstall)
             | Task::Remove { step: DeletionStep::Uninstall, at: RemoveAt::Act(_) }
@@ -383,26 +279,18 @@ impl App {
     fn adopt(&mut self) {
         let Some(loaded) = self.candidate.take() else { return };
         self.release |= loaded.release;
-        let rejection = self.runs_accepted_version.then(|| self.facts.configured.clone());
+        let rejection = (self.rejection == Rejection::InstalledVersionRuns).then(|| self.facts.configured.clone());
         self.facts.adopted(&loaded);
         if let Some(rejection) = rejection {
             self.facts.configured = rejection;
         }
-        if self.restored.is_some() {
+        if self.rollback.restored.is_some() {
             self.facts.rolled_back();
         }
         *self.loaded = Some(loaded);
         self.started = false;
-        self.no_bindings();
-        self.paces.clear();
-        self.missed.clear();
-        self.started_hooks.clear();
-    }
-
-    fn no_bindings(&mut self) {
-        self.bindings = false;
-        self.synchronised = false;
-        self.facts.degraded.clear();
+        self.bindings_stopped();
+        self.runs.package_replaced();
     }
 
     pub(super) fn task_failed(&mut self, task: &Task, mut failure: Failure, now: Time) {
@@ -461,7 +349,7 @@ impl App {
             self.lifecycle.hurry();
         }
         self.keep_accepted_running(task, now);
-        if self.removing
+        if self.is_removing()
             && matches!(task, Task::Deploy { .. } | Task::Load { .. })
             && let Some(head) = self.lifecycle.head_mut()
         {
@@ -486,7 +374,7 @@ impl App {
             Task::Run { .. } => {
                 let version = self.loaded.as_ref().map(|loaded| loaded.version.clone()).unwrap_or_default();
                 let maintenance = self.maintenance();
-                self.removed_requests.clear();
+                self.cleanup.removed.clear();
                 self.facts.ran(version, maintenance);
                 self.change_reconciled();
                 self.reconciliation_finished(now);
@@ -498,7 +386,7 @@ impl App {
                 // A module starts anew each time that it is enabled.
                 if self.id.is_module() {
                     (self.started, self.release, self.turns.schedules) = (false, false, false);
-                    self.started_hooks.clear();
+                    self.runs.started.clear();
                 }
             }
             Task::GlobalHook(..) => self.facts.hooks = Condition::True,

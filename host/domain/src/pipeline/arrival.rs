@@ -59,9 +59,9 @@ impl App {
         let is_edit = self.changes().unfinished().is_some_and(|it| {
             matches!(it.origin, ChangeOrigin::Spec | ChangeOrigin::Source) && it.kind != ChangeKind::Uninstall
         });
-        self.arrival = Arrival::default();
+        self.change.arrival = Arrival::default();
         if self.expects_objects() && has_sources && is_edit {
-            self.arrival.quiet_until = now.after(QUIET);
+            self.change.arrival.quiet_until = now.after(QUIET);
         }
     }
 
@@ -69,14 +69,14 @@ impl App {
         // The status has the reason of the step, such as a failed download.
         let mut failures = self.lifecycle.iter().filter_map(|it| it.failure.as_ref());
         self.expects_objects()
-            && !self.removing
+            && !self.is_removing()
             && (lacks_object(reason) || failures.any(|it| lacks_object(&it.reason)))
     }
 
     /// Reports a missing object as a wait at first.
     pub(super) fn await_objects(&self, status: &mut Status) {
         if let Activity::Stalled(reason) = &status.activity
-            && self.arrival.wait != Wait::Over
+            && self.change.arrival.wait != Wait::Over
             && self.is_stalled_by_absence(reason)
         {
             status.activity = Activity::Reconciling(reason.clone());
@@ -86,11 +86,11 @@ impl App {
     /// Starts the time of that wait with the first status that shows it.
     pub(super) fn follow_arrival(&mut self, status: &Status, now: Time) {
         match &status.activity {
-            Activity::Current => self.arrival.wait = Wait::NotBegun,
+            Activity::Current => self.change.arrival.wait = Wait::NotBegun,
             Activity::Reconciling(reason)
-                if self.arrival.wait == Wait::NotBegun && self.is_stalled_by_absence(reason) =>
+                if self.change.arrival.wait == Wait::NotBegun && self.is_stalled_by_absence(reason) =>
             {
-                self.arrival.wait = Wait::Until(now.after(PATIENCE));
+                self.change.arrival.wait = Wait::Until(now.after(PATIENCE));
             }
             Activity::Reconciling(_) | Activity::Stalled(_) => {}
         }

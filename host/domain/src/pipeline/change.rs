@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 
+use super::arrival::Arrival;
 use super::rollout::TRANSIENT;
 use super::{App, DeletionStep, RemoveAt, RollbackAt, RunAt, Task};
 use crate::application::CommandRequest;
-use crate::application::change::format_time;
+use crate::application::change::{Transition, format_time};
 use crate::application::{ApplicationInput, AttemptProgress, ChangeLog};
 use crate::approval::APPROVAL_REQUIRED;
 use crate::effect::Cause;
@@ -29,8 +30,7 @@ pub(super) struct ChangeState {
     is_wait_new: bool,
     /// The newest input, before anything is removed from it or replaced.
     pub(super) received: Option<Arc<ApplicationInput>>,
-    /// The IDs of the expired requests whose annotations are removed next.
-    pub(super) to_remove: Vec<String>,
+    pub(super) arrival: Arrival,
     /// See [`crate::application::Intent::time_left`].
     pub(super) time_left: Option<Duration>,
     /// The last revision that is known to have succeeded.
@@ -77,46 +77,37 @@ impl App {
             self.actions.read_status(actions);
             self.schedules.read_status(schedules, now);
         }
-        let log = &mut self.change.log;
-        let mut is_new = false;
-        let mut is_new_command = false;
-        let mut asks_for_rollback = false;
+        let mut transition = Transition::None;
         if !self.id.is_module() && !input.observed.is_partial {
+            let log = &mut self.change.log;
             match &self.change.received {
                 None => *log = stored,
                 Some(old) if old.release().timeout != input.release().timeout => log.update(|it| it.deadline = None),
                 Some(_) => {}
             }
-            let is_installed = self.facts.installed || input.observed.recorded.version.is_some();
-            let is_repeated = log.forget_cleared_rollback(&input);
-            is_new = log.follow(&input, is_installed, now);
-            // The last process may have cleared it during a change that it never wrote to the status.
-            if log.forget_cleared_rollback(&input) {
-                log.follow(&input, is_installed, now);
-            }
-            is_new_command = is_new && log.unfinished().is_some_and(|it| it.command.is_some());
-            asks_for_rollback =
-                (is_repeated || is_new_command) && log.unfinished().is_some_and(|it| it.kind == ChangeKind::Rollback);
-            self.change.to_remove = log.expired(&input);
+            transition = log.receive(&input, self.facts.installed || input.observed.recorded.version.is_some(), now);
+            self.cleanup.expired = log.expired(&input);
         }
-        let begun = self.rollback;
+        let begun = self.rollback.begun;
         self.change.received = Some(Arc::new(input));
-        if is_new {
+        if transition != Transition::None {
             self.begin_arrival(now);
         }
         self.select_input(now, out);
 
         // The annotation of a repeated request is the same.
-        if let Some(revision) = begun.filter(|_| asks_for_rollback && !self.removing && self.rollback == begun) {
-            self.begin_rollback(revision, now, out);
-        } else if is_new_command {
-            self.forget_earlier_failure(now, out);
+        match (transition, begun.filter(|_| !self.is_removing() && self.rollback.begun == begun)) {
+            (Transition::RepeatedRollback | Transition::RollbackCommand, Some(revision)) => {
+                self.begin_rollback(revision, now, out);
+            }
+            (Transition::Command | Transition::RollbackCommand, _) => self.forget_earlier_failure(now, out),
+            (Transition::None | Transition::Change | Transition::RepeatedRollback, _) => {}
         }
     }
 
     /// A command takes the first failure of its change for the result, so that must not be one from before it.
     fn forget_earlier_failure(&mut self, now: Time, out: &mut Vec<Effect>) {
-        if self.removing {
+        if self.is_removing() {
             self.change.is_step_outdated = self.lifecycle.head().is_some_and(|it| it.running.is_some());
             self.lifecycle.hurry();
         } else if !self.rollback_under_way() && (self.facts.unapproved.is_some() || self.blocking_failure().is_some()) {
@@ -140,7 +131,7 @@ impl App {
     fn blocking_failure(&self) -> Option<&Failure> {
         let own = self.lifecycle.iter().filter(|it| !it.cancelled).find_map(|it| it.failure.as_ref());
         let is_counted = self.changes().unfinished().is_some_and(|it| it.failures > 0);
-        if self.removing {
+        if self.is_removing() {
             return own.filter(|_| is_counted);
         }
         let runs = self.hooks.values().flat_map(|queue| queue.iter());
@@ -184,7 +175,7 @@ impl App {
         self.change.log.update(|it| it.revision = progress.revision.map(i64::from));
         if progress.earlier_hook.is_some() {
             self.change.log.update(|it| it.deadline = None);
-        } else if self.change.attempt.earlier_hook.is_some() && !self.removing {
+        } else if self.change.attempt.earlier_hook.is_some() && !self.is_removing() {
             self.begin_attempt(now);
         }
         self.change.is_wait_new |= self.change.attempt.earlier_hook != progress.earlier_hook;
@@ -216,7 +207,7 @@ impl App {
     }
 
     pub(super) fn attempt_failed(&mut self, task: &Task, failure: &Failure) {
-        let is_attempt = match self.removing {
+        let is_attempt = match self.is_removing() {
             true => !self.change.is_step_outdated,
             false => matches!(task, Task::Configure | Task::Run { .. } | Task::Rollback(_)),
         };
@@ -234,7 +225,7 @@ impl App {
         let needs_rollback = change.kind == ChangeKind::Rollback && change.origin != ChangeOrigin::AutoRollback;
         let is_postponed = self.maintenance() && self.input().is_some_and(|it| it.requests.upgrade.is_some());
         let is_applied = self.facts.configured == Condition::True && self.facts.manifests == Condition::True;
-        if is_applied && !needs_rollback && !is_postponed && !self.removing && self.unmet().is_empty() {
+        if is_applied && !needs_rollback && !is_postponed && !self.is_removing() && self.unmet().is_empty() {
             self.change.log.end(ChangePhase::Succeeded);
         }
     }
@@ -273,7 +264,7 @@ impl App {
         let is_idle = self.current_operation().is_none();
         let waits = [
             (self.change.attempt.earlier_hook.is_some(), Code::WaitingForHelmHook.as_str()),
-            (!self.unmet().is_empty() && !self.removing, Code::RequirementsUnmet.as_str()),
+            (!self.unmet().is_empty() && !self.is_removing(), Code::RequirementsUnmet.as_str()),
             (self.is_waiting_for_dependencies(), Code::DependencyNotReady.as_str()),
             (self.waits_for_action(), Code::WaitingForAction.as_str()),
             (self.waiting_hook().is_some(), Code::HookNotYet.as_str()),

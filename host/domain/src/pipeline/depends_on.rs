@@ -45,7 +45,7 @@ impl App {
     }
 
     fn has_unready_dependency(&self) -> bool {
-        !self.removing && self.facts.dependencies.iter().any(|it| it.state != DependencyState::Ready)
+        !self.is_removing() && self.facts.dependencies.iter().any(|it| it.state != DependencyState::Ready)
     }
 
     fn needs_dependencies(&self, entry: &Entry<Task>) -> bool {

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use super::drift_correction::Corrections;
 use super::{App, Task};
 use crate::effect::Effect;
-use crate::queue::{Position, Time};
+use crate::queue::Time;
 use crate::status::throttled::Throttle;
 
 /// From a change that a watch reports to the check, so that one `kubectl delete` of many objects is one check.
@@ -13,25 +14,26 @@ const SETTLE: Duration = Duration::from_secs(1);
 const INTERVAL: Duration = Duration::from_secs(10);
 const BURST: u32 = 10;
 
-/// Changes that the watches have reported.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Alerts {
-    /// When the check for them is due, until it starts.
-    due: Option<Time>,
+pub(super) struct DriftChecks {
+    pub(super) next: Option<Time>,
+    /// When the check for the changes that watches have reported is due, until it starts.
+    alert_due: Option<Time>,
     /// When the whole burst is available again.
     refilled: Time,
+    pub(super) corrections: Corrections,
 }
 
 impl App {
     pub(super) fn objects_touched(&mut self, now: Time, out: &mut Vec<Effect>) {
-        let Alerts { due, refilled } = &mut self.drift_alerts;
-        let due = *due.get_or_insert_with(|| {
+        let DriftChecks { alert_due, refilled, .. } = &mut self.drift;
+        let due = *alert_due.get_or_insert_with(|| {
             *refilled = now.max(*refilled).after(INTERVAL);
             let owed = Duration::from_millis(refilled.0 - now.0).saturating_sub(INTERVAL * BURST);
             now.after(owed.max(SETTLE))
         });
-        self.next_drift = self.next_drift.map(|at| at.min(due));
-        if self.next_drift.is_some_and(|at| at > now.after(SETTLE)) {
+        self.drift.next = self.drift.next.map(|at| at.min(due));
+        if self.drift.next.is_some_and(|at| at > now.after(SETTLE)) {
             self.report_delay(Throttle::DriftChecks, Vec::new(), due, out);
         }
     }
@@ -44,7 +46,7 @@ impl App {
         let spread = self.id.to_string().bytes().fold(7u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
         let quarter_ms = u64::try_from(self.intervals.restoration.as_millis() / 4).unwrap_or(u64::MAX).max(1);
         let wait = self.intervals.restoration + Duration::from_millis(spread % quarter_ms);
-        self.next_drift = Some(now.after(wait).min(self.drift_alerts.due.unwrap_or(Time::NEVER)));
+        self.drift.next = Some(now.after(wait).min(self.drift.alert_due.unwrap_or(Time::NEVER)));
     }
 
     pub(super) fn may_check_drift(&self) -> bool {
@@ -52,19 +54,17 @@ impl App {
     }
 
     pub(super) fn tick(&mut self, now: Time) {
-        if self.next_drift.is_none_or(|at| at > now) || !self.may_check_drift() {
+        if self.drift.next.is_none_or(|at| at > now) || !self.may_check_drift() {
             return;
         }
-        if self.removing || self.maintenance() || !self.unmet().is_empty() {
-            self.next_drift = None;
+        if self.is_removing() || self.maintenance() || !self.unmet().is_empty() {
+            self.drift.next = None;
         } else if self.hooks_running() {
-            self.next_drift = Some(now.after(Duration::from_secs(1)));
+            self.drift.next = Some(now.after(Duration::from_secs(1)));
         } else {
-            (self.next_drift, self.drift_alerts.due) = (None, None);
-            self.corrections.begin_check(self.is_change_waiting());
-            if let Err(full) = self.lifecycle.insert(Position::Head, vec![Task::CheckDrift], now) {
-                self.facts.dropped = Some(full.to_string());
-            }
+            (self.drift.next, self.drift.alert_due) = (None, None);
+            self.drift.corrections.begin_check(self.is_change_waiting());
+            self.put_first(vec![Task::CheckDrift], now);
         }
     }
 }

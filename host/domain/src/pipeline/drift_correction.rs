@@ -64,35 +64,36 @@ impl App {
     /// The check, or the correction that follows it.
     pub(super) fn drift_effect(&mut self) -> Effect {
         let ticket = self.ticket();
-        let is_due = |edit: &&ObjectEdit| self.corrects_drift() && self.corrections.is_due(edit);
-        match Vec::from_iter(self.corrections.pending.iter().filter(is_due).cloned()) {
-            edits if edits.is_empty() && !self.corrections.recreates => Effect::CheckDrift { ticket },
+        let is_due = |edit: &&ObjectEdit| self.corrects_drift() && self.drift.corrections.is_due(edit);
+        match Vec::from_iter(self.drift.corrections.pending.iter().filter(is_due).cloned()) {
+            edits if edits.is_empty() && !self.drift.corrections.recreates => Effect::CheckDrift { ticket },
             edits => Effect::CorrectDrift { ticket, edits },
         }
     }
 
     /// Takes any answer to [`Self::drift_effect`]. A failed check is repeated at the next regular time.
     pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
-        let pending = std::mem::take(&mut self.corrections.pending);
-        let was_recreating = std::mem::take(&mut self.corrections.recreates);
+        let pending = std::mem::take(&mut self.drift.corrections.pending);
+        let was_recreating = std::mem::take(&mut self.drift.corrections.recreates);
         let reconciles = match answer {
             Answer::Missing(count) => count > 0,
             Answer::Drifted(DriftReport { missing, is_repairable, is_prunable, edits }) => {
                 if is_prunable {
-                    self.next_protection.get_or_insert(now);
+                    self.protection.requested.get_or_insert(now);
                 }
                 // A contested object stays so for as long as it is edited.
-                let contested = Vec::from_iter(edits.iter().filter(|it| self.corrections.is_contested(it)));
-                self.corrections.recent.retain(|target, times| {
+                let contested = Vec::from_iter(edits.iter().filter(|it| self.drift.corrections.is_contested(it)));
+                self.drift.corrections.recent.retain(|target, times| {
                     if !contested.iter().any(|it| it.target == *target) {
                         times.retain(|at| at.after(WINDOW) > now);
                     }
                     !times.is_empty()
                 });
-                self.corrections.recreates = missing > 0 && (is_repairable || self.corrections.is_change_waiting);
-                let corrects = self.corrects_drift() && edits.iter().any(|it| self.corrections.is_due(it));
-                if self.corrections.recreates || (missing == 0 && corrects) {
-                    self.corrections.pending = edits;
+                self.drift.corrections.recreates =
+                    missing > 0 && (is_repairable || self.drift.corrections.is_change_waiting);
+                let corrects = self.corrects_drift() && edits.iter().any(|it| self.drift.corrections.is_due(it));
+                if self.drift.corrections.recreates || (missing == 0 && corrects) {
+                    self.drift.corrections.pending = edits;
                     return;
                 }
                 self.report_edits(&edits, None, out);
@@ -102,11 +103,11 @@ impl App {
                 self.report_edits(&pending, None, out);
                 let is_corrected = |edit: &&ObjectEdit| match &correction {
                     Correction::Applied(targets) => targets.contains(&edit.target),
-                    Correction::RenderChanged => self.corrections.is_due(edit),
+                    Correction::RenderChanged => self.drift.corrections.is_due(edit),
                 };
                 let corrected = Vec::from_iter(pending.iter().filter(is_corrected));
                 for edit in &corrected {
-                    self.corrections.recent.entry(edit.target.clone()).or_default().push(now);
+                    self.drift.corrections.recent.entry(edit.target.clone()).or_default().push(now);
                 }
                 if correction != Correction::RenderChanged && !corrected.is_empty() {
                     let lines = Vec::from_iter(corrected.iter().map(|it| drift::describe(&it.target, &it.fields)));
@@ -126,7 +127,7 @@ impl App {
             _ => false,
         };
         self.lifecycle.pop();
-        let is_change_waiting = std::mem::take(&mut self.corrections.is_change_waiting);
+        let is_change_waiting = std::mem::take(&mut self.drift.corrections.is_change_waiting);
         if reconciles && !is_change_waiting {
             self.reschedule(Cause::DriftDetected, now, out);
         } else {
@@ -148,7 +149,7 @@ impl App {
                 EditState::Taken(owner) => return Some(format!("{}: it now belongs to {owner}", edit.target)),
                 _ if !self.corrects_drift() => return Some(drift::describe(&edit.target, &edit.fields)),
                 EditState::WouldDeleteData => "that would delete PVCs",
-                EditState::Correctable if self.corrections.is_contested(edit) => CONTESTED,
+                EditState::Correctable if self.drift.corrections.is_contested(edit) => CONTESTED,
                 EditState::Correctable => failure?,
             };
             Some(format!("{} (not corrected: {why})", drift::describe(&edit.target, &edit.fields)))

@@ -2,7 +2,7 @@
 //!
 //! They never interrupt the lifecycle, which would cut off an apply and forget its failures. One of them is queued behind it.
 
-use super::{App, RunAt, Task};
+use super::{App, Rejection, RunAt, Task};
 use crate::effect::{Cause, Effect};
 use crate::queue::Time;
 
@@ -14,9 +14,7 @@ impl App {
             return false;
         };
         // The new values may be what a render or a hook lacks, and trying those again applies nothing twice.
-        if (self.is_rejected && !self.runs_accepted_version && operation.failure.is_some())
-            || self.waiting_hook().is_some()
-        {
+        if (self.rejection == Rejection::Retried && operation.failure.is_some()) || self.waiting_hook().is_some() {
             self.lifecycle.hurry();
         }
         self.follow_up = Some(cause);

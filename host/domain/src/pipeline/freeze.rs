@@ -1,7 +1,7 @@
 //! While its requirements are unknown, an installed application or module is frozen: it runs no hook and changes no object.
 //! An application in maintenance is also frozen, and not suspended, while they are unmet.
 
-use super::{App, Task};
+use super::{App, Modules, Task};
 use crate::effect::Effect;
 use crate::event::Failure;
 use crate::queue::Time;
@@ -15,7 +15,7 @@ impl App {
             .frozen
             .as_ref()
             .or_else(|| self.missing_settings())
-            .filter(|_| !self.removing && (self.suspension.is_none() || self.id.is_module()))
+            .filter(|_| !self.is_removing() && (!self.suspension.has_begun() || self.id.is_module()))
     }
 
     /// Why the sources of an application's settings cannot be used. This freezes it too.
@@ -26,15 +26,15 @@ impl App {
     /// Freezes or unfreezes an application, and returns the unmet requirements to act on. Without a release there is nothing
     /// to protect, so an unknown requirement is waited for like an unmet one.
     pub(super) fn freeze_if_unknown(&mut self, unmet: Vec<String>) -> Vec<String> {
-        let freezes = !unmet.is_empty() && self.release && self.suspension.is_none();
-        let is_deferred = freezes && self.maintenance() && self.requirements_unknown.is_none();
+        let freezes = !unmet.is_empty() && self.release && !self.suspension.has_begun();
+        let is_deferred = freezes && self.maintenance() && self.requirements.unknown.is_none();
         self.facts.unmet_in_maintenance = if is_deferred { unmet.clone() } else { Vec::new() };
         self.facts.frozen = if is_deferred {
             let hint =
                 "the application is suspended when its maintenance ends, unless the requirements are met by then";
             Some(Code::RequirementsUnmet.failure(unmet.join("; ")).hint(hint))
         } else {
-            self.requirements_unknown.clone().filter(|_| freezes)
+            self.requirements.unknown.clone().filter(|_| freezes)
         };
         if self.facts.frozen.is_none() {
             return unmet;
@@ -52,10 +52,12 @@ impl App {
             return;
         }
         let unmet = if was_in_maintenance { self.facts.unmet_in_maintenance.clone() } else { self.unmet().to_vec() };
-        match (unmet.is_empty(), *self.paused) {
-            (true, _) => {}
-            (false, true) => self.unmet_meanwhile = self.unmet_meanwhile.take().or(Some(unmet)),
-            (false, false) => self.requirements(unmet, now, out),
+        if unmet.is_empty() {
+            return;
+        }
+        match &mut *self.requirements.modules {
+            Modules::AtWork { unmet: meanwhile } => _ = meanwhile.get_or_insert(unmet),
+            Modules::Settled => self.requirements_changed(unmet, now, out),
         }
     }
 
@@ -67,6 +69,6 @@ impl App {
     }
 
     pub(super) fn are_hooks_held(&self) -> bool {
-        *self.paused || self.frozen().is_some() || self.is_rebinding()
+        self.is_paused() || self.frozen().is_some() || self.is_rebinding()
     }
 }

@@ -15,9 +15,9 @@ impl App {
     pub(super) fn select_input(&mut self, now: Time, out: &mut Vec<Effect>) {
         let Some(received) = self.change.received.clone() else { return };
         let requested = self.changes().without_expired(&received).map_or(received, Arc::new);
-        let selected = self.restored.as_ref().and_then(|it| it.select(&requested));
+        let selected = self.rollback.restored.as_ref().and_then(|it| it.select(&requested));
         if selected.is_none() {
-            self.restored = None;
+            self.rollback.restored = None;
             if self.input().is_some_and(|it| it.restored().is_some()) {
                 self.facts.held = None;
                 self.facts.configured =
@@ -29,10 +29,10 @@ impl App {
 
     /// Begins to run with these inputs, or with those of the spec.
     pub(super) fn set_restored(&mut self, restored: Option<Arc<RestoredInputs>>, now: Time, out: &mut Vec<Effect>) {
-        if self.restored == restored {
+        if self.rollback.restored == restored {
             return;
         }
-        self.restored = restored;
+        self.rollback.restored = restored;
         self.select_input(now, out);
         if let Some(version) = self.restored_version() {
             self.release = true;
@@ -41,20 +41,20 @@ impl App {
     }
 
     pub(super) fn restored_version(&self) -> Option<String> {
-        self.restored.as_ref().map(|it| it.version.clone())
+        self.rollback.restored.as_ref().map(|it| it.version.clone())
     }
 
     /// See [`crate::application::Intent::looks_for_hold`]. A queued rollback reports what it restores by itself.
     pub(super) fn looks_for_hold(&self) -> bool {
         self.mode == ReconcileMode::Continuous
-            && self.restored.is_none()
-            && !self.removing
+            && self.rollback.restored.is_none()
+            && !self.is_removing()
             && !self.lifecycle.iter().any(|it| matches!(it.task, Task::Rollback(_)))
     }
 
     /// Ends the rollback of a release that a suspension has removed. True if it did.
     pub(super) fn end_hold_without_release(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
-        let is_over = self.restored.is_some() && !self.release && !self.removing && !self.is_suspending();
+        let is_over = self.rollback.restored.is_some() && !self.release && !self.is_removing() && !self.is_suspending();
         if is_over {
             self.set_restored(None, now, out);
         }

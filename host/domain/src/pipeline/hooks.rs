@@ -9,6 +9,7 @@ use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
 use crate::hook::{Change, FailurePolicy, HookDeclaration, RateLimit, Trigger};
 use crate::limits;
+use crate::pace::RateLimiter;
 use crate::queue::{Entry, OnFailure, Queue, Time};
 use crate::reason::Code;
 use crate::status::Condition;
@@ -20,6 +21,29 @@ pub const NOT_SYNCHRONISED: &str = Code::BindingNotSynchronised.as_str();
 /// What is told of a binding whose snapshot cannot be trusted.
 pub(crate) fn not_synchronised(hook: &str, binding: &str, why: &str) -> String {
     format!("hook '{hook}': binding '{binding}' is not synchronised: {why}")
+}
+
+/// What is remembered of the runs of each hook.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct HookRuns {
+    /// The hook that the head of the lifecycle queue runs.
+    pub(super) in_lifecycle: Option<String>,
+    /// The onStartup hooks that have succeeded.
+    pub(super) started: BTreeSet<String>,
+    /// Hooks that had something to do while they were skipped.
+    missed: BTreeSet<String>,
+    /// What is left of their rate limits.
+    paces: BTreeMap<String, RateLimiter>,
+    /// Until when the next change counts as part of a burst.
+    bursts: BTreeMap<String, Time>,
+}
+
+impl HookRuns {
+    pub(super) fn package_replaced(&mut self) {
+        self.paces.clear();
+        self.missed.clear();
+        self.started.clear();
+    }
 }
 
 /// What keeps tasks of hooks from starting.
@@ -44,11 +68,11 @@ fn looked() {
 
 impl App {
     pub(super) fn hook_due(&mut self, hook: &str, trigger: Trigger, now: Time) {
-        if !self.bindings || self.are_bindings_for_rollback {
+        if !self.bindings.trigger_runs() {
             return;
         }
         if self.is_skipped(hook) {
-            self.missed.insert(hook.to_owned());
+            self.runs.missed.insert(hook.to_owned());
             return;
         }
         let Some(declaration) = self.declaration(hook) else { return };
@@ -61,8 +85,8 @@ impl App {
         let tasks = declaration.by_queue(trigger);
         if collects {
             let until = now.after(limits::EVENT_DEBOUNCE);
-            self.bursts.retain(|_, until| *until > now);
-            start = self.bursts.insert(hook.to_owned(), until).map_or(now, |_| until);
+            self.runs.bursts.retain(|_, until| *until > now);
+            start = self.runs.bursts.insert(hook.to_owned(), until).map_or(now, |_| until);
         }
         for (queue, trigger) in tasks {
             self.enqueue_hook(queue, HookTask { hook: hook.to_owned(), trigger, awaited: false }, start);
@@ -147,7 +171,7 @@ impl App {
                 // A repetition has waited for its pause already.
                 let repeats = self.hooks.get(&name).and_then(Queue::head).is_some_and(|head| head.failures > 0);
                 if let Some(limit) = self.limit_of(&task).filter(|_| !repeats) {
-                    let next = self.paces.get(&task.hook).copied().unwrap_or_default().next(limit, now);
+                    let next = self.runs.paces.get(&task.hook).copied().unwrap_or_default().next(limit, now);
                     if next > now {
                         // It waits beside the queue, so to say: others pass.
                         if let Some(head) = self.hooks.get_mut(&name).and_then(Queue::head_mut) {
@@ -185,7 +209,7 @@ impl App {
     /// What keeps tasks from starting, found in one pass over all of them.
     fn busy(&self) -> Busy {
         let heads = self.hooks.values().filter_map(Queue::head).filter(|head| head.running.is_some());
-        let running = heads.map(|head| head.task.hook.clone()).chain(self.running_in_lifecycle.clone());
+        let running = heads.map(|head| head.task.hook.clone()).chain(self.runs.in_lifecycle.clone());
         let entries = self.hooks.values().flat_map(Queue::iter).inspect(|_| looked());
         let synchronising = entries.filter(|entry| matches!(entry.task.trigger, Trigger::Synchronization(_)));
         Busy { running: running.collect(), synchronising: synchronising.map(|entry| entry.task.hook.clone()).collect() }
@@ -201,7 +225,7 @@ impl App {
         let attempt = head.failures.saturating_add(1);
         let limit = self.declaration(&task.hook).and_then(|declaration| declaration.rate_limit);
         if let Some(limit) = limit {
-            self.paces.entry(task.hook.clone()).or_default().begun(limit, now);
+            self.runs.paces.entry(task.hook.clone()).or_default().begun(limit, now);
         }
         out.push(Effect::RunHook { ticket, hook: task.hook, trigger: task.trigger, attempt });
     }
@@ -258,7 +282,7 @@ impl App {
             queue.retain_waiting(|task| {
                 let stays = !skipped.contains(&task.hook);
                 if !stays {
-                    self.missed.insert(task.hook.clone());
+                    self.runs.missed.insert(task.hook.clone());
                 }
                 stays
             });
@@ -268,12 +292,12 @@ impl App {
         if self.facts.manifests == Condition::True {
             self.probe_readiness(now);
         }
-        let again: Vec<String> = self.missed.iter().filter(|hook| !skipped.contains(hook)).cloned().collect();
+        let again: Vec<String> = self.runs.missed.iter().filter(|hook| !skipped.contains(hook)).cloned().collect();
         for hook in again {
-            self.missed.remove(&hook);
+            self.runs.missed.remove(&hook);
             let Some(declaration) = self.declaration(&hook) else { continue };
             let bindings: Vec<String> = declaration.kubernetes().map(|binding| binding.name.clone()).collect();
-            if self.bindings && !bindings.is_empty() {
+            if self.is_listening() && !bindings.is_empty() {
                 self.hook_due(&hook, Trigger::Synchronization(bindings), now);
             }
         }
@@ -317,8 +341,7 @@ impl App {
     }
 
     pub(super) fn enqueue_synchronization(&mut self, now: Time) {
-        self.synchronised = true;
-        self.are_bindings_for_rollback = false;
+        self.bindings.synchronise();
         let hooks = self.loaded.as_ref().map(|loaded| loaded.hooks.clone()).unwrap_or_default();
         let mut ordered: Vec<&HookDeclaration> = hooks.iter().collect();
         ordered.sort_by(|a, b| a.name.cmp(&b.name));
@@ -335,7 +358,7 @@ impl App {
                 continue;
             }
             if self.is_skipped(&hook.name) {
-                self.missed.insert(hook.name.clone());
+                self.runs.missed.insert(hook.name.clone());
                 continue;
             }
             // One run for each queue of a hook; if one of its bindings is waited for, all are.
@@ -389,7 +412,7 @@ impl App {
             }
             Some(_) if skipped => {
                 queue.pop();
-                self.missed.insert(hook.clone());
+                self.runs.missed.insert(hook.clone());
             }
             Some(failure) => {
                 let allowed = policy != FailurePolicy::Retry;

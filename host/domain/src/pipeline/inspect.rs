@@ -114,8 +114,8 @@ impl App {
     /// Whether it may run: Loading, Scheduled, RequirementsUnmet, RequirementsUnknown or Removing.
     #[must_use]
     pub fn scheduling(&self) -> &'static str {
-        match self.unmet.as_deref() {
-            _ if self.removing => "Removing",
+        match self.requirements.unmet.as_deref() {
+            _ if self.is_removing() => "Removing",
             _ if self.frozen().is_some() && self.missing_settings().is_some() => Code::SettingsUnknown.as_str(),
             _ if self.frozen().is_some() => REQUIREMENTS_UNKNOWN,
             _ if self.id.is_global() && self.loaded.is_some() => "Scheduled",
@@ -148,13 +148,13 @@ impl App {
     /// Whether its schedules and watches are on.
     #[must_use]
     pub fn is_listening(&self) -> bool {
-        self.bindings
+        self.bindings.phase().is_some()
     }
 
     /// When missing objects are looked for next.
     #[must_use]
     pub fn next_drift_check(&self) -> Option<Time> {
-        self.next_drift
+        self.drift.next
     }
 
     /// The conditions that those of the status are derived from, under the names that Deckhouse gives them.
@@ -167,7 +167,7 @@ impl App {
             state if self.unmet().is_empty() => (Condition::True, Condition::no(state, "")),
             state => (
                 Condition::no(Code::RequirementsUnmet.as_str(), &self.unmet().join("; ")),
-                holds(!self.removing, state),
+                holds(!self.is_removing(), state),
             ),
         };
         let hooks = match facts.failing_hooks.values().next() {

@@ -27,7 +27,7 @@ impl App {
             return true;
         }
         if self.release && !self.maintenance() {
-            self.next_drift.get_or_insert(now);
+            self.drift.next.get_or_insert(now);
         }
         let since = self.facts.waiting.as_ref().filter(|it| it.hook == hook).map_or(now, |it| it.since);
         let timeout = self.change_timeout();

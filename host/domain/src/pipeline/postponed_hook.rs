@@ -11,7 +11,7 @@ use super::task::{EnableAt, RunAt, Task};
 use crate::application::ApplicationInput;
 use crate::effect::Effect;
 use crate::event::{Failure, Rendered};
-use crate::queue::{Position, Time};
+use crate::queue::Time;
 use crate::reason::Code;
 
 const FIRST_HOOK: Task = Task::Run { at: RunAt::Before(0), applies: 0, changed: false };
@@ -161,7 +161,7 @@ impl App {
     /// When the postponed hook runs again.
     pub(super) fn postponed_hook_wake(&self) -> Option<Time> {
         let Phase::Scheduled(at) = self.postponement.hook.as_ref()?.phase else { return None };
-        (self.lifecycle.is_empty() && !self.removing).then_some(at)
+        (self.lifecycle.is_empty() && !self.is_removing()).then_some(at)
     }
 
     /// Runs the postponed hook if that is due. Once it succeeds, the rest of the reconciliation follows.
@@ -178,8 +178,6 @@ impl App {
     /// Puts a task at the head of the queue, with the rest of its reconciliation.
     fn queue_hook_task(&mut self, task: Task, now: Time) {
         let tasks = if matches!(task, Task::Enable(_)) { vec![task, FIRST_HOOK] } else { vec![task] };
-        if let Err(full) = self.lifecycle.insert(Position::Head, tasks, now) {
-            self.facts.dropped = Some(full.to_string());
-        }
+        self.put_first(tasks, now);
     }
 }

@@ -13,6 +13,12 @@ use crate::reason::Code;
 
 const RETRY: Duration = Duration::from_secs(60);
 
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct ProtectionTimes {
+    pub(super) requested: Option<Time>,
+    pub(super) regular: Option<Time>,
+}
+
 impl App {
     /// It is due if an earlier process may have applied objects, when Argo CD labels the Application, and when
     /// maintenance mode ends the drift checks.
@@ -27,25 +33,25 @@ impl App {
             }
         };
         if is_due && !new.is_partial {
-            self.next_protection = Some(now);
+            self.protection.requested = Some(now);
         }
     }
 
     /// StatefulSets may have created PVCs by the end of an apply, and by the time that they are healthy.
     pub(super) fn protect_new_claims(&mut self, now: Time) {
         if self.is_tracked() {
-            self.next_protection.get_or_insert(now);
+            self.protection.requested.get_or_insert(now);
         }
     }
 
     pub(super) fn protect_if_due(&mut self, now: Time, out: &mut Vec<Effect>) {
-        let is_requested = self.next_protection.take_if(|at| *at <= now).is_some();
-        let is_regular = self.next_regular_protection.take_if(|at| *at <= now).is_some();
+        let is_requested = self.protection.requested.take_if(|at| *at <= now).is_some();
+        let is_regular = self.protection.regular.take_if(|at| *at <= now).is_some();
         if is_requested || is_regular {
             out.extend(admit_protection(&self.intent()).map(Effect::ProtectObjects));
         }
-        let next = self.next_regular_protection.unwrap_or(now.after(self.intervals.restoration));
-        self.next_regular_protection = self.needs_regular_protection().then_some(next);
+        let next = self.protection.regular.unwrap_or(now.after(self.intervals.restoration));
+        self.protection.regular = self.needs_regular_protection().then_some(next);
     }
 
     /// New PVCs and removed annotations cannot wait for a drift check, which maintenance, changes and busy hooks put off.
@@ -60,6 +66,6 @@ impl App {
     pub(super) fn protection_failed(&mut self, failure: &Failure, now: Time, out: &mut Vec<Effect>) {
         let message = format!("cannot protect objects from Argo CD's pruning: {}", failure.message);
         out.push(Effect::Warn(Code::ObjectsPrunable.failure(message)));
-        self.next_protection = Some(now.after(RETRY));
+        self.protection.requested = Some(now.after(RETRY));
     }
 }

@@ -7,22 +7,49 @@ use crate::effect::{Cause, Effect};
 use crate::queue::Time;
 use crate::reason::Code;
 
+/// Whether the inputs were rejected before anything was applied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rejection {
+    None,
+    /// The last failure came from them.
+    Retried,
+    /// The version of the spec has rejected its settings, and the installed one is loaded in its place.
+    InstalledVersionRuns,
+}
+
+impl Rejection {
+    fn task_failed(&mut self, task: &Task) {
+        *self = match task {
+            _ if *self == Self::InstalledVersionRuns => *self,
+            Task::Configure | Task::Run { at: RunAt::Before(_) | RunAt::Render, .. } => Self::Retried,
+            _ => Self::None,
+        };
+    }
+
+    /// The version of the spec is loaded again.
+    pub(super) fn update_begins(&mut self) {
+        if *self == Self::InstalledVersionRuns {
+            *self = Self::Retried;
+        }
+    }
+}
+
 impl App {
     /// A task has failed, and waits for its next attempt.
     pub(super) fn keep_accepted_running(&mut self, task: &Task, now: Time) {
-        self.is_rejected = matches!(task, Task::Configure | Task::Run { at: RunAt::Before(_) | RunAt::Render, .. });
+        self.rejection.task_failed(task);
         let is_change = matches!(task, Task::Configure | Task::Run { .. }) && self.release;
         if !(is_change || self.is_download_for_release(task)) || self.id.is_module() || self.mode == ReconcileMode::Once
         {
             return;
         }
-        if self.next_drift.is_none() {
+        if self.drift.next.is_none() {
             self.plan_drift_check(now);
         }
         // The settings of the last revision are meant for its version.
         let has_installed_hooks =
             self.loaded().is_some_and(|it| !it.hooks.is_empty() && it.installed.as_ref() == Some(&it.version));
-        if *task == Task::Configure && !self.bindings && has_installed_hooks {
+        if *task == Task::Configure && !self.is_listening() && has_installed_hooks {
             self.put_first(vec![Task::ConfigureAccepted], now);
         } else if *task == Task::Configure {
             self.load_accepted_version(now);
@@ -31,7 +58,7 @@ impl App {
 
     /// Whether a task fetches a package while a release is installed. After a restart, only the status knows of that release.
     pub(super) fn is_download_for_release(&self, task: &Task) -> bool {
-        matches!(task, Task::Deploy { .. }) && self.facts.installed && !self.facts.suspended && !self.removing
+        matches!(task, Task::Deploy { .. }) && self.facts.installed && !self.facts.suspended && !self.is_removing()
     }
 
     /// Returns to the hooks of the installed version, once a new version has rejected its settings twice. Another attempt would
@@ -49,7 +76,7 @@ impl App {
             return;
         }
         head.not_before = Time::NEVER;
-        self.runs_accepted_version = true;
+        self.rejection = Rejection::InstalledVersionRuns;
         let tasks = vec![
             Task::Deploy { version: version.clone() },
             Task::Load { version },
@@ -65,7 +92,8 @@ impl App {
 
     /// Loads the version of the spec before its settings are tried again. True if it does.
     pub(super) fn leave_accepted_version(&mut self, task: &Task, now: Time, out: &mut Vec<Effect>) -> bool {
-        let is_due = self.runs_accepted_version && *task == Task::Configure && self.only_reconciles();
+        let is_due =
+            self.rejection == Rejection::InstalledVersionRuns && *task == Task::Configure && self.only_reconciles();
         if is_due {
             self.begin_update(Cause::RetryRequested, now, out);
         }
@@ -75,8 +103,8 @@ impl App {
     /// Drops a failed task that only starts the accepted hooks, so that the failure of the spec is the one to report. True if it does.
     pub(super) fn gives_up_accepted(&mut self, task: &Task) -> bool {
         let loads = |it: &Task| matches!(it, Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_));
-        let is_pending =
-            self.runs_accepted_version && self.lifecycle.iter().any(|it| it.task == Task::ConfigureAccepted);
+        let is_pending = self.rejection == Rejection::InstalledVersionRuns
+            && self.lifecycle.iter().any(|it| it.task == Task::ConfigureAccepted);
         if *task == Task::ConfigureAccepted {
             self.lifecycle.pop();
         } else if is_pending && loads(task) {

@@ -54,7 +54,7 @@ impl App {
         let mut hooks = hooks.filter(|it| it.is_revision_hook() && !self.is_skipped(&it.name));
         let needs_bindings = hooks.any(|it| it.kubernetes().next().is_some() || it.depends_on_settings())
             || (self.loaded.is_some() && self.has_action_to_finish());
-        if !self.bindings && needs_bindings {
+        if !self.is_listening() && needs_bindings {
             return Act::Defer(Task::Rollback(RollbackAt::Prepare(revision)), vec![Task::StartBindings]);
         }
         Act::Defer(self.prepared_rollback(revision), self.report_task(None))

@@ -110,7 +110,8 @@ impl App {
     /// See [`Rollout`].
     #[must_use]
     pub fn rollout(&self) -> Rollout {
-        let is_inactive = self.removing || self.maintenance() || self.frozen().is_some() || !self.unmet().is_empty();
+        let is_inactive =
+            self.is_removing() || self.maintenance() || self.frozen().is_some() || !self.unmet().is_empty();
         if self.lifecycle.iter().any(|it| matches!(it.task, Task::Rollback(_))) {
             return Rollout::RollingBack;
         }
@@ -119,7 +120,7 @@ impl App {
         let head = self.lifecycle.head().filter(|head| !head.cancelled);
         let is_changing =
             matches!(self.facts.manifests, Condition::False { .. }) || head.is_some_and(|it| it.failure.is_some());
-        if is_inactive || self.restored.is_some() || (self.facts.held.is_some() && is_loaded && !is_changing) {
+        if is_inactive || self.rollback.restored.is_some() || (self.facts.held.is_some() && is_loaded && !is_changing) {
             return Rollout::Paused;
         }
         if self.facts.held.is_none() && self.installed_version() == self.input().map(|it| it.version()) {

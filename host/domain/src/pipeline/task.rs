@@ -83,6 +83,11 @@ impl Task {
         }
     }
 
+    /// Whether its effect applies objects.
+    pub(super) fn makes_revision(&self) -> bool {
+        matches!(self, Self::Run { at: RunAt::Apply | RunAt::Restore(_), .. } | Self::Rollback(RollbackAt::Apply(_)))
+    }
+
     /// The same task, the next hook of its stage left out.
     pub(super) fn past_hook(&self) -> Self {
         let mut task = self.clone();
@@ -168,6 +173,20 @@ pub enum DisableAt {
     Purge,
     /// They are.
     Purged,
+}
+
+impl DisableAt {
+    /// Where it is once its effect has succeeded.
+    pub(super) fn after_effect(self) -> Self {
+        match self {
+            Self::Bindings => Self::Before(0),
+            Self::Before(index) => Self::Before(index + 1),
+            Self::Uninstall => Self::After(0),
+            Self::After(index) => Self::After(index + 1),
+            Self::Gone | Self::Stop | Self::Idle => Self::Stop,
+            Self::Purge | Self::Purged => Self::Purged,
+        }
+    }
 }
 
 /// How far [`Task::Rollback`] has come.

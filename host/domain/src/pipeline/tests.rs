@@ -8,6 +8,7 @@ use serde_json::json;
 
 use self::input_builder::{InputBuilder as _, input_of};
 use super::*;
+use crate::application::Retention;
 use crate::event::{Failure, Released, Rendered};
 use crate::fixtures::{at, hook, objects, released, schedule};
 use crate::hook::{Binding, Change, WatchEventType};

@@ -99,14 +99,14 @@ impl App {
         if !reasons.is_empty() {
             self.turns.platform = None;
         }
-        *self.unmet = Some(reasons);
+        *self.requirements.unmet = Some(reasons);
     }
 
     /// Whether the head of the lifecycle queue has to wait for modules or dependencies or, in a module, for its turn.
     pub(crate) fn is_held(&self) -> bool {
         match (self.lifecycle.head().map(|head| &head.task), &self.turns.current) {
             _ if self.is_held_by_freeze() || self.is_held_by_dependencies() => true,
-            _ if !self.id.is_module() => *self.paused,
+            _ if !self.id.is_module() => self.is_paused(),
             _ if self.turns.withdrawing.is_some() => true,
             (Some(Task::CheckDrift), _) | (_, Some((_, Progress::Loading | Progress::Working))) => false,
             // Its webhooks may be registered, and whatever runs before it may need their answers.
@@ -121,9 +121,9 @@ impl App {
 
     /// Whether there is something of the module that disabling it has to remove.
     pub(crate) fn is_present(&self) -> bool {
-        let started = self.started || !self.started_hooks.is_empty();
+        let started = self.started || !self.runs.started.is_empty();
         let installed = self.release || (self.facts.installed && !self.facts.suspended);
-        started || installed || self.suspension.is_some() || self.is_suspending()
+        started || installed || self.suspension.has_begun() || self.is_suspending()
     }
 
     pub(super) fn disables_without_hooks(&self) -> bool {
@@ -255,11 +255,12 @@ impl App {
         let changed = before.is_some_and(|before| before != *platform);
         self.interrupt(if changed { Cause::PlatformChanged } else { Cause::Scheduled }, out);
         // An earlier process has left half a removal, which is no state to build on.
-        if self.suspension.is_some() && !self.is_suspending() {
+        if self.suspension.has_begun() && !self.is_suspending() {
             self.push(Task::Disable(DisableAt::Bindings), now);
         }
         self.begin_reconciliation(now);
-        if let Some(revision) = self.input().and_then(ApplicationInput::rollback_to).filter(|_| self.rollback.is_none())
+        if let Some(revision) =
+            self.input().and_then(ApplicationInput::rollback_to).filter(|_| self.rollback.begun.is_none())
         {
             self.begin_rollback(revision, now, out);
         }

@@ -40,11 +40,11 @@ impl App {
             return self.facts.unapproved.is_some();
         }
         let (Task::Deploy { version } | Task::Load { version }) = task else { return false };
-        self.facts.unapproved = (failure.reason == AWAITING_APPROVAL && !self.removing).then(|| failure.clone());
+        self.facts.unapproved = (failure.reason == AWAITING_APPROVAL && !self.is_removing()).then(|| failure.clone());
         let is_unapproved = self.facts.unapproved.is_some();
         if is_unapproved {
             self.facts.loaded = Condition::Unknown;
-        } else if self.removing || !is_unverified(failure) {
+        } else if self.is_removing() || !is_unverified(failure) {
             return false;
         }
         if self.resume_installed(version, now) {
@@ -58,7 +58,8 @@ impl App {
 
     /// Starts the installed version in front of the update to `wanted`. False if it runs already, or cannot.
     pub(super) fn resume_installed(&mut self, wanted: &str, now: Time) -> bool {
-        let is_due = !self.started && !self.facts.suspended && !self.facts.cannot_resume && self.suspension.is_none();
+        let is_due =
+            !self.started && !self.facts.suspended && !self.facts.cannot_resume && !self.suspension.has_begun();
         let Some(installed) = self.facts.version.clone().filter(|it| is_due && it != wanted) else { return false };
         self.lifecycle.remove(|_| true);
         self.push(Task::Deploy { version: installed.clone() }, now);

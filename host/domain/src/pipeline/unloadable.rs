@@ -26,13 +26,13 @@ impl App {
     }
 
     fn needs_no_package(&self) -> bool {
-        self.uninstall_work == Some(UninstallWork::Nothing)
+        self.removal.work() == Some(UninstallWork::Nothing)
             || self.input().is_some_and(|input| input.requests.skip_delete_hooks)
     }
 
     /// Decides whether a deletion continues without the package. If it waits instead, `failure` gets a hint.
     pub(super) fn gives_up_package(&self, task: &Task, failure: &mut Failure, attempts: u32) -> bool {
-        if !self.removing || !matches!(task, Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_)) {
+        if !self.is_removing() || !matches!(task, Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_)) {
             return false;
         }
         if self.needs_no_package() {
@@ -45,7 +45,7 @@ impl App {
         // Neither an outage nor a typo in a grant or a key may skip a backup hook. This includes suspended applications: after a
         // restart, their status is that of any other deletion.
         let is_hook_step = |task: &Task| matches!(task, Task::Remove { step, .. } if *step <= DeletionStep::AfterHooks);
-        let may_have_hooks = self.uninstall_work.is_none_or(|it| it == UninstallWork::DeleteHooks);
+        let may_have_hooks = self.removal.work().is_none_or(|it| it == UninstallWork::DeleteHooks);
         if self.facts.installed && may_have_hooks && self.lifecycle.iter().any(|it| is_hook_step(&it.task)) {
             let known = failure.hint.take().map(|hint| format!("{hint}; ")).unwrap_or_default();
             failure.hint = Some(format!(

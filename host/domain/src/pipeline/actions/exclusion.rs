@@ -15,13 +15,9 @@ use crate::queue::Time;
 /// The time that hooks without a lifecycle binding get to react to what an action has written.
 const SNAPSHOT_DELAY: Duration = Duration::from_secs(2);
 
-fn applies(task: &Task) -> bool {
-    matches!(task, Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. } | Task::Rollback(RollbackAt::Apply(_)))
-}
-
 /// Whether a task acts on a plan.
 fn has_plan(task: &Task) -> bool {
-    applies(task)
+    task.makes_revision()
         || matches!(
             task,
             Task::Run { at: RunAt::Admit | RunAt::BeforeApply(_), .. }
@@ -33,7 +29,9 @@ impl App {
     /// Whether an attempt has begun, in this process or an earlier one, and has objects left to apply.
     pub(super) fn is_applying(&self) -> bool {
         match self.current_operation() {
-            Some(head) if head.running.is_some() && applies(&head.task) => !self.change.attempt.has_applied_objects,
+            Some(head) if head.running.is_some() && head.task.makes_revision() => {
+                !self.change.attempt.has_applied_objects
+            }
             Some(_) => self.has_begun_attempt(),
             None => false,
         }
@@ -76,7 +74,7 @@ impl App {
         let request = self.active_actions().next()?;
         self.current_operation().filter(|it| it.running.is_none() && has_plan(&it.task))?;
         let is_running = self.task_of(request).is_some_and(|it| it.running.is_some());
-        let can_run = self.bindings && !self.is_applying();
+        let can_run = self.is_listening() && !self.is_applying();
         (is_running || can_run).then_some(request)
     }
 
@@ -96,7 +94,7 @@ impl App {
 
     /// The action may need an object that is missing, so drift checks go on meanwhile.
     pub(in crate::pipeline) fn repair_during_action(&mut self, now: Time) {
-        if self.next_drift.is_none() && self.waits_for_action() && self.is_change_waiting() {
+        if self.drift.next.is_none() && self.waits_for_action() && self.is_change_waiting() {
             self.plan_drift_check(now);
         }
     }

@@ -99,7 +99,7 @@ fn a_change_waits_for_an_action_and_then_renders_again() {
     assert_eq!(world.take_log(), ["action h", "Configure", "Render"]);
     let summary = world.app.status().summary;
     assert!(summary.message.contains("waiting for the action"), "{summary:?}");
-    assert!(world.app.may_check_drift() && world.app.next_drift.is_some());
+    assert!(world.app.may_check_drift() && world.app.next_drift_check().is_some());
 
     world.settle();
     assert_eq!(world.take_log(), ["action h", "Render", "Apply"]);

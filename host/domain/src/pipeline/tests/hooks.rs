@@ -483,14 +483,14 @@ fn an_event_costs_as_much_as_there_are_tasks_and_not_its_square() {
 #[test]
 fn what_users_see_is_not_made_anew_for_events_that_change_nothing_of_it() {
     let mut world = installed_with(hooks());
-    super::super::MADE.with(|made| made.set(0));
+    super::super::shown::MADE.with(|made| made.set(0));
     for number in 0..100 {
         world.send(changed("a", &format!("o{number}")));
         world.send(Event::Tick);
     }
     wait(&mut world);
     world.settle();
-    assert_eq!(super::super::MADE.with(std::cell::Cell::get), 0);
+    assert_eq!(super::super::shown::MADE.with(std::cell::Cell::get), 0);
 }
 
 #[test]
