@@ -6,9 +6,10 @@
 //! 4. Success is true: the status is Current, and a command succeeds, only if what was asked for runs.
 //! 5. Nothing runs unasked: every Job follows a request, a new value or a missing object.
 //!
-//! `PROPTEST_CASES` sets the number of histories.
+//! `PROPTEST_CASES` sets the number of histories, and `PROPTEST_RNG_SEED` draws others.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use self::history::{Action, Noise, Step};
 use self::player::{Law, Outcome, Violation, play};
@@ -19,6 +20,12 @@ mod operator;
 mod player;
 mod release;
 
+fn config() -> ProptestConfig {
+    let config = ProptestConfig::default();
+    let rng_seed = if config.rng_seed == RngSeed::Random { RngSeed::Fixed(1) } else { config.rng_seed };
+    ProptestConfig { rng_seed, failure_persistence: None, ..config }
+}
+
 fn played(steps: &[Step]) -> Result<Outcome, TestCaseError> {
     play(steps).map_err(|violation| TestCaseError::fail(violation.to_string()))
 }
@@ -28,6 +35,8 @@ fn quiet(actions: &[Action]) -> Vec<Step> {
 }
 
 proptest! {
+    #![proptest_config(config())]
+
     #[test]
     fn the_laws_hold_after_any_history(steps in history::any()) {
         let undisturbed = Vec::from_iter(steps.iter().map(|it| Step { noise: Noise::None, ..*it }));

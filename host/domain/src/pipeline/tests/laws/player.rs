@@ -86,8 +86,10 @@ pub(super) fn play(steps: &[Step]) -> Result<Outcome, Violation> {
             break;
         }
         let is_request = matches!(step.action, Action::Version(_) | Action::Word(_) | Action::Upgrade);
+        // Whether an apply brings back an object that is deleted while it runs is a race, also without noise.
+        let can_overtake = steps.get(index + 1).is_some_and(|it| it.action != Action::DeleteObject);
         player.take(step.action, step.noise)?;
-        player.wait(step.noise, step.is_overtaken && is_request && index + 1 < steps.len())?;
+        player.wait(step.noise, step.is_overtaken && is_request && can_overtake)?;
     }
     let release = &player.cluster.release;
     Ok(Outcome { live: release.live, jobs: release.jobs.iter().map(Objects::to_string).collect() })
