@@ -87,6 +87,9 @@ impl App {
                 self.rebind(answer);
                 self.lifecycle.pop();
                 self.facts.settings_are_valid();
+                if self.rollback.restored.is_some() {
+                    self.facts.rolled_back();
+                }
             }
             (Task::ConfigureAccepted, answer) => {
                 self.rebind(answer);
