@@ -124,6 +124,8 @@ pub struct RevisionInputs<'a> {
     pub stored: StoredRevision<'a>,
     /// [`RecordedChange::inputs`]. Records of Helm, and of 0.1.3 and earlier, lack it.
     pub inputs: Option<String>,
+    /// Set if a rollback held when it was made.
+    pub hold: Option<Hold>,
 }
 
 /// The hold of a rollback from one revision to another. `None` if the spec asks for what it restores.
@@ -134,12 +136,15 @@ pub fn of_rollback(intent: &Intent, from: &RevisionInputs<'_>, to: &RevisionInpu
     if restores_inputs(intent) || is_version_selected {
         return None;
     }
+    let frozen = Hold { spec: input.decision_digest(), is_frozen: true };
+    // The repair of a frozen rollback has the same objects, and a render would still give others.
+    let has_other_render = from.stored.digest != to.stored.digest || from.hold.as_ref() == Some(&frozen);
     let is_frozen = match &to.inputs {
         Some(inputs) if *inputs != input.inputs_digest() => false,
         // Only hooks, the cluster or the files of the package have changed, so a render would undo the rollback.
-        Some(_) if from.inputs == to.inputs && from.stored.digest != to.stored.digest => true,
+        Some(_) if from.inputs == to.inputs && has_other_render => true,
         None if revisions::set_aside(&from.stored, &to.stored, input.version()).is_some() => true,
         Some(_) | None => return None,
     };
-    Some(Hold { spec: input.decision_digest(), is_frozen })
+    Some(Hold { is_frozen, ..frozen })
 }

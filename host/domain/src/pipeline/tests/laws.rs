@@ -58,3 +58,19 @@ fn maintenance_mode_breaks_the_fifth_law() {
     let violation = play(&quiet(&[Action::EnterMaintenance])).unwrap_err();
     assert!(matches!(violation, Violation { law: Law::NothingRunsUnasked, .. }), "{violation}");
 }
+
+#[test]
+fn a_rollback_that_holds_is_not_current_after_any_failed_step() {
+    for position in 0..24 {
+        let mut steps = quiet(&[Action::Version(2), Action::Rollback]);
+        steps[1].noise = Noise::Failure(position);
+        play(&steps).unwrap_or_else(|violation| panic!("{position}: {violation}"));
+    }
+}
+
+#[test]
+fn a_frozen_rollback_that_is_repeated_after_a_repair_still_holds() {
+    use Action::{DeleteObject, Rollback, Tenant};
+    let jobs = play(&quiet(&[Tenant(1), Rollback, DeleteObject, Rollback])).unwrap().jobs;
+    assert_eq!(jobs, ["1 0 0 0", "1 0 1 0", "1 0 0 0", "1 0 0 0", "1 0 0 0"]);
+}

@@ -76,10 +76,8 @@ async fn done(release: &Release, intent: &Intent, history: &[Record]) -> Answer 
 /// What a rollback to `target` holds against. Without a request, it applies a frozen rollback again.
 fn hold_of(intent: &Intent, history: &[Record], target: &Record) -> Option<Hold> {
     fn inputs(record: &Record) -> RevisionInputs<'_> {
-        RevisionInputs {
-            stored: record.stored(),
-            inputs: record.identity().and_then(|it| it.change).map(|it| it.inputs),
-        }
+        let (change, hold) = record.identity().map(|it| (it.change, it.hold)).unwrap_or_default();
+        RevisionInputs { stored: record.stored(), inputs: change.map(|it| it.inputs), hold }
     }
     if intent.input.rollback_to().is_none() {
         return target

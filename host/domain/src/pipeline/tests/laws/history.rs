@@ -29,8 +29,8 @@ pub(super) enum Action {
 pub(super) enum Noise {
     None,
     Restart(u8),
-    /// The operator restarts a few seconds into the next Job.
-    RestartDuringJob,
+    /// The operator restarts just before the next apply ends.
+    RestartDuringApply,
     /// An effect fails before it has done anything. That can be a hook.
     Failure(u8),
     /// The input is sent again, and the platform changes in a way that no template reads.
@@ -62,7 +62,7 @@ pub(super) fn any() -> impl Strategy<Value = Vec<Step>> {
     let noise = prop_oneof![
         1 => Just(Noise::None),
         4 => (0..16u8).prop_map(Noise::Restart),
-        2 => Just(Noise::RestartDuringJob),
+        2 => Just(Noise::RestartDuringApply),
         2 => (0..16u8).prop_map(Noise::Failure),
         1 => (0..16u8).prop_map(Noise::Echo),
     ];

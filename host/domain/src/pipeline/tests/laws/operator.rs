@@ -20,7 +20,7 @@ use crate::queue::{Ticket, Time};
 use crate::release::ReleaseStatus;
 use crate::request::ROLLBACK_TO;
 
-pub(super) const JOB_DURATION: Duration = Duration::from_secs(20);
+const JOB_DURATION: Duration = Duration::from_secs(20);
 const EFFECT_DURATION: Duration = Duration::from_millis(10);
 
 /// What outlives a process.
@@ -104,6 +104,11 @@ impl Operator {
 
     pub(super) fn is_applying(&self) -> bool {
         self.work.values().any(|it| matches!(it.state, WorkState::Applying(_)))
+    }
+
+    /// When the next effect ends.
+    pub(super) fn next_due(&self) -> Time {
+        self.work.values().map(|it| it.due).min().unwrap_or(Time::NEVER)
     }
 
     /// Whether nothing is under way. A retry or a drift check may be waiting for its time.

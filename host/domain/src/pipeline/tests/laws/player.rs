@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::application::{StoredApplication, TIMEOUT_SECONDS};
 use super::history::{Action, Noise, Step};
-use super::operator::{Cluster, JOB_DURATION, Operator};
+use super::operator::{Cluster, Operator};
 use super::release::{BROKEN_WORD, Objects, Release};
 use crate::application::CommandRequest;
 use crate::event::Event;
@@ -17,12 +17,13 @@ use crate::queue::Time;
 use crate::request::{ROLLBACK_TO, ROTATE_SECRETS, UPGRADE};
 
 /// One attempt that runs into its deadline, and the backoff after one failure. A restart does not extend it.
-const STEP_MAX: Duration = Duration::from_secs(TIMEOUT_SECONDS + 45);
-/// The same if a regular drift check has to find the work.
-const REPAIR_MAX: Duration = Duration::from_secs(800);
+const CHANGE_MAX: Duration = Duration::from_secs(TIMEOUT_SECONDS + 45);
+/// What follows a change can wait for a regular drift check, or for several backoffs.
+const SETTLING_MAX: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Law {
+    NoiseChangesNothing,
     HistoryLeavesNoTrace,
     EveryChangeEnds,
     SuccessIsTrue,
@@ -88,7 +89,7 @@ pub(super) fn play(steps: &[Step]) -> Result<Outcome, Violation> {
         let is_request = matches!(step.action, Action::Version(_) | Action::Word(_) | Action::Upgrade);
         // Whether an apply brings back an object that is deleted while it runs is a race, also without noise.
         let can_overtake = steps.get(index + 1).is_some_and(|it| it.action != Action::DeleteObject);
-        player.take(step.action, step.noise)?;
+        player.take(index, *step)?;
         player.wait(step.noise, step.is_overtaken && is_request && can_overtake)?;
     }
     let release = &player.cluster.release;
@@ -96,10 +97,10 @@ pub(super) fn play(steps: &[Step]) -> Result<Outcome, Violation> {
 }
 
 impl Player {
-    fn take(&mut self, action: Action, noise: Noise) -> Result<(), Violation> {
+    fn take(&mut self, number: usize, Step { action, noise, .. }: Step) -> Result<(), Violation> {
         let application = self.cluster.application();
-        let id = format!("{}-{}", application.generation, self.jobs_asked_for);
-        let command = CommandRequest { id, generation: application.generation, ..CommandRequest::default() };
+        let command =
+            CommandRequest { id: number.to_string(), generation: application.generation, ..CommandRequest::default() };
         match action {
             Action::Version(version) => {
                 self.spec.version = version;
@@ -190,11 +191,15 @@ impl Player {
     /// Runs the operator until the release has settled, or until a Job starts if the step is overtaken.
     fn wait(&mut self, mut noise: Noise, is_overtaken: bool) -> Result<(), Violation> {
         let jobs_before = self.cluster.release.jobs.len();
-        let deadline = self.cluster.now.after(self.time_allowed());
-        loop {
-            self.disturb(&mut noise);
+        let begun = self.cluster.now;
+        let mut deadline = begun.after(CHANGE_MAX);
+        while !self.is_settled() {
+            self.disturb(&mut noise)?;
             if self.is_settled() {
                 break;
+            }
+            if self.has_change_reported() {
+                deadline = begun.after(SETTLING_MAX);
             }
             self.operator.advance(&mut self.cluster);
             self.check_success()?;
@@ -212,33 +217,55 @@ impl Player {
         if self.cluster.release.live != self.expected_objects() {
             return Err(self.violation(Law::HistoryLeavesNoTrace));
         }
+        // A restart that was not due yet meets the settled release.
+        if matches!(noise, Noise::Restart(_)) && self.cluster.application.is_some() {
+            self.restart()?;
+            return self.wait(Noise::None, false);
+        }
         Ok(())
     }
 
-    fn time_allowed(&self) -> Duration {
-        let is_retrying = self.operator.app.lifecycle().iter().any(|it| it.failures > 0);
-        if self.cluster.release.lacks_object || is_retrying { REPAIR_MAX } else { STEP_MAX }
+    /// Whether the status has the result of the newest change, the failure of an attempt that made a revision, or a wait.
+    fn has_change_reported(&self) -> bool {
+        let application = self.cluster.application.as_ref().filter(|it| it.is_observed());
+        application.and_then(|it| it.status.change.as_ref()).is_some_and(|it| match it.phase {
+            ChangePhase::Progressing => false,
+            ChangePhase::Retrying => it.revision.is_some(),
+            _ => true,
+        })
     }
 
     /// Makes the noise if it is due, and then clears it.
-    fn disturb(&mut self, noise: &mut Noise) {
+    fn disturb(&mut self, noise: &mut Noise) -> Result<(), Violation> {
         let (cluster, operator) = (&mut self.cluster, &mut self.operator);
         match noise {
             _ if cluster.application.is_none() => {}
-            Noise::Restart(0) => *operator = Operator::start(cluster),
-            Noise::RestartDuringJob if operator.is_applying() => {
-                cluster.now = cluster.now.after(JOB_DURATION / 2);
-                *operator = Operator::start(cluster);
+            Noise::Restart(0) => self.restart()?,
+            Noise::RestartDuringApply if operator.is_applying() => {
+                cluster.now = Time(operator.next_due().0 - 1000).max(cluster.now);
+                self.restart()?;
             }
             Noise::Failure(0) if operator.fail_next(cluster) => {}
             Noise::Echo(0) => {
                 operator.observe(cluster);
                 operator.send(cluster, Event::PlatformChanged);
             }
-            Noise::Restart(left) | Noise::Failure(left) | Noise::Echo(left) => return *left = left.saturating_sub(1),
-            Noise::None | Noise::RestartDuringJob => return,
+            Noise::Restart(left) | Noise::Failure(left) | Noise::Echo(left) => {
+                *left = left.saturating_sub(1);
+                return Ok(());
+            }
+            Noise::None | Noise::RestartDuringApply => return Ok(()),
         }
         *noise = Noise::None;
+        Ok(())
+    }
+
+    /// The new process has to continue the change of the old one.
+    fn restart(&mut self) -> Result<(), Violation> {
+        let change = |it: &Operator| it.app.changes().current.as_ref().map(|it| (it.id.clone(), it.failures));
+        let before = change(&self.operator);
+        self.operator = Operator::start(&mut self.cluster);
+        if change(&self.operator) == before { Ok(()) } else { Err(self.violation(Law::NoiseChangesNothing)) }
     }
 
     /// Whether the operator has nothing more to do, or has reported that the objects cannot become ready.
@@ -255,7 +282,7 @@ impl Player {
                 .head()
                 .and_then(|it| it.failure.as_ref())
                 .is_some_and(|it| it.reason == "ObjectNotReady");
-            let is_reported = change.phase == ChangePhase::Retrying && application.has_condition("Stalled");
+            let is_reported = self.has_change_reported() && application.has_condition("Stalled");
             return has_failed && is_reported && self.cluster.release.live == self.expected_objects();
         }
         app.is_idle() && (change.phase.is_result() || (change.phase == ChangePhase::Waiting && change.reason.is_some()))

@@ -136,20 +136,31 @@ impl Release {
             ..ReleaseIdentity::new("web".to_owned())
         };
         let digest = objects.to_string();
-        let released = self.records.last().map(|last| {
-            let is_frozen =
-                last.identity.hold.as_ref().is_some_and(|it| it.is_frozen) && hold::is_in_force(&last.identity, intent);
-            let released = Released {
-                revision: self.last_revision(),
-                version: last.version.clone(),
-                digest: last.digest.clone(),
-                deployed: last.status == ReleaseStatus::Deployed,
-                maintenance: last.maintenance,
-                set_aside: (is_frozen && last.digest != digest).then(|| digest.clone()),
-            };
-            if is_requested { revision::outdated(released) } else { released }
-        });
+        let released = self.compared(intent, &digest, maintenance);
+        let released = released.map(|it| if is_requested { revision::outdated(it) } else { it });
         (Plan { objects, maintenance, identity }, Rendered { digest, released, missing: self.lacks_object.into() })
+    }
+
+    /// The revision that a render is compared with. An unfinished attempt to reapply a frozen rollback does not end that.
+    fn compared(&self, intent: &Intent, digest: &str, maintenance: bool) -> Option<Released> {
+        let holds = |it: &Record| {
+            it.identity.hold.as_ref().is_some_and(|it| it.is_frozen)
+                && hold::is_in_force(&it.identity, intent)
+                && it.digest != digest
+        };
+        let last = self.records.last()?;
+        let reapplied = (1..).zip(&self.records).find(|(number, it)| {
+            it.status == ReleaseStatus::Deployed && last.rollback_of == Some(*number) && holds(it)
+        });
+        let (revision, record) = reapplied.unwrap_or((self.last_revision(), last));
+        Some(Released {
+            revision,
+            version: record.version.clone(),
+            digest: record.digest.clone(),
+            deployed: record.status == ReleaseStatus::Deployed,
+            maintenance: if reapplied.is_some() { !maintenance } else { record.maintenance },
+            set_aside: holds(record).then(|| digest.to_owned()),
+        })
     }
 
     pub(super) fn begin_apply(&mut self, intent: &Intent, plan: Plan) -> Objects {
@@ -187,6 +198,7 @@ impl Release {
         let inputs = |index: usize| RevisionInputs {
             stored: self.stored()[index],
             inputs: self.records[index].identity.change.as_ref().map(|it| it.inputs.clone()),
+            hold: self.records[index].identity.hold.clone(),
         };
         let from = self.records.iter().rposition(|it| it.rollback_of != Some(revision))?;
         hold::of_rollback(intent, &inputs(from), &inputs(target))
