@@ -26,7 +26,11 @@ impl ObjectInflator {
     }
 
     pub(super) fn is_active(&self) -> bool {
-        self.until.lock().unwrap().is_some_and(|it| Instant::now() < it)
+        !self.time_left().is_zero()
+    }
+
+    pub(super) fn time_left(&self) -> Duration {
+        self.until.lock().unwrap().map_or(Duration::ZERO, |it| it.saturating_duration_since(Instant::now()))
     }
 
     /// Changes the responses to reads and watches. The stored objects stay small.

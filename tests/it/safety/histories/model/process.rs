@@ -169,6 +169,13 @@ impl ModelOperator {
         !runs.summaries(&id, 1, |it| it.hook == hook && !it.end.is_ok()).is_empty()
     }
 
+    /// Whether the running operator has a record of any run of this hook.
+    pub(super) fn has_run(&self, hook: &str) -> bool {
+        let runs = &self.running.as_ref().unwrap().shared.services.runs;
+        let id = ApplicationId::new("default", "app").unwrap().to_string();
+        !runs.summaries(&id, 1, |it| it.hook == hook).is_empty()
+    }
+
     /// Replaces the fault of the running operator.
     pub(super) fn set_fault(&self, fault: Option<Fault>) {
         let gate = &self.running.as_ref().unwrap().gate;

@@ -210,7 +210,10 @@ impl<'a> Player<'a> {
         if self.operator.inflator.is_active() {
             let status = application["status"].to_string();
             self.log.coverage.extend(status.contains("the live objects of the release").then_some("live object bound"));
-            self.log.coverage.extend(status.contains("WatchTooLarge").then_some("watch bound"));
+            // The status reports a refused watch only later. The new operator has long been waiting for its first list.
+            let is_ending = self.operator.inflator.time_left() <= 3 * POLL;
+            let is_refused = matches!(action, Action::Tenant(_)) && is_ending && !self.operator.has_run("copy");
+            self.log.coverage.extend(is_refused.then_some("watch bound"));
         }
         if action == Action::Uninstall {
             if application.is_null() && !self.get(&collection("ConfigMap"), "config").await.is_null() {
