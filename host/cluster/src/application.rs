@@ -353,7 +353,7 @@ impl Cluster {
     /// As [`Self::replace_annotation`].
     #[doc(hidden)]
     pub async fn clear_rollback(&self, id: &ApplicationId, intent: &Intent, revision: u32) -> Result<bool, Error> {
-        if self.local_annotations.is_some() || intent.change.is_empty() {
+        if self.local_annotations.is_some() || intent.change.is_none() {
             return self.replace_annotation(id, ROLLBACK_TO, &revision.to_string(), None).await;
         }
         let changed = self.change(id, |live| {

@@ -15,6 +15,6 @@ pub use change::{AttemptProgress, ChangeLog};
 pub use command::{CommandRequest, RollbackOnFailure};
 pub use confirmation::{CONFIRMATION_BYTES, Confirmation};
 pub use input::{ApplicationInput, Observed};
-pub use intent::{Intent, ReconcileMode};
+pub use intent::{Intent, ReconcileMode, Undertaking};
 pub use requests::{AnnotationRequests, UndoExtent};
 pub use retention::{OtherOwner, Retention, UnclaimedRelease};

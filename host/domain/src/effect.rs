@@ -163,6 +163,28 @@ pub enum Effect {
         /// What the check before found.
         edits: Vec<ObjectEdit>,
     },
+    /// Internal. Compare the cluster with the record of the deployed revision, while a change waits.
+    #[doc(hidden)]
+    CheckDeployed {
+        /// To be given back.
+        ticket: Ticket,
+    },
+    /// Internal. Recreate the missing objects from the record of the deployed revision, and undo these edits.
+    #[doc(hidden)]
+    RecreateMissing {
+        /// To be given back.
+        ticket: Ticket,
+        /// What the check before found.
+        edits: Vec<ObjectEdit>,
+    },
+    /// Internal. The same while a change waits. What that change needs to be absent stays so.
+    #[doc(hidden)]
+    RepairDeployed {
+        /// To be given back.
+        ticket: Ticket,
+        /// What the check before found.
+        edits: Vec<ObjectEdit>,
+    },
     /// Internal. Remove the approval of a deletion or the confirmation of a plan from the object, unless it is another one by now.
     #[doc(hidden)]
     ClearApproval {
@@ -281,6 +303,9 @@ impl Effect {
             | Self::FindFailure { ticket, .. }
             | Self::MarkFailure { ticket, .. }
             | Self::CorrectDrift { ticket, .. }
+            | Self::CheckDeployed { ticket }
+            | Self::RecreateMissing { ticket, .. }
+            | Self::RepairDeployed { ticket, .. }
             | Self::ClearApproval { ticket, .. }
             | Self::PinRollback { ticket }
             | Self::Rollback { ticket, .. }

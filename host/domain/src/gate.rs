@@ -219,7 +219,7 @@ pub fn admit_purge(
     values: &Value,
     are_settings_valid: bool,
 ) -> Result<Option<AdmittedPurge>, Failure> {
-    if !intent.is_removal_explicit {
+    if !intent.is_removal_explicit() {
         return Ok(None);
     }
     let skipped = |reason: &str, why: &dyn std::fmt::Display| {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use self::reaction::{Changes, Reaction};
 use crate::application::status::Publication;
-use crate::application::{ApplicationInput, Intent, ReconcileMode};
+use crate::application::{ApplicationInput, Intent, ReconcileMode, Undertaking};
 use crate::approval::PendingSubject;
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Event, Loaded};
@@ -75,7 +75,7 @@ use bindings::Bindings;
 use cleanup::Cleanup;
 use hooks::HookRuns;
 use rejected::Rejection;
-use removal::Removal;
+use removal::{Extent, Removal};
 use requirements::{Modules, Requirements};
 use rollback::Rollback;
 use shown::ShownStatus;
@@ -368,30 +368,30 @@ impl App {
     #[doc(hidden)]
     #[must_use]
     pub fn intent(&self) -> Intent {
-        let is_checking_drift = self.lifecycle.head().is_some_and(|it| it.task == Task::CheckDrift);
         Intent {
             input: Option::clone(&self.input).unwrap_or_default(),
             mode: self.mode,
-            is_removal_explicit: self.is_removal_explicit(),
-            is_deletion_begun: self.is_removing()
-                && (self.facts.deletion.is_some()
-                    || self.input().is_some_and(|it| it.observed.deletion_step.is_some())),
-            retention: self.removal.retention(),
-            is_change_waiting: is_checking_drift && self.drift.corrections.is_change_waiting(),
-            is_repair: is_checking_drift && self.drift.corrections.recreates(),
-            change: self.changes().current.as_ref().map(|it| it.id.clone()).unwrap_or_default(),
-            is_follow_up: self.changes().current.as_ref().is_some_and(|it| it.phase.is_result()),
-            is_first_try: self.changes().unfinished().is_some_and(|it| it.failures == 0),
-            is_first_change: self
-                .changes()
-                .unfinished()
-                .is_some_and(|it| it.kind == barbless_api::crd::ChangeKind::Install),
+            undertaking: self.undertaking(),
+            change: self.changes().current.clone(),
             time_left: self.change.time_left,
-            looks_for_hold: self.looks_for_hold(),
-            needs_package_for_action: self.needs_package_for_action(),
             ended_actions: self.actions.ended,
             task: None,
             schedules: Vec::new(),
+        }
+    }
+
+    fn undertaking(&self) -> Undertaking {
+        let is_step_stored = self.facts.deletion.or_else(|| self.input()?.observed.deletion_step).is_some();
+        match self.removal.extent() {
+            Some(Extent::Keep(retention)) => Undertaking::Retention(retention),
+            Some(Extent::Uninstall(_)) if is_step_stored => Undertaking::Deletion,
+            Some(Extent::Uninstall(_)) => Undertaking::RequestedDeletion,
+            None if self.is_removal_explicit() => Undertaking::Disabling,
+            None if !self.lifecycle.iter().any(|it| matches!(it.task, Task::Rollback(_))) => {
+                Undertaking::Reconciliation
+            }
+            None if self.needs_package_for_action() => Undertaking::RollbackAfterAction,
+            None => Undertaking::Rollback,
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_api::crd::CrdPolicy;
+use barbless_api::crd::{ChangeKind, ChangeStatus, CrdPolicy};
 use serde_json::{Value, json};
 
 use super::{AnnotationRequests, ApplicationInput, Retention};
@@ -25,6 +25,26 @@ pub enum ReconcileMode {
     Once,
 }
 
+/// What the lifecycle is doing with the release.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Undertaking {
+    /// It brings the release in line with the input, or suspends it.
+    #[default]
+    Reconciliation,
+    /// A rollback is queued or running.
+    Rollback,
+    /// A rollback has to load the package, so that an action of an earlier process can end first.
+    RollbackAfterAction,
+    /// The ModuleConfig disables the module.
+    Disabling,
+    /// The object is being deleted, and no step of that is stored yet.
+    RequestedDeletion,
+    /// The first step of the deletion is stored.
+    Deletion,
+    /// The object is being deleted, and its release stays.
+    Retention(Retention),
+}
+
 /// The input and the decisions that an effect is performed with, as of the step that asked for it.
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
@@ -33,30 +53,12 @@ pub struct Intent {
     pub input: Arc<ApplicationInput>,
     /// For how long the application is reconciled.
     pub mode: ReconcileMode,
-    /// Whether a user asked for the removal of the release by name, which approves the deletion of its data.
-    pub is_removal_explicit: bool,
-    /// Whether the first step of a deletion is stored.
-    pub is_deletion_begun: bool,
-    /// Set if the object is deleted and its release stays.
-    pub retention: Option<Retention>,
-    /// Whether a drift check runs while a change waits for a hook. It then works with the deployed revision, and renders nothing.
-    pub is_change_waiting: bool,
-    /// Whether the correction of a drift recreates missing objects from the deployed revision.
-    pub is_repair: bool,
-    /// The ID of the newest change. Empty for a module.
-    pub change: String,
-    /// Whether that change has ended, so that nobody has asked for what happens now.
-    pub is_follow_up: bool,
-    /// Whether that change is unfinished, and no attempt at it has failed.
-    pub is_first_try: bool,
-    /// Whether that change is unfinished, and the first of its Application. If there is a release, both were restored.
-    pub is_first_change: bool,
+    /// What the effect is a part of.
+    pub undertaking: Undertaking,
+    /// The newest change. A module has none.
+    pub change: Option<Box<ChangeStatus>>,
     /// How long the apply may take, if it continues an attempt that was interrupted.
     pub time_left: Option<Duration>,
-    /// Whether a load has to find out if a rollback holds.
-    pub looks_for_hold: bool,
-    /// Whether a rollback has to load the package, so that an action of an earlier process can end first.
-    pub needs_package_for_action: bool,
     /// How many actions have ended in this process. The snapshots for a render must be newer than all of them.
     pub ended_actions: u64,
     /// What the run of a hook is a part of.
@@ -72,18 +74,67 @@ impl Intent {
         Self { input: Arc::new(input), mode: ReconcileMode::Once, ..Self::default() }
     }
 
+    /// The intent of a repair, which no confirmed plan restricts.
+    #[must_use]
+    pub fn for_repair(&self) -> Self {
+        let mut input = ApplicationInput::clone(&self.input);
+        input.requests.confirmation.take_if(|it| !it.is_for_uninstall());
+        Self { input: Arc::new(input), ..self.clone() }
+    }
+
+    /// The ID of the newest change. Empty for a module.
+    #[must_use]
+    pub fn change_id(&self) -> &str {
+        self.change.as_ref().map_or("", |it| &it.id)
+    }
+
+    fn unfinished_change(&self) -> Option<&ChangeStatus> {
+        self.change.as_deref().filter(|it| !it.phase.is_result())
+    }
+
+    /// Whether the newest change has ended, so that nobody has asked for what happens now.
+    #[must_use]
+    pub fn is_follow_up(&self) -> bool {
+        self.change.as_ref().is_some_and(|it| it.phase.is_result())
+    }
+
+    /// Whether the newest change is unfinished, and no attempt at it has failed.
+    #[must_use]
+    pub fn is_first_try(&self) -> bool {
+        self.unfinished_change().is_some_and(|it| it.failures == 0)
+    }
+
+    /// Whether a user asked for the removal of the release by name, which approves the deletion of its data.
+    #[must_use]
+    pub fn is_removal_explicit(&self) -> bool {
+        matches!(self.undertaking, Undertaking::Disabling | Undertaking::RequestedDeletion | Undertaking::Deletion)
+    }
+
+    /// Whether nothing can stop the deletion of the object any more.
+    #[must_use]
+    pub fn is_deletion_begun(&self) -> bool {
+        matches!(self.undertaking, Undertaking::Deletion | Undertaking::Retention(_))
+    }
+
+    /// Whether a load has to find out if a rollback holds. A queued rollback reports what it restores by itself.
+    #[must_use]
+    pub fn looks_for_hold(&self) -> bool {
+        self.mode == ReconcileMode::Continuous
+            && self.input.restored().is_none()
+            && matches!(self.undertaking, Undertaking::Reconciliation | Undertaking::Disabling)
+    }
+
     /// Whether the application is being deleted, or an earlier process has begun to suspend it.
     #[must_use]
     pub fn is_uninstalling(&self) -> bool {
         self.input.observed.is_deleting || self.input.observed.recorded.suspension_step.is_some()
     }
 
-    /// The plan that a command has confirmed for this input. It does not restrict a suspension or a repair.
+    /// The plan that a command has confirmed for this input. It does not restrict a suspension.
     #[must_use]
     pub fn confirmed_plan(&self, action: ReleaseAction) -> Option<&Arc<PlanScope>> {
         let confirmation = self.input.requests.confirmation.as_ref()?;
-        let is_other_work =
-            action == ReleaseAction::Uninstall || self.is_uninstalling() || self.is_change_waiting || self.is_repair;
+        let is_other_work = action == ReleaseAction::Uninstall || self.is_uninstalling();
         confirmation.scope_for(&self.input).filter(|_| confirmation.is_for_uninstall() || !is_other_work)
     }
 
@@ -99,7 +150,8 @@ impl Intent {
     /// Whether an Application without a status continues a release that it has found. Nobody has asked for an upgrade.
     #[must_use]
     pub fn is_restore(&self) -> bool {
-        self.is_first_change && self.mode == ReconcileMode::Continuous && self.input.requests.upgrade.is_none()
+        let is_first_change = self.unfinished_change().is_some_and(|it| it.kind == ChangeKind::Install);
+        is_first_change && self.mode == ReconcileMode::Continuous && self.input.requests.upgrade.is_none()
     }
 
     /// The annotations that remove the request for a rollback, unless `live` has a newer request than this intent knows.
@@ -107,9 +159,9 @@ impl Intent {
     pub fn rollback_removal(&self, live: &BTreeMap<String, String>, revision: u32) -> Option<Value> {
         let (live, _) = AnnotationRequests::read(live);
         let is_newer =
-            live.rollback_cleared.as_ref() == Some(&self.change) || live.command != self.input.requests.command;
+            live.rollback_cleared.as_deref() == Some(self.change_id()) || live.command != self.input.requests.command;
         (live.rollback_to == Some(revision) && !is_newer)
-            .then(|| json!({ROLLBACK_TO: null, ROLLBACK_CLEARED: self.change}))
+            .then(|| json!({ROLLBACK_TO: null, ROLLBACK_CLEARED: self.change_id()}))
     }
 
     /// What the attempts at an apply of this package have in common. The same command again is such an attempt.
@@ -127,7 +179,10 @@ impl Intent {
     /// What the attempts at an uninstall have in common. A command that is run again has a backup to take again.
     #[must_use]
     pub fn uninstall_work(&self) -> String {
-        format!("uninstall {}", if self.mode == ReconcileMode::Once { &self.change } else { &self.input.observed.uid })
+        format!(
+            "uninstall {}",
+            if self.mode == ReconcileMode::Once { self.change_id() } else { &self.input.observed.uid }
+        )
     }
 
     /// The conflict rules of an apply, in order of precedence. `restoring` ends maintenance. `only_recreates` says that the

@@ -151,7 +151,9 @@ fn an_approval_covers_exactly_the_reviewed_loss() {
 fn orphans_are_purged_only_by_an_explicit_removal_with_a_trusted_list() {
     let values = json!({"orphanResources": [{"kind": "PersistentVolumeClaim", "version": "v1"}]});
     let kinds = |is_removal_explicit, are_settings_valid| {
-        let admitted = admit_purge(&Intent { is_removal_explicit, ..Intent::default() }, &values, are_settings_valid);
+        let undertaking =
+            if is_removal_explicit { crate::application::Undertaking::Deletion } else { Default::default() };
+        let admitted = admit_purge(&Intent { undertaking, ..Intent::default() }, &values, are_settings_valid);
         admitted.map(|it| it.map(|it| it.kinds().to_vec())).map_err(|it| it.reason)
     };
     assert_eq!(kinds(true, true), Ok(Some(vec![("PersistentVolumeClaim".to_owned(), "v1".to_owned())])));

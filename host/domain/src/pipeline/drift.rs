@@ -63,7 +63,7 @@ impl App {
             self.drift.next = Some(now.after(Duration::from_secs(1)));
         } else {
             (self.drift.next, self.drift.alert_due) = (None, None);
-            self.drift.corrections.begin_check(self.is_change_waiting());
+            self.drift.corrections.begin_check();
             self.put_first(vec![Task::CheckDrift], now);
         }
     }

@@ -20,14 +20,29 @@ const CONTESTED: &str =
 /// The corrections of one application.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Corrections {
-    /// The findings of the check whose correction is due or running.
-    pending: Vec<ObjectEdit>,
+    step: Step,
     /// When each object was corrected.
     recent: BTreeMap<ObjectRef, Vec<Time>>,
-    /// The check runs while a change waits for a hook, so no reconciliation can follow it.
-    is_change_waiting: bool,
-    /// The correction that is due or running also recreates missing objects.
-    recreates: bool,
+}
+
+/// How far the check at the head of the lifecycle queue is.
+#[derive(Debug, Clone, Default, PartialEq)]
+enum Step {
+    #[default]
+    Check,
+    /// These edits are undone after another render.
+    Correct(Vec<ObjectEdit>),
+    /// Missing objects are recreated from the deployed revision, and these edits are undone.
+    Recreate(Vec<ObjectEdit>),
+}
+
+impl Step {
+    fn edits(&self) -> &[ObjectEdit] {
+        match self {
+            Self::Check => &[],
+            Self::Correct(edits) | Self::Recreate(edits) => edits,
+        }
+    }
 }
 
 impl Corrections {
@@ -40,18 +55,8 @@ impl Corrections {
     }
 
     /// Forgets a correction that was interrupted.
-    pub(super) fn begin_check(&mut self, is_change_waiting: bool) {
-        self.pending.clear();
-        self.recreates = false;
-        self.is_change_waiting = is_change_waiting;
-    }
-
-    pub(super) fn is_change_waiting(&self) -> bool {
-        self.is_change_waiting
-    }
-
-    pub(super) fn recreates(&self) -> bool {
-        self.recreates
+    pub(super) fn begin_check(&mut self) {
+        self.step = Step::Check;
     }
 
     /// Allows corrections again after a user's change or retry.
@@ -61,20 +66,31 @@ impl Corrections {
 }
 
 impl App {
+    /// Whether the check runs in front of a change that waits. The active package and settings are then those of the change.
+    fn precedes_change(&self) -> bool {
+        self.current_operation().is_some()
+    }
+
     /// The check, or the correction that follows it.
     pub(super) fn drift_effect(&mut self) -> Effect {
         let ticket = self.ticket();
-        let is_due = |edit: &&ObjectEdit| self.corrects_drift() && self.drift.corrections.is_due(edit);
-        match Vec::from_iter(self.drift.corrections.pending.iter().filter(is_due).cloned()) {
-            edits if edits.is_empty() && !self.drift.corrections.recreates => Effect::CheckDrift { ticket },
-            edits => Effect::CorrectDrift { ticket, edits },
+        let corrections = &self.drift.corrections;
+        let is_due = |edit: &&ObjectEdit| self.corrects_drift() && corrections.is_due(edit);
+        let edits = Vec::from_iter(corrections.step.edits().iter().filter(is_due).cloned());
+        match (&corrections.step, self.precedes_change()) {
+            (Step::Recreate(_), true) => Effect::RepairDeployed { ticket, edits },
+            (Step::Recreate(_), false) => Effect::RecreateMissing { ticket, edits },
+            (_, true) if edits.is_empty() => Effect::CheckDeployed { ticket },
+            (_, true) => Effect::RepairDeployed { ticket, edits },
+            (_, false) if edits.is_empty() => Effect::CheckDrift { ticket },
+            (_, false) => Effect::CorrectDrift { ticket, edits },
         }
     }
 
     /// Takes any answer to [`Self::drift_effect`]. A failed check is repeated at the next regular time.
     pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
-        let pending = std::mem::take(&mut self.drift.corrections.pending);
-        let was_recreating = std::mem::take(&mut self.drift.corrections.recreates);
+        let step = std::mem::take(&mut self.drift.corrections.step);
+        let (pending, was_recreating) = (step.edits(), matches!(step, Step::Recreate(_)));
         let reconciles = match answer {
             Answer::Missing(count) => count > 0,
             Answer::Drifted(DriftReport { missing, is_repairable, is_prunable, edits }) => {
@@ -89,18 +105,19 @@ impl App {
                     }
                     !times.is_empty()
                 });
-                self.drift.corrections.recreates =
-                    missing > 0 && (is_repairable || self.drift.corrections.is_change_waiting);
-                let corrects = self.corrects_drift() && edits.iter().any(|it| self.drift.corrections.is_due(it));
-                if self.drift.corrections.recreates || (missing == 0 && corrects) {
-                    self.drift.corrections.pending = edits;
+                if missing > 0 && (is_repairable || self.precedes_change()) {
+                    self.drift.corrections.step = Step::Recreate(edits);
+                    return;
+                }
+                if missing == 0 && self.corrects_drift() && edits.iter().any(|it| self.drift.corrections.is_due(it)) {
+                    self.drift.corrections.step = Step::Correct(edits);
                     return;
                 }
                 self.report_edits(&edits, None, out);
                 missing > 0
             }
             Answer::Corrected(correction) => {
-                self.report_edits(&pending, None, out);
+                self.report_edits(pending, None, out);
                 let is_corrected = |edit: &&ObjectEdit| match &correction {
                     Correction::Applied(targets) => targets.contains(&edit.target),
                     Correction::RenderChanged => self.drift.corrections.is_due(edit),
@@ -116,7 +133,7 @@ impl App {
                 correction == Correction::RenderChanged
             }
             Answer::Failed(failure) | Answer::Refused(failure) if !pending.is_empty() || was_recreating => {
-                self.report_edits(&pending, Some(&failure.reason), out);
+                self.report_edits(pending, Some(&failure.reason), out);
                 if was_recreating {
                     let message = format!("missing objects are not recreated: {}", failure.message);
                     out.push(Effect::Warn(Failure { message, ..failure }));
@@ -127,8 +144,7 @@ impl App {
             _ => false,
         };
         self.lifecycle.pop();
-        let is_change_waiting = std::mem::take(&mut self.drift.corrections.is_change_waiting);
-        if reconciles && !is_change_waiting {
+        if reconciles && !self.precedes_change() {
             self.reschedule(Cause::DriftDetected, now, out);
         } else {
             self.plan_drift_check(now);

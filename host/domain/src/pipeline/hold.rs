@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{App, Task};
-use crate::application::ReconcileMode;
+use super::App;
 use crate::application::hold::RestoredInputs;
 use crate::effect::Effect;
 use crate::queue::Time;
@@ -42,14 +41,6 @@ impl App {
 
     pub(super) fn restored_version(&self) -> Option<String> {
         self.rollback.restored.as_ref().map(|it| it.version.clone())
-    }
-
-    /// See [`crate::application::Intent::looks_for_hold`]. A queued rollback reports what it restores by itself.
-    pub(super) fn looks_for_hold(&self) -> bool {
-        self.mode == ReconcileMode::Continuous
-            && self.rollback.restored.is_none()
-            && !self.is_removing()
-            && !self.lifecycle.iter().any(|it| matches!(it.task, Task::Rollback(_)))
     }
 
     /// Ends the rollback of a release that a suspension has removed. True if it did.

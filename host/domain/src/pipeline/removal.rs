@@ -33,10 +33,6 @@ impl Removal {
         }
     }
 
-    pub(super) fn retention(self) -> Option<Retention> {
-        if let Extent::Keep(retention) = self.extent()? { Some(retention) } else { None }
-    }
-
     pub(super) fn work(self) -> Option<UninstallWork> {
         if let Extent::Uninstall(work) = self.extent()? { work } else { None }
     }

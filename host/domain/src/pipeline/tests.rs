@@ -138,7 +138,7 @@ impl World {
                 Answer::Done
             }
             Effect::PersistSuspension { step, .. } => Answer::Persisted(*step),
-            Effect::CheckDrift { .. } => Answer::Missing(0),
+            Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => Answer::Missing(0),
             Effect::ClearApproval { .. } => Answer::ApprovalCleared,
             Effect::PinRollback { .. } | Effect::Admit { .. } | Effect::FindFailure { .. } => Answer::Revision(1),
             Effect::Rollback { revision, .. } => match self.released.take() {

@@ -139,7 +139,7 @@ pub fn rendered_identity(
 pub fn recorded_change(intent: &Intent, package_digest: &str, continued: Option<RecordedChange>) -> RecordedChange {
     let inputs = intent.input.inputs_digest();
     RecordedChange {
-        id: intent.change.clone(),
+        id: intent.change_id().to_owned(),
         is_follow_up: continued.is_some_and(|it| it.inputs == inputs && it.package == package_digest),
         inputs,
         package: package_digest.to_owned(),
@@ -249,7 +249,7 @@ pub fn restored_identity(
     identity.replaced_version.clone_from(&intent.input.observed.replaced_version);
     let change = target.identity.as_ref().and_then(|it| it.change.clone());
     let is_follow_up = intent.input.rollback_to().is_none();
-    identity.change = change.map(|it| RecordedChange { id: intent.change.clone(), is_follow_up, ..it });
+    identity.change = change.map(|it| RecordedChange { id: intent.change_id().to_owned(), is_follow_up, ..it });
     // An upgrade that was requested before the rollback must not undo it.
     identity.upgrade_request = requests.upgrade.clone().or(identity.upgrade_request);
     let target_work = target.identity.as_ref().and_then(|it| it.uninstall_work);

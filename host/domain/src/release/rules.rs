@@ -29,7 +29,7 @@ impl Actor {
     #[must_use]
     pub fn of(intent: &Intent) -> Self {
         let requests = &intent.input.requests;
-        let is_requested = (requests.upgrade.is_some() || requests.rollback_to.is_some()) && !intent.is_follow_up;
+        let is_requested = (requests.upgrade.is_some() || requests.rollback_to.is_some()) && !intent.is_follow_up();
         match intent.mode {
             ReconcileMode::Once => Self::User,
             ReconcileMode::Continuous if is_requested => Self::OperatorOnRequest,

@@ -83,7 +83,7 @@ impl Scene {
                 Answer::Rendered(Rendered { digest: digest(), released: self.released.clone(), missing: 0 })
             }
             Effect::PersistSuspension { step, .. } => Answer::Persisted(*step),
-            Effect::CheckDrift { .. } => Answer::Missing(0),
+            Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => Answer::Missing(0),
             _ => Answer::Done,
         };
         if answer.is_none() {

@@ -192,7 +192,7 @@ pub(crate) fn confirmed_plan<'a>(
 pub(crate) fn deletion_rule(env: &Environment, intent: &Intent, action: ReleaseAction) -> DeletionRule {
     let is_unattended = |configuration: &Configuration| configuration.unattended_deletion;
     match &env.instance.approval {
-        _ if action == ReleaseAction::Uninstall && intent.is_removal_explicit => DeletionRule::Allowed,
+        _ if action == ReleaseAction::Uninstall && intent.is_removal_explicit() => DeletionRule::Allowed,
         DeletionApproval::Unattended => DeletionRule::Allowed,
         DeletionApproval::Warn => DeletionRule::Reported,
         DeletionApproval::Configured(configuration) if is_unattended(&configuration.borrow()) => DeletionRule::Allowed,

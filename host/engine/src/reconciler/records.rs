@@ -69,7 +69,7 @@ async fn labelled_history(cluster: &Cluster, env: &Environment, intent: &Intent)
             .hint(format!("to adopt it, set the annotation {TAKE_OVER} to \"true\"")));
     }
     match history.iter().rfind(|it| it.is_forged()) {
-        Some(forged) if !intent.is_deletion_begun => Err(not_authentic(env, &format!("v{}", forged.revision))),
+        Some(forged) if !intent.is_deletion_begun() => Err(not_authentic(env, &format!("v{}", forged.revision))),
         _ => Ok(history),
     }
 }
@@ -153,7 +153,7 @@ pub(crate) async fn suspended_on(
         return Ok(None);
     }
     match cluster.suspended_release(&env.id).await.map_err(cluster_failure)? {
-        Some(saved) if saved.is_forged && intent.is_deletion_begun => Ok(None),
+        Some(saved) if saved.is_forged && intent.is_deletion_begun() => Ok(None),
         Some(saved) if saved.is_forged => Err(not_authentic(env, "suspended")),
         saved => Ok(saved),
     }

@@ -207,11 +207,11 @@ fn a_request_that_is_repeated_before_its_removal_was_seen_is_a_new_one() {
 
         let intent = world.app.intent();
         let mut live = std::collections::BTreeMap::from([(ROLLBACK_TO.to_owned(), "1".to_owned())]);
-        assert_eq!(intent.rollback_removal(&live, 1).unwrap()[ROLLBACK_CLEARED], intent.change);
-        live.insert(ROLLBACK_CLEARED.to_owned(), intent.change.clone());
+        assert_eq!(intent.rollback_removal(&live, 1).unwrap()[ROLLBACK_CLEARED], intent.change_id());
+        live.insert(ROLLBACK_CLEARED.to_owned(), intent.change_id().to_owned());
         assert_eq!(intent.rollback_removal(&live, 1), None);
 
-        input.requests.rollback_cleared = Some(intent.change);
+        input.requests.rollback_cleared = Some(intent.change_id().to_owned());
         for _ in 0..2 {
             world.send(Event::Input(input.clone().into()));
             world.settle();

@@ -9,11 +9,10 @@ fn run(world: &mut World, waiting: &str, missing: u32) -> Vec<String> {
     while let Some((ticket, effect)) = world.flying.pop_first() {
         let answer = match &effect {
             _ if word(&effect) == waiting => Answer::Failed(Code::HookNotYet.failure("later")),
-            Effect::CheckDrift { .. } => Answer::Drifted(DriftReport { missing, ..DriftReport::default() }),
-            Effect::CorrectDrift { .. } => {
-                assert!(world.app.intent().is_change_waiting);
-                Answer::Corrected(Correction::Applied(Vec::new()))
+            Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => {
+                Answer::Drifted(DriftReport { missing, ..DriftReport::default() })
             }
+            Effect::RepairDeployed { .. } => Answer::Corrected(Correction::Applied(Vec::new())),
             Effect::Render { .. } => {
                 Answer::Rendered(Rendered { digest: world.digest.clone(), released: world.released.clone(), missing })
             }
@@ -91,7 +90,7 @@ fn the_deployed_revision_is_repaired_while_a_change_waits_also_past_the_deadline
     let mut world = installed();
     world.observe(input_of("1.0.0").with_generation(2).with_settings(json!({"a": 1})));
     assert!(!has(&run(&mut world, hook, 0), "Render"));
-    assert_eq!(wake(&mut world, hook, 1), ["CheckDrift", "CorrectDrift"]);
+    assert_eq!(wake(&mut world, hook, 1), ["CheckDeployed", "RepairDeployed"]);
     assert!(is_waiting(&world));
 
     world.now = world.now.after(limits::APPLY_DEADLINE);
@@ -99,7 +98,7 @@ fn the_deployed_revision_is_repaired_while_a_change_waits_also_past_the_deadline
     assert_eq!(world.app.status().activity, Activity::Stalled("HookFailed".to_owned()));
     world.now = world.now.after(limits::APPLY_DEADLINE);
     let log = wake(&mut world, hook, 1);
-    assert!(has(&log, "CorrectDrift") && !has(&log, "Render"), "{log:?}");
+    assert!(has(&log, "RepairDeployed") && !has(&log, "Render"), "{log:?}");
 
     // Taking the change back ends the wait.
     world.observe(input_of("1.0.0").with_generation(3));

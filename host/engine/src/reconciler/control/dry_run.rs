@@ -383,6 +383,9 @@ impl DryRunPerformer {
             Effect::EnsureCrds { .. }
             | Effect::CheckDrift { .. }
             | Effect::CorrectDrift { .. }
+            | Effect::CheckDeployed { .. }
+            | Effect::RecreateMissing { .. }
+            | Effect::RepairDeployed { .. }
             | Effect::PinRollback { .. }
             | Effect::SettleRollback { .. }
             | Effect::Signal(_)

@@ -20,6 +20,7 @@ use crate::reconciler::hooks::ValueStorage;
 use crate::reconciler::package::requirements::check_enabled;
 use crate::reconciler::package::values::{configure, configure_accepted};
 use crate::reconciler::package::{hold, load, settings_bindings, unrecorded};
+use crate::reconciler::release::repair::Occasion;
 use crate::reconciler::release::{
     apply, comparison, crds, drift, remaining, removal, repair, revision_hooks, rollback, terminating, unavailable,
 };
@@ -35,7 +36,13 @@ pub(super) async fn act(parts: Arc<Parts>, intent: Intent, effect: Effect, stop:
     // up a newer request.
     let is_droppable = matches!(
         effect,
-        Effect::Deploy { .. } | Effect::Load { .. } | Effect::CheckDrift { .. } | Effect::CorrectDrift { .. }
+        Effect::Deploy { .. }
+            | Effect::Load { .. }
+            | Effect::CheckDrift { .. }
+            | Effect::CorrectDrift { .. }
+            | Effect::CheckDeployed { .. }
+            | Effect::RecreateMissing { .. }
+            | Effect::RepairDeployed { .. }
     );
     let needs_current_snapshots = matches!(
         effect,
@@ -109,14 +116,15 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::Apply { .. } => Box::pin(
             apply::apply(release, intent, token).map_ok(|()| packages.data().written_by_hooks.clear()).map(done),
         ),
-        Effect::CheckDrift { .. } if intent.is_change_waiting => {
+        Effect::CheckDeployed { .. } => {
             Box::pin(repair::check(release, intent).map_ok_or_else(identity, Answer::Drifted))
         }
-        Effect::CorrectDrift { edits, .. } if intent.is_change_waiting || intent.is_repair => {
-            Box::pin(
-                async move { repair::correct(release, intent, &edits).await.map_or_else(identity, Answer::Corrected) },
-            )
-        }
+        Effect::RecreateMissing { edits, .. } => Box::pin(
+            repair::correct(release, intent, Occasion::Idle, edits).map_ok_or_else(identity, Answer::Corrected),
+        ),
+        Effect::RepairDeployed { edits, .. } => Box::pin(
+            repair::correct(release, intent, Occasion::Change, edits).map_ok_or_else(identity, Answer::Corrected),
+        ),
         Effect::CheckDrift { .. } => {
             Box::pin(drift::check(release, intent).map_ok_or_else(Answer::Failed, Answer::Drifted))
         }
@@ -200,8 +208,10 @@ pub(super) fn words(effect: &Effect) -> String {
         Effect::FindFailure { .. } => "look up the failed revision".to_owned(),
         Effect::MarkFailure { .. } => "record that the onFailure hooks have run".to_owned(),
         Effect::Apply { .. } => "apply objects".to_owned(),
-        Effect::CheckDrift { .. } => "check for missing objects".to_owned(),
-        Effect::CorrectDrift { .. } => "correct edited objects".to_owned(),
+        Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => "check for missing objects".to_owned(),
+        Effect::CorrectDrift { .. } | Effect::RecreateMissing { .. } | Effect::RepairDeployed { .. } => {
+            "correct edited objects".to_owned()
+        }
         Effect::ClearApproval { .. } => "clear the used approval".to_owned(),
         Effect::ProtectObjects(_) => "protect objects from pruning".to_owned(),
         Effect::Warn(_) => "write a warning".to_owned(),

@@ -219,6 +219,7 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
             | Effect::PersistDeletion { .. }
             | Effect::PersistSuspension { .. }
             | Effect::CheckDrift { .. }
+            | Effect::CheckDeployed { .. }
             | Effect::ClearApproval { .. }
             | Effect::FindFailure { .. }
             | Effect::MarkFailure { .. }

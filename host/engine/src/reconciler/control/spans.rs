@@ -131,8 +131,10 @@ fn name(effect: &Effect) -> &'static str {
         Effect::Admit { .. } => "release.plan",
         Effect::Apply { .. } => "release.apply",
         Effect::FindFailure { .. } | Effect::MarkFailure { .. } => "release.report_failure",
-        Effect::CheckDrift { .. } => "release.check_drift",
-        Effect::CorrectDrift { .. } => "release.correct_drift",
+        Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => "release.check_drift",
+        Effect::CorrectDrift { .. } | Effect::RecreateMissing { .. } | Effect::RepairDeployed { .. } => {
+            "release.correct_drift"
+        }
         Effect::Rollback { .. } => "release.rollback",
         Effect::Uninstall { .. } | Effect::AwaitRemoval { .. } => "release.uninstall",
         Effect::Purge { .. } => "orphans.purge",

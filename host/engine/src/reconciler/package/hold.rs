@@ -39,7 +39,7 @@ pub(crate) async fn restored(env: &Environment, intent: &Intent, history: &[Reco
 
 /// Replaces the failure to get the version of the spec, if a rollback has replaced that version.
 pub(crate) async fn unless_restored(env: &Environment, intent: &Intent, answer: Answer) -> Answer {
-    if !intent.looks_for_hold || answer.failure().is_none() {
+    if !intent.looks_for_hold() || answer.failure().is_none() {
         return answer;
     }
     let Ok(history) = Box::pin(records::history(env, intent)).await else { return answer };

@@ -58,7 +58,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let read_at = Instant::now();
     let cluster = packages.env.cluster.with_record_snapshot(&snapshot);
     let history = records::continued_history(&cluster, &packages.env, intent).await.map_err(transient)?;
-    if intent.looks_for_hold
+    if intent.looks_for_hold()
         && let Some(restored) = Box::pin(super::hold::restored(&packages.env, intent, &history)).await
     {
         return Err(restored);

@@ -20,9 +20,9 @@ pub(super) fn begin(
     let (progress, mut news) = watch::channel(AttemptProgress::default());
     let attempt = ChangeAttempt {
         work,
-        change: intent.change.clone(),
-        is_follow_up: intent.is_follow_up,
-        is_first_try: intent.is_first_try,
+        change: intent.change_id().to_owned(),
+        is_follow_up: intent.is_follow_up(),
+        is_first_try: intent.is_first_try(),
         fails_early: true,
         deadline: env.instance.now().after(timeout),
         protected_revision: intent.input.observed.healthy_revision,

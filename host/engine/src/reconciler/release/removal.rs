@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Record, SelectivePurge};
-use barbless_domain::application::{Intent, ReconcileMode, Retention};
+use barbless_domain::application::{Intent, ReconcileMode, Retention, Undertaking};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedPurge, DataAtRisk, DeletionRule, PlanFindings};
@@ -208,7 +208,7 @@ async fn with_hooks(release: &Release, record: &Record, plan: Plan) -> Result<Pr
 /// Lets the `Application` go.
 pub(crate) async fn remove_finalizer(env: &Environment, intent: &Intent) -> Result<(), Failure> {
     let (cluster, id) = (&env.cluster, &env.id);
-    if intent.retention.is_some() {
+    if matches!(intent.undertaking, Undertaking::Retention(_)) {
         match Box::pin(cluster.detach_release_state(id)).await {
             // The Secret goes with the namespace in any case.
             Err(_) if terminating::applies(env, intent).await => {}
@@ -216,7 +216,7 @@ pub(crate) async fn remove_finalizer(env: &Environment, intent: &Intent) -> Resu
         }
     }
     // The step `Finalize` is stored by now, so the marker has served its purpose.
-    if let (Some(Retention::Cascade), Some(uid)) = (intent.retention, &env.instance.uid)
+    if let (Undertaking::Retention(Retention::Cascade), Some(uid)) = (intent.undertaking, &env.instance.uid)
         && let Err(error) = Box::pin(cluster.delete_marker(id, uid)).await
     {
         tracing::warn!(application = %id, error = error.chain(), "cannot delete the deletion marker");

@@ -18,6 +18,14 @@ use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal};
 use crate::reconciler::{health, records};
 
+/// When the deployed revision is repaired.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Occasion {
+    Idle,
+    /// A change is about to replace it.
+    Change,
+}
+
 /// The revision to repair.
 struct DeployedRevision {
     proposal: Proposal,
@@ -27,7 +35,11 @@ struct DeployedRevision {
 }
 
 /// `None` if nothing is deployed, or a failed revision may have replaced some of its objects.
-async fn deployed_revision(release: &Release, intent: &Intent) -> Result<Option<DeployedRevision>, Answer> {
+async fn deployed_revision(
+    release: &Release,
+    intent: &Intent,
+    occasion: Occasion,
+) -> Result<Option<DeployedRevision>, Answer> {
     let env = &release.env;
     let history = records::history(env, intent).await?;
     let Some(deployed) = stored::deployed(&history).filter(|it| it.is_authentic() && !it.written_by_helm) else {
@@ -46,7 +58,7 @@ async fn deployed_revision(release: &Release, intent: &Intent) -> Result<Option<
     health::watch(&release.health, intent, &deployed.digest, &deployed.objects);
     let missing = env.cluster.missing_items(&env.id, &lasting(items)).await.map_err(cluster_failure)?;
     let missing =
-        missing.into_iter().filter(|it| !(intent.is_change_waiting && is_written_by_hook(release, it))).collect();
+        missing.into_iter().filter(|it| occasion == Occasion::Idle || !is_written_by_hook(release, it)).collect();
     let proposal = Box::pin(rollback::proposal_of(release, intent, &history, deployed.revision)).await?;
     Ok(Some(DeployedRevision { proposal, missing, is_being_replaced: !journals.is_empty() }))
 }
@@ -59,7 +71,7 @@ pub(super) fn is_written_by_hook(release: &Release, target: &ObjectRef) -> bool 
 /// Compares the cluster with the deployed revision. It writes nothing.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Answer> {
     let mut report = DriftReport { is_repairable: true, ..DriftReport::default() };
-    let Some(deployed) = deployed_revision(release, intent).await? else { return Ok(report) };
+    let Some(deployed) = deployed_revision(release, intent, Occasion::Change).await? else { return Ok(report) };
     report.missing = u32::try_from(deployed.missing.len()).unwrap_or(u32::MAX);
     if intent.input.detects_drift() && !deployed.is_being_replaced {
         report.edits = drift::edits(release, intent, &deployed.proposal.plan).await?;
@@ -69,10 +81,15 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
 }
 
 /// Recreates the missing objects, and undoes these edits.
-pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectEdit]) -> Result<Correction, Answer> {
-    let env = &release.env;
+pub(crate) async fn correct(
+    release: &Release,
+    intent: &Intent,
+    occasion: Occasion,
+    edits: Vec<ObjectEdit>,
+) -> Result<Correction, Answer> {
+    let (env, intent) = (&release.env, &intent.for_repair());
     let mut corrected = Vec::new();
-    let Some(DeployedRevision { proposal, missing, .. }) = deployed_revision(release, intent).await? else {
+    let Some(DeployedRevision { proposal, missing, .. }) = deployed_revision(release, intent, occasion).await? else {
         return Ok(Correction::RenderChanged);
     };
     let data = if missing.is_empty() {
@@ -82,16 +99,14 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
         Box::pin(gate::data_at_risk(env, intent, &proposal.plan, &[], DataAtRisk::default())).await?
     };
     let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
-    if !Box::pin(recreate(release, intent, &admitted, &missing)).await? && !intent.is_change_waiting {
-        return Ok(Correction::RenderChanged);
-    }
+    let is_complete = Box::pin(recreate(release, intent, &admitted, &missing)).await?;
     let rules = intent.drift_rules(admitted.plan())?;
-    for edit in edits {
+    for edit in &edits {
         if Box::pin(executor::undo_edit(&env.cluster, &admitted, &rules, edit)).await.map_err(cluster_failure)? {
             corrected.push(edit.target.clone());
         }
     }
-    Ok(Correction::Applied(corrected))
+    Ok(if is_complete { Correction::Applied(corrected) } else { Correction::RenderChanged })
 }
 
 /// Adds the annotations against Argo CD's pruning. Only a failure has an answer.

@@ -42,9 +42,9 @@ pub(super) fn first_interrupted<'a>(intent: &Intent, history: &'a [Record]) -> O
     let is_of_change = |it: &Record| {
         it.identity()
             .and_then(|it| it.change)
-            .is_some_and(|it| it.id == intent.change && it.inputs == intent.input.inputs_digest())
+            .is_some_and(|it| it.id == intent.change_id() && it.inputs == intent.input.inputs_digest())
     };
-    let last = history.last().filter(|it| it.is_interrupted() && !intent.change.is_empty())?;
+    let last = history.last().filter(|it| it.is_interrupted() && intent.change.is_some())?;
     // The next process marks the attempt of a killed one as failed.
     let is_attempt = |it: &&Record| {
         (it.is_interrupted() || (it.has_failed() && it.digest == last.digest))

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, ReconcileMode};
+use barbless_domain::application::{Intent, ReconcileMode, Undertaking};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
@@ -39,7 +39,7 @@ pub(crate) fn package_to_load(release: &Release, intent: &Intent, history: &[Rec
         |it: &Record| it.rollback_of.is_none() || is_selected(it) || intent.mode == ReconcileMode::Once;
     let rendered = history.iter().rfind(|it| it.is_authentic() && has_current_hooks(it))?;
     let has_hooks = rendered.identity()?.revision_hooks.iter().any(|it| intent.input.wants_revision_hook(it));
-    ((has_hooks || intent.needs_package_for_action) && release.packages.current().is_err())
+    ((has_hooks || intent.undertaking == Undertaking::RollbackAfterAction) && release.packages.current().is_err())
         .then(|| rendered.package.1.clone())
 }
 

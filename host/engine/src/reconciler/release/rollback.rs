@@ -101,7 +101,7 @@ pub(crate) async fn admit(
         return Ok(Answer::Done);
     }
     let PreparedRollback { proposal, target, last, .. } =
-        Box::pin(prepare_rollback(release, intent, &history, revision)).await?;
+        Box::pin(prepare_rollback(release, intent, &history, revision, Purpose::Revision)).await?;
     Box::pin(pass_gate(release, intent, &proposal, [target, last], token)).await?;
     Ok(revision_hooks::keep_plan(release, &proposal, &history))
 }
@@ -162,6 +162,13 @@ fn restored_objects(
     (objects, rotated)
 }
 
+/// What the objects of a stored revision are planned for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Revision,
+    Repair,
+}
+
 /// A rollback that has not passed the gate yet.
 struct PreparedRollback<'a> {
     proposal: Proposal,
@@ -177,12 +184,13 @@ async fn prepare_rollback<'a>(
     intent: &Intent,
     history: &'a [Record],
     revision: u32,
+    purpose: Purpose,
 ) -> Result<PreparedRollback<'a>, Answer> {
     let (Some(target), Some(last)) = (history.iter().find(|record| record.revision == revision), history.last()) else {
         return Err(Code::NoSuchRevision.failure(format!("there is no revision {revision} any more")).into());
     };
     // A repair must not depend on the registry.
-    let is_signed_repair = intent.is_change_waiting && target.is_signed();
+    let is_signed_repair = purpose == Purpose::Repair && target.is_signed();
     // A process that finds a request for a rollback when it starts has no package in force yet.
     let (grant, requested, patches) = match release.packages.current() {
         loaded if intent.mode == ReconcileMode::Once || (loaded.is_err() && is_signed_repair) => {
@@ -271,7 +279,7 @@ pub(super) async fn proposal_of(
     history: &[Record],
     revision: u32,
 ) -> Result<Proposal, Answer> {
-    Ok(Box::pin(prepare_rollback(release, intent, history, revision)).await?.proposal)
+    Ok(Box::pin(prepare_rollback(release, intent, history, revision, Purpose::Repair)).await?.proposal)
 }
 
 /// For a preview: the plan that restores a rollback that holds, in place of the rendered one.
@@ -283,7 +291,7 @@ pub(crate) async fn restoration(
 ) -> Result<Planned, Answer> {
     let history = records::history(&release.env, intent).await?;
     let PreparedRollback { proposal, restoring_rules, .. } =
-        Box::pin(prepare_rollback(release, intent, &history, revision)).await?;
+        Box::pin(prepare_rollback(release, intent, &history, revision, Purpose::Revision)).await?;
     let mut released = rendered.released;
     // The spec stays held back, although this plan replaces its render.
     released.iter_mut().for_each(|it| it.set_aside = Some(proposal.plan.digest.clone()));
@@ -314,7 +322,7 @@ async fn apply_rollback(
     token: &CancellationToken,
 ) -> Result<Answer, Answer> {
     let PreparedRollback { proposal, target, last, patches, identity, restoring_rules } =
-        Box::pin(prepare_rollback(release, intent, history, revision)).await?;
+        Box::pin(prepare_rollback(release, intent, history, revision, Purpose::Revision)).await?;
     let plan = &proposal.plan;
     let admitted = Box::pin(pass_gate(release, intent, &proposal, [target, last], token)).await?;
     let rendered = release.cache().planned.clone();

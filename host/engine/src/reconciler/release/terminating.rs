@@ -22,7 +22,7 @@ const FORBIDDEN: &str = "Forbidden";
 /// Whether the application is being deleted together with its namespace. If that is unknown, no step is skipped.
 pub(crate) async fn applies(env: &Environment, intent: &Intent) -> bool {
     let id = &env.id;
-    intent.is_deletion_begun && !id.is_module() && env.cluster.is_namespace_terminating(id).await.unwrap_or(false)
+    intent.is_deletion_begun() && !id.is_module() && env.cluster.is_namespace_terminating(id).await.unwrap_or(false)
 }
 
 /// Tells the pipeline after a failed delete hook that the namespace is terminating.

@@ -207,7 +207,7 @@ impl Operator {
                     release: release.last_revision() > 0,
                     installed: release.installed_version(),
                 };
-                release.restored(intent).filter(|_| intent.looks_for_hold).unwrap_or(Answer::Loaded(loaded))
+                release.restored(intent).filter(|_| intent.looks_for_hold()).unwrap_or(Answer::Loaded(loaded))
             }
             Effect::CheckRequirements { .. } => Answer::Requirements(cluster.unmet.clone()),
             Effect::RunHook { trigger: Trigger::Synchronization(_) | Trigger::Events(_), .. } => {
@@ -223,10 +223,10 @@ impl Operator {
                 }
                 Answer::Rendered(rendered)
             }
-            Effect::CheckDrift { .. } => {
+            Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => {
                 Answer::Drifted(DriftReport { missing: release.lacks_object.into(), ..DriftReport::default() })
             }
-            Effect::CorrectDrift { .. } => {
+            Effect::RepairDeployed { .. } => {
                 release.lacks_object = false;
                 Answer::Corrected(Correction::Applied(Vec::new()))
             }

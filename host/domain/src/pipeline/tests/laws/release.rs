@@ -113,7 +113,7 @@ impl Release {
             let change = it.identity.change.as_ref();
             it.status == ReleaseStatus::PendingUpgrade
                 && it.rollback_of.is_none()
-                && change.is_some_and(|it| it.id == intent.change && it.inputs == intent.input.inputs_digest())
+                && change.is_some_and(|it| it.id == intent.change_id() && it.inputs == intent.input.inputs_digest())
         };
         self.records.last().filter(is_continued).map_or(self.tenant, |it| it.objects.tenant)
     }

@@ -37,7 +37,7 @@ async fn wait_for_status(env: &Environment, intent: &Intent, holds: bool) -> Res
     let deadline = Instant::now() + STATUS_TIMEOUT;
     let is_outdated = |it: serde_json::Value| {
         let is_same_spec = it["metadata"]["generation"] == intent.input.observed.generation;
-        lacks_result(&it, &intent.change)
+        lacks_result(&it, intent.change_id())
             || (holds && is_same_spec && intent.input.rollback_to().is_some() && follows_spec(&it))
     };
     while env.cluster.get(&target).await.map_err(cluster_failure)?.is_some_and(is_outdated) {
