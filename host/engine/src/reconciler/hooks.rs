@@ -13,14 +13,12 @@ use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::limits::SETTLING;
-use barbless_domain::operation::{AfterFailure, Operation, OperationResult, PartialResult};
+use barbless_domain::operation::{Operation, OperationResult, PartialResult};
 use barbless_domain::outage;
 use barbless_domain::reason::Code;
 use barbless_domain::run::facts::RunTask;
-use barbless_domain::run::{InputOutline, RunEffects, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
+use barbless_domain::run::{InputOutline, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
 use barbless_domain::values::Computed;
-use barbless_domain::values::derived::Derived;
-use barbless_domain::values::unfinished::UnfinishedRun;
 use barbless_sandbox::EndedRun;
 use serde_json::json;
 use std::borrow::{Borrow, Cow};
@@ -30,16 +28,16 @@ use tokio::time::Instant;
 
 use self::data_loss::OperationRules;
 use self::derived::RunValues;
-use self::execution::{Interruption, OperationExecutor, Results, Until, carry_out};
+use self::execution::{Interruption, Results, Until};
 use self::external::Granted;
-use self::placeholders::check_placeholders;
 use self::run_inputs::RunInputs;
+use self::settlement::{ReturnedRun, settle};
 use super::bindings::Bindings;
 use super::environment::stop::Stop;
-use super::environment::{Environment, denied, into_failure, locked};
-use super::gate::{Gate, permissions, policy};
+use super::environment::{Environment, denied, locked};
+use super::gate::{Gate, permissions};
 use super::package::jq::JqPatches;
-use super::package::values::{check_values, commit_values, note_run, visible_to};
+use super::package::values::{note_run, visible_to};
 use super::package::{LinkedComponent, LoadedPackage, Packages, provisional, unrecorded};
 use crate::progress::Notice;
 use crate::reconciler::package::subcharts;
@@ -62,6 +60,7 @@ mod interrupted;
 pub(crate) mod placeholders;
 pub(crate) mod preview;
 mod run_inputs;
+mod settlement;
 
 /// Objects that are remembered as written by lifecycle hooks.
 const WRITTEN_OBJECTS_MAX: usize = 10_000;
@@ -103,16 +102,6 @@ pub(crate) struct RunOptions {
     pub(crate) rules: OperationRules,
     pub(crate) storage: ValueStorage,
     pub(crate) task: Option<RunTask>,
-}
-
-/// A run whose hook has returned.
-struct ReturnedRun<'a> {
-    hook: &'a str,
-    outcome: &'a RunOutcome,
-    /// Set if it can derive values.
-    derived: Option<&'a Derived>,
-    /// The ID of its request, if that is stored.
-    action: Option<&'a str>,
 }
 
 /// Runs a hook and carries out what it asked for.
@@ -372,215 +361,6 @@ impl Refusal {
 
 fn skipped(operations: &[impl Borrow<Operation>]) -> Results {
     operations.iter().map(|operation| (operation.borrow().clone(), OperationResult::Skipped)).collect()
-}
-
-/// Validates and carries out; the results of all operations, and whether values changed.
-async fn settle(
-    runner: &HookRunner,
-    package: &LoadedPackage,
-    ReturnedRun { hook, outcome, derived, action }: ReturnedRun<'_>,
-    rules: &OperationRules,
-    storage: ValueStorage,
-    stop: &Stop,
-) -> (Results, Result<bool, Refusal>) {
-    let RunEffects { operations: wanted, values, failure: failed, .. } = outcome.effects(hook);
-    // The operations of a hook that waits have to succeed like any others.
-    let (failed, not_yet) = if outcome.end.is_not_yet() { (None, failed) } else { (failed, None) };
-
-    if let Err(failure) = check_placeholders(&runner.env, package, hook, outcome) {
-        return (skipped(&wanted), Err(failed.map_or(Refusal::Denied(failure), Refusal::Run)));
-    }
-    let mut checked = Vec::with_capacity(wanted.len());
-    // Kinds are looked up in the cluster, which may not answer.
-    let until = Until::from_now(stop);
-    for (index, operation) in wanted.iter().enumerate() {
-        let answer = tokio::select! {
-            answer = check(&runner.env, package, operation) => answer,
-            why = until.reached() => {
-                let results = skipped(&wanted);
-                let refusal = Refusal::unsettled(hook, &why, &results);
-                return (results, Err(refusal));
-            }
-        };
-        match answer {
-            Ok(operation) => checked.push(operation),
-            Err(failure) => {
-                let mut results = skipped(&wanted);
-                results[index].1 =
-                    OperationResult::Failed { reason: failure.reason.clone(), message: failure.message.clone() };
-                let failure = Failure {
-                    message: format!("hook '{hook}': operation {}: {}", index + 1, failure.message),
-                    ..failure
-                };
-                // A run that failed already keeps its own error; the refusal is in the log.
-                if let Some(failed) = failed {
-                    tracing::warn!(application = %runner.env.id, hook, reason = failure.reason, operation = index + 1, "an operation of a failed run is refused");
-                    return (skipped(&wanted), Err(Refusal::Run(failed)));
-                }
-                return (results, Err(Refusal::Denied(failure)));
-            }
-        }
-    }
-    let jq = JqPatches::new(&runner.packages);
-    if let Some(failed) = failed.as_ref().filter(|_| !wanted.is_empty()) {
-        let withheld = tokio::select! {
-            withheld = Box::pin(check_discarded(&runner.env, package, hook, outcome, &jq)) => withheld,
-            _ = until.reached() => Err(failed.clone()),
-        };
-        if let Err(failure) = withheld {
-            return (skipped(&wanted), Err(Refusal::Run(failure)));
-        }
-    }
-    let invalid = tokio::select! {
-        biased;
-        invalid = Box::pin(jq.first_invalid(&wanted)), if !wanted.is_empty() => invalid,
-        why = until.reached(), if !wanted.is_empty() => {
-            let results = skipped(&wanted);
-            let refusal = Refusal::unsettled(hook, &why, &results);
-            return (results, Err(refusal));
-        }
-        else => None,
-    };
-    if let Some((operation, Failure { reason, message, hint, .. })) = invalid {
-        let mut results = skipped(&wanted);
-        if let Some((_, result)) = results.iter_mut().find(|(it, _)| it == operation) {
-            *result = OperationResult::Failed { reason: reason.clone(), message: message.clone() };
-        }
-        let failure = Failure { hint, ..Failure::new(&reason, format!("hook '{hook}': {operation}: {message}")) };
-        let withheld = failed.and_then(|_| outcome.withheld_by(hook, &failure));
-        return (results, Err(withheld.map_or(Refusal::Operation(failure), Refusal::Run)));
-    }
-    let writer = policy::hook_writer(&runner.gate, package.origin());
-    let admitted = tokio::select! {
-        biased;
-        admitted = Box::pin(data_loss::admit(runner, &writer, hook, rules, &checked)) => admitted,
-        why = until.reached() => {
-            let results = skipped(&wanted);
-            let refusal = Refusal::unsettled(hook, &why, &results);
-            return (results, Err(refusal));
-        }
-    };
-    let admitted = match admitted {
-        Ok(admitted) => admitted,
-        Err(answer) => {
-            let refusal = match answer {
-                Answer::NeedsApproval(pending) => Refusal::NeedsApproval(pending),
-                answer => Refusal::Operation(into_failure(&answer)),
-            };
-            return (skipped(&wanted), Err(failed.map_or(refusal, Refusal::Run)));
-        }
-    };
-    let mut changes_values = false;
-    let ends_action = action.is_some() && outcome.end.is_ok();
-    let _one_at_a_time = if !values.is_empty() || ends_action || derived.is_some() {
-        // Others hold it for as long as their own operations take, which is bounded.
-        let held = tokio::select! {
-            held = runner.packages.committing.lock() => held,
-            () = stop.operations.cancelled() => {
-                let results = skipped(&wanted);
-                let refusal = Refusal::unsettled(hook, &Interruption::Stopped(stop.operations_why()), &results);
-                return (results, Err(refusal));
-            }
-        };
-        match check_values(&runner.packages, hook, values, derived) {
-            Ok(differs) => changes_values = differs,
-            Err(failure) => return (skipped(&wanted), Err(Refusal::Output(failure))),
-        }
-        Some(held)
-    } else {
-        None
-    };
-    let is_stored_ahead = storage == ValueStorage::Secret && (ends_action || (changes_values && !checked.is_empty()));
-    let set_progress = |progress| {
-        if let Some(id) = action {
-            unrecorded::actions::set_progress(&runner.packages, id, progress);
-        }
-    };
-    let end_stored_run = |refusal: Option<&Refusal>, results: &[(Operation, OperationResult)]| {
-        if ends_action && refusal.is_some_and(Refusal::is_outage) {
-            return unrecorded::postpone_run(&runner.packages, hook, results);
-        }
-        if refusal.is_some() {
-            // The message is not redacted yet, so the caller stores the whole failure.
-            set_progress(ActionProgress::Failed(
-                Code::HookOperationRefused.failure(format!("hook '{hook}' has failed")),
-            ));
-        }
-        unrecorded::end_run(&runner.packages, hook);
-    };
-    if not_yet.is_some() {
-        set_progress(ActionProgress::Waiting);
-    }
-    if is_stored_ahead {
-        let run = UnfinishedRun {
-            hook: hook.to_owned(),
-            input_digest: interrupted::input_digest(runner, package, hook),
-            operations: checked.clone(),
-            values: values.to_vec(),
-            derived: derived.cloned(),
-            action: action.map(str::to_owned),
-        };
-        unrecorded::begin_run(&runner.packages, run);
-        set_progress(ActionProgress::Finishing);
-    }
-    // Also without values of its own: the operations may copy those of another hook.
-    if storage != ValueStorage::Memory && !checked.is_empty() {
-        let stored = tokio::select! {
-            biased;
-            stored = Box::pin(unrecorded::require_saved(&runner.packages, hook)) => stored.map_err(Refusal::Operation),
-            why = until.reached() => Err(Refusal::unsettled(hook, &why, &skipped(&wanted))),
-        };
-        if let Err(refusal) = stored {
-            if is_stored_ahead {
-                end_stored_run(Some(&refusal), &[]);
-            }
-            return (skipped(&wanted), Err(failed.map_or(refusal, Refusal::Run)));
-        }
-    }
-    let executor = OperationExecutor {
-        writer,
-        admitted,
-        jq,
-        waits_on: package.follows_addon_operator(hook).then_some(&runner.env.cluster),
-    };
-    let (results, interruption) =
-        carry_out(checked, || AfterFailure::of(&package.package.source, hook), &Until::from_now(stop), &executor).await;
-    if let Some(why) = interruption {
-        if is_stored_ahead {
-            unrecorded::postpone_run(&runner.packages, hook, &results);
-        }
-        let refusal = Refusal::unsettled(hook, &why, &results);
-        return (results, Err(refusal));
-    }
-    let refused = results.iter().find_map(|(operation, result)| match result {
-        OperationResult::Failed { reason, message } => {
-            let place = format!("{operation}: ");
-            let message = message.strip_prefix(&place).unwrap_or(message);
-            Some(Refusal::Operation(Failure::new(reason, format!("hook '{hook}': {place}{message}"))))
-        }
-        _ => None,
-    });
-    // A run without operations was not stored ahead, but it can still be undone.
-    let earlier = (storage == ValueStorage::Secret && changes_values && !is_stored_ahead)
-        .then(|| unrecorded::checkpoint(&runner.packages));
-    let verdict = match failed.map(Refusal::Run).or(refused).or(not_yet.map(Refusal::Run)) {
-        Some(refusal) => Err(refusal),
-        None => commit_values(&runner.packages, hook, values, derived).map_err(Refusal::Output),
-    };
-    // In this order, no write of the Secret lacks both the run and its values.
-    if storage != ValueStorage::Memory && matches!(verdict, Ok(true)) {
-        unrecorded::note_changed(&runner.packages);
-    }
-    if let Some(earlier) = earlier
-        && let Err(failure) = Box::pin(unrecorded::require_saved(&runner.packages, hook)).await
-    {
-        earlier.restore(&runner.packages);
-        return (results, Err(Refusal::Operation(failure)));
-    }
-    if is_stored_ahead {
-        end_stored_run(verdict.as_ref().err(), &results);
-    }
-    (results, verdict)
 }
 
 /// Checks the operations that a failed run discards. The error is the run's own, and means that nothing is applied.

@@ -6,9 +6,9 @@ use barbless_domain::values::digest;
 use barbless_domain::values::unfinished::UnfinishedRun;
 use serde_json::json;
 
-use super::ReturnedRun;
 use super::data_loss::OperationRules;
-use super::{HookRunner, Refusal, ValueStorage, settle};
+use super::settlement::{ReturnedRun, settle};
+use super::{HookRunner, Refusal, ValueStorage};
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::package::values::note_written;
 use crate::reconciler::package::{LoadedPackage, unrecorded};

@@ -15,7 +15,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::data_loss::PreviewCheck;
 use super::external::Granted;
-use super::{HookRunner, check, check_placeholders, generated, interrupted};
+use super::placeholders::check_placeholders;
+use super::{HookRunner, check, generated, interrupted};
 use super::{RunInputs, RunValues, input_with};
 use crate::reconciler::bindings::listing;
 use crate::reconciler::gate::policy;

@@ -1,40 +1,28 @@
-//! Makes the plan of the next revision: `stored` reads the records, `manifests` renders, and the domain's `revision` decides.
+//! The plan of the next revision.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use barbless_cluster::{InventoryCheck, Record};
-use barbless_domain::application::{Intent, ReconcileMode};
+use barbless_cluster::Record;
+use barbless_domain::application::Intent;
 use barbless_domain::approval::APPROVAL_REQUIRED;
-use barbless_domain::attachment::draft::{Change, edits_of, with_edits};
+use barbless_domain::attachment::draft::{Change, edits_of};
 use barbless_domain::event::{Answer, Failure, Released, Rendered};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule, guarded_writes};
-use barbless_domain::hook::Stage;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
-use barbless_domain::release::ReleaseAction;
-use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
-use barbless_domain::release::revisions::ComparedRender;
-use barbless_domain::release::rules::Actor;
-use barbless_domain::release::scope::{self, GuardedWrite};
+use barbless_domain::release::scope::GuardedWrite;
 use barbless_domain::release::spec::is_create_only;
-use barbless_domain::release::uninstall_work::UninstallWork;
-use barbless_domain::release::{
-    self, Plan, PlanInput, ReleaseIdentity, ReleaseStatus, conflict, data_loss, history, revisions, schema_fields,
-};
-use barbless_domain::values::orphan_kinds;
-use serde_json::json;
+use barbless_domain::release::{self, Plan, ReleaseIdentity, conflict, schema_fields};
 
-use super::manifests::ReleaseRenderer;
-use super::passwords;
-use super::stored::{self, StoredRelease};
-use super::{Release, adoption, generated, lasting, rename};
+use self::planner::Planner;
+use super::Release;
 use crate::reconciler::environment::cluster_failure;
-use crate::reconciler::gate::{self, Proposal, permissions, propose};
-use crate::reconciler::package::{ChartValues, LoadedPackage, hold, load};
+use crate::reconciler::gate::{self, Proposal};
+use crate::reconciler::package::{ChartValues, load};
+
+mod planner;
 
 /// A plan and what it starts from.
 #[derive(Debug)]
@@ -66,7 +54,7 @@ pub struct Planned {
     pub(super) has_earlier_values: bool,
     /// The objects that the plan drops because the package looks incomplete.
     pub(super) without_template: Vec<ObjectRef>,
-    /// See [`passwords::replaced`].
+    /// See [`super::passwords::replaced`].
     pub(crate) replaced_passwords: BTreeMap<ObjectRef, BTreeSet<String>>,
     /// What the Helm hooks of earlier attempts mean for its apply.
     pub(crate) hook_notes: Vec<String>,
@@ -228,208 +216,8 @@ pub(crate) async fn planned(
     load::follow_approval(&release.packages).await?;
     let package = release.packages.current()?;
     package.attachments.require_current(intent)?;
-    let env = &release.env;
-    let StoredRelease { mut history, mut identity, state, lineage, resumes, is_upgrade_requested } =
-        Box::pin(stored::read(release, intent, &package, take_over)).await?;
-    let known = Vec::from_iter(history.iter().map(Record::revision));
-    let action = revision::next_action(&known);
-    let adoption = adoption::pending(intent, &history);
-
-    let continued = Box::pin(super::resumption::context(env, intent, &history)).await?;
-    let renderer = ReleaseRenderer {
-        release,
-        intent,
-        package: &package,
-        history: &history,
-        identity: &identity,
-        action,
-        is_upgrade_requested,
-        continued: continued.as_ref(),
-    };
-    identity.integer_settings = Box::pin(adoption::find_integers(&renderer, &state)).await?;
-    let renderer = ReleaseRenderer {
-        release,
-        intent,
-        package: &package,
-        history: &history,
-        identity: &identity,
-        action,
-        is_upgrade_requested,
-        continued: continued.as_ref(),
-    };
-    let options = renderer.plan_options();
-    let computed = release.packages.computed();
-    let saved = (!state.suspended.is_empty()).then(|| state.clone());
-    let mut made = match &adoption {
-        // Its own check reports Secrets that would change.
-        Some(adoption) => {
-            let made = Box::pin(renderer.manifests(&state)).await?;
-            let reseeded = Box::pin(renderer.reseeded()).await?;
-            identity.pinned_annotations = pin_annotations(adoption.objects, &made.objects, &reseeded.objects);
-            made
-        }
-        None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
-    };
-    for warning in &made.warnings {
-        env.progress(format!("templates: {warning}"));
-    }
-    let next_renewal = made.generated.next_renewal_unix_ms().map(|time| Time(time.try_into().unwrap_or_default()));
-    let rendered = env.instance.offline_release().map(|_| [made.objects.clone(), made.definitions.clone()]);
-
-    let source = source_of(release, &package);
-    let result =
-        RenderResult { generated_values: json!(made.generated), context: made.context, changes: &made.changes };
-    let mut identity = revision::rendered_identity(identity, lineage, &source, result, intent);
-    let continued = stored::deployed(&history).filter(|_| !is_upgrade_requested).and_then(|it| it.identity()?.change);
-    identity.change = Some(revision::recorded_change(intent, &package.package.digest, continued));
-    identity.permission_warnings =
-        gate::approvals::wildcard_warnings(env, intent, &package.package, &package.requested, &made.listed_kinds);
-    revision::mark_objects(&env.id, &identity, &mut made.objects);
-    let chart_values = release.packages.chart_values(&package.package);
-
-    let previous = env.cluster.inventory_of(&history).await.map_err(cluster_failure)?;
-    let input = PlanInput {
-        application: &env.id,
-        package: &package.package.manifest.name,
-        action,
-        rendered: made.objects,
-        definitions: made.definitions,
-        previous: &previous,
-        maintenance,
-        skip_hooks: env.instance.skip_helm_hooks
-            || adoption.as_ref().is_some_and(|it| it.skips_hooks(&package.package, &intent.input)),
-    };
-    let last = history.last();
-    // A rollback holds against the digest that the plan would have outside maintenance.
-    let unlabelled = (maintenance && last.is_some_and(|it| it.set_aside.is_some())).then(|| PlanInput {
-        maintenance: false,
-        rendered: input.rendered.clone(),
-        definitions: input.definitions.clone(),
-        ..input
-    });
-    let proposal = Box::pin(propose(&release.gate, package.origin(), input, options, made.missing)).await;
-    let mut proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
-    if let Some(in_use) = stored::deployed(&history).or(last) {
-        let objects = in_use.objects.iter().map(|it| (&it.target, &it.object));
-        let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
-        proposal.findings.secret_changes = scope::secret_changes(&proposal.plan, objects.chain(hooks));
-    }
-    Box::pin(rename::add_step(release, intent, &package, &history, &mut proposal)).await?;
-    let is_rename = proposal.findings.rename.is_some();
-    Box::pin(proposal.authorize(&release.gate)).await?;
-    let plan = Arc::clone(&proposal.plan);
-    let objects = history.iter().flat_map(|it| &it.objects).chain(plan.objects()).map(|it| &it.object);
-    let mut identity = revision::planned_identity(identity, release.gate.exemptions(), objects);
-    if action == ReleaseAction::Upgrade && last.is_some_and(|it| it.digest != plan.digest) {
-        identity.imported = Box::pin(adoption::imported_objects(env, &plan)).await?;
-    }
-    let unlabelled = match unlabelled {
-        Some(input) => {
-            Box::pin(permissions::checked_plan(env, &package.origin(), input, options, Vec::new())).await?.digest
-        }
-        None => plan.digest.clone(),
-    };
-
-    let deployed = stored::deployed(&history);
-    let deployed_objects = deployed.map_or(&[][..], |it| &it.objects);
-    release::check_release_name(&plan, &identity.name, deployed_objects, lineage != Lineage::New)?;
-    Box::pin(adoption::check_plan(env, intent, &plan, adoption, take_over && deployed.is_none())).await?;
-    let is_frozen = intent.input.restored().is_none() && hold::held(intent, &history).is_some();
-    let render =
-        ComparedRender { identity: &identity, digest: &plan.digest, unlabelled: &unlabelled, maintenance, is_frozen };
-    let stored = Vec::from_iter(history.iter().map(|it| render.compared(it.stored(), || it.identity())));
-    let mut released = revisions::released(&stored, &plan, &unlabelled, maintenance);
-    let follows_success = last.is_some_and(|it| it.status == ReleaseStatus::Deployed) && !is_rename;
-    let may_stay = released.as_ref().is_some_and(|it| it.digest == plan.digest || it.holds_against(&plan.digest));
-    let InventoryCheck { missing, prunable } = match follows_success && (may_stay || maintenance) {
-        true => release.check_inventory(intent, &lasting(previous)).await?,
-        false => InventoryCheck::default(),
-    };
-    if is_rename {
-        released = released.map(release::rename::compared);
-    }
-    if is_upgrade_requested {
-        released = released.map(revision::outdated);
-    }
-    if let (ReconcileMode::Once, Some(last)) = (intent.mode, last) {
-        let settings = release.packages.documents().settings;
-        released = released.map(|it| revision::compared_once(it, &recorded_input(last), &source, &settings));
-    }
-
-    let without_template = last
-        .filter(|_| Actor::of(intent).rules().guards_missing_templates)
-        .map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
-    let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
-    let pruned_revisions =
-        history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
-    let journal = last.map(Record::hook_journal).unwrap_or_default();
-    let earlier = (!made.generated.is_empty()).then(|| passwords::Earlier::of(&history, saved.as_ref())).flatten();
-    let replaced_passwords = match earlier {
-        Some(earlier) => Box::pin(passwords::replaced(env, &plan, &made.generated, &earlier)).await?,
-        None => BTreeMap::new(),
-    };
-    Ok(Planned {
-        prune_protection: PruneProtection::of(intent),
-        replaced_passwords,
-        hook_notes: journal.notes(&intent.apply_work(&package.package.digest), &plan),
-        without_template: without_template.into_iter().flatten().cloned().collect(),
-        has_earlier_values: made.earlier_values.is_some(),
-        computed: made.earlier_values.or(computed),
-        chart_values,
-        restoring_rules: revisions::restoring_rules(&stored, &plan, maintenance),
-        released,
-        several_deployed: history.iter().filter(|it| it.status == ReleaseStatus::Deployed).count() > 1,
-        plan,
-        proposal,
-        last: history.pop(),
-        pruned_revisions,
-        package_digest: package.package.digest.clone(),
-        missing,
-        prunable: if intent.mode == ReconcileMode::Once { Vec::new() } else { prunable },
-        follows_success,
-        notes: made.notes,
-        identity,
-        next_renewal,
-        resumes,
-        is_upgrade_requested,
-        changes: made.changes,
-        rendered,
-    })
-}
-
-fn source_of<'a>(release: &Release, package: &'a Arc<LoadedPackage>) -> RevisionSource<'a> {
-    let has_hook = |stage| package.all_hooks().any(|(_, it)| it.declaration.order_at(stage).is_some());
-    let has_orphans = || orphan_kinds(&release.packages.documents().values).is_ok_and(|it| !it.is_empty());
-    let uninstall_work = if has_hook(Stage::BeforeDeleteHelm) || has_hook(Stage::AfterDeleteHelm) {
-        UninstallWork::DeleteHooks
-    } else if has_orphans() {
-        UninstallWork::Purge
-    } else {
-        UninstallWork::Nothing
-    };
-    RevisionSource {
-        version: package.package.manifest.version.to_string(),
-        uses_helm_values: package.package.uses_helm_values(),
-        hooks: package.all_hooks().map(|(_, it)| it.name().to_owned()).collect(),
-        revision_hooks: package
-            .all_hooks()
-            .filter(|(_, it)| it.declaration.is_revision_hook())
-            .map(|(_, it)| it.name().to_owned())
-            .collect(),
-        object_names: package.object_names,
-        uninstall_work,
-        requested: &package.requested,
-        attachments: &package.attachments.resolved,
-        attachments_have_delete_hooks: package.attachments.have_delete_hooks(),
-        module_repository: release.env.instance.module_repository.clone(),
-    }
-}
-
-fn recorded_input(record: &Record) -> RecordedInput<'_> {
-    RecordedInput {
-        version: &record.package.1,
-        settings: &record.settings,
-        attachments: record.identity().map(|it| it.attachments.all).unwrap_or_default(),
-        is_held_rollback: record.set_aside.is_some(),
-    }
+    let planner = Planner { release, intent, package: &package, maintenance, take_over };
+    let rendered = Box::pin(planner.render()).await?;
+    let proposed = Box::pin(planner.propose(rendered)).await?;
+    Box::pin(planner.compare(proposed)).await
 }

@@ -1,0 +1,319 @@
+//! Makes a plan in three steps: `stored` reads the records, `manifests` renders, and the domain's `revision` decides.
+
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::sync::Arc;
+
+use barbless_cluster::{InventoryCheck, Record};
+use barbless_domain::application::{Intent, ReconcileMode};
+use barbless_domain::attachment::draft::with_edits;
+use barbless_domain::event::{Failure, Released};
+use barbless_domain::hook::Stage;
+use barbless_domain::queue::Time;
+use barbless_domain::release::adoption::pin_annotations;
+use barbless_domain::release::prune_protection::PruneProtection;
+use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
+use barbless_domain::release::revisions::ComparedRender;
+use barbless_domain::release::rules::Actor;
+use barbless_domain::release::spec::PlanOptions;
+use barbless_domain::release::uninstall_work::UninstallWork;
+use barbless_domain::release::{
+    self, InventoryItem, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, data_loss, history, revisions, scope,
+};
+use barbless_domain::values::{Computed, orphan_kinds};
+use barbless_template::ReleaseState;
+use serde_json::json;
+
+use super::Planned;
+use crate::reconciler::environment::cluster_failure;
+use crate::reconciler::gate::{self, Proposal, permissions, propose};
+use crate::reconciler::package::{ChartValues, LoadedPackage, hold};
+use crate::reconciler::release::manifests::{Manifests, ReleaseRenderer};
+use crate::reconciler::release::stored::{self, StoredRelease};
+use crate::reconciler::release::{Release, adoption, generated, lasting, passwords, rename, resumption};
+
+pub(super) struct Planner<'a> {
+    pub(super) release: &'a Release,
+    pub(super) intent: &'a Intent,
+    pub(super) package: &'a Arc<LoadedPackage>,
+    pub(super) maintenance: bool,
+    pub(super) take_over: bool,
+}
+
+/// A render, and the records that it started from.
+pub(super) struct RenderedRelease {
+    history: Vec<Record>,
+    /// That of the next revision.
+    identity: ReleaseIdentity,
+    lineage: Lineage,
+    resumes: bool,
+    is_upgrade_requested: bool,
+    /// What a suspension has saved.
+    saved: Option<ReleaseState>,
+    action: ReleaseAction,
+    options: PlanOptions,
+    computed: Option<Computed>,
+    chart_values: ChartValues,
+    made: Manifests,
+    /// See [`Planned::rendered`].
+    unplanned: Option<[Vec<release::Rendered>; 2]>,
+}
+
+/// A render whose objects have become a plan that the grant allows.
+pub(super) struct ProposedRelease {
+    rendered: RenderedRelease,
+    proposal: Proposal,
+    previous: Vec<InventoryItem>,
+    /// The digest that the plan would have outside maintenance. A rollback holds against that.
+    unlabelled: String,
+}
+
+impl Planner<'_> {
+    pub(super) async fn render(&self) -> Result<RenderedRelease, Failure> {
+        let Self { release, intent, package, .. } = *self;
+        let env = &release.env;
+        let StoredRelease { history, mut identity, state, lineage, resumes, is_upgrade_requested } =
+            Box::pin(stored::read(release, intent, package, self.take_over)).await?;
+        let action = revision::next_action(&Vec::from_iter(history.iter().map(Record::revision)));
+        let continued = Box::pin(resumption::context(env, intent, &history)).await?;
+        let renderer = ReleaseRenderer {
+            release,
+            intent,
+            package,
+            history: &history,
+            identity: &identity,
+            action,
+            is_upgrade_requested,
+            continued: continued.as_ref(),
+        };
+        identity.integer_settings = Box::pin(adoption::find_integers(&renderer, &state)).await?;
+        let renderer = ReleaseRenderer {
+            release,
+            intent,
+            package,
+            history: &history,
+            identity: &identity,
+            action,
+            is_upgrade_requested,
+            continued: continued.as_ref(),
+        };
+        let options = renderer.plan_options();
+        let computed = release.packages.computed();
+        let saved = (!state.suspended.is_empty()).then(|| state.clone());
+        let mut made = match adoption::pending(intent, &history) {
+            // Its own check reports Secrets that would change.
+            Some(adoption) => {
+                let made = Box::pin(renderer.manifests(&state)).await?;
+                let reseeded = Box::pin(renderer.reseeded()).await?;
+                identity.pinned_annotations = pin_annotations(adoption.objects, &made.objects, &reseeded.objects);
+                made
+            }
+            None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
+        };
+        for warning in &made.warnings {
+            env.progress(format!("templates: {warning}"));
+        }
+        let unplanned = env.instance.offline_release().map(|_| [made.objects.clone(), made.definitions.clone()]);
+
+        let result = RenderResult {
+            generated_values: json!(made.generated),
+            context: made.context.take(),
+            changes: &made.changes,
+        };
+        let mut identity = revision::rendered_identity(identity, lineage, &source_of(release, package), result, intent);
+        let continued =
+            stored::deployed(&history).filter(|_| !is_upgrade_requested).and_then(|it| it.identity()?.change);
+        identity.change = Some(revision::recorded_change(intent, &package.package.digest, continued));
+        identity.permission_warnings =
+            gate::approvals::wildcard_warnings(env, intent, &package.package, &package.requested, &made.listed_kinds);
+        revision::mark_objects(&env.id, &identity, &mut made.objects);
+        Ok(RenderedRelease {
+            history,
+            identity,
+            lineage,
+            resumes,
+            is_upgrade_requested,
+            saved,
+            action,
+            options,
+            computed: made.earlier_values.clone().or(computed),
+            chart_values: release.packages.chart_values(&package.package),
+            made,
+            unplanned,
+        })
+    }
+
+    pub(super) async fn propose(&self, mut rendered: RenderedRelease) -> Result<ProposedRelease, Failure> {
+        let Self { release, intent, package, maintenance, take_over } = *self;
+        let (env, history, made, options) = (&release.env, &rendered.history, &mut rendered.made, rendered.options);
+        let adoption = adoption::pending(intent, history);
+        let previous = env.cluster.inventory_of(history).await.map_err(cluster_failure)?;
+        let input = PlanInput {
+            application: &env.id,
+            package: &package.package.manifest.name,
+            action: rendered.action,
+            rendered: take(&mut made.objects),
+            definitions: take(&mut made.definitions),
+            previous: &previous,
+            maintenance,
+            skip_hooks: env.instance.skip_helm_hooks
+                || adoption.as_ref().is_some_and(|it| it.skips_hooks(&package.package, &intent.input)),
+        };
+        let (last, deployed) = (history.last(), stored::deployed(history));
+        let unlabelled = (maintenance && last.is_some_and(|it| it.set_aside.is_some()))
+            .then(|| PlanInput { maintenance: false, ..input.clone() });
+        let proposal =
+            Box::pin(propose(&release.gate, package.origin(), input, options, take(&mut made.missing))).await;
+        let mut proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
+        if let Some(in_use) = deployed.or(last) {
+            let objects = in_use.objects.iter().map(|it| (&it.target, &it.object));
+            let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
+            proposal.findings.secret_changes = scope::secret_changes(&proposal.plan, objects.chain(hooks));
+        }
+        Box::pin(rename::add_step(release, intent, package, history, &mut proposal)).await?;
+        Box::pin(proposal.authorize(&release.gate)).await?;
+
+        let plan = &proposal.plan;
+        let objects = history.iter().flat_map(|it| &it.objects).chain(plan.objects()).map(|it| &it.object);
+        rendered.identity = revision::planned_identity(rendered.identity, release.gate.exemptions(), objects);
+        if rendered.action == ReleaseAction::Upgrade && last.is_some_and(|it| it.digest != plan.digest) {
+            rendered.identity.imported = Box::pin(adoption::imported_objects(env, plan)).await?;
+        }
+        let unlabelled = match unlabelled {
+            Some(input) => {
+                Box::pin(permissions::checked_plan(env, &package.origin(), input, options, Vec::new())).await?.digest
+            }
+            None => plan.digest.clone(),
+        };
+        let deployed_objects = deployed.map_or(&[][..], |it| &it.objects);
+        release::check_release_name(plan, &rendered.identity.name, deployed_objects, rendered.lineage != Lineage::New)?;
+        Box::pin(adoption::check_plan(env, intent, plan, adoption, take_over && deployed.is_none())).await?;
+        Ok(ProposedRelease { rendered, proposal, previous, unlabelled })
+    }
+
+    /// Compares the plan with the stored revisions, and with the cluster.
+    pub(super) async fn compare(&self, proposed: ProposedRelease) -> Result<Planned, Failure> {
+        let Self { release, intent, package, maintenance, .. } = *self;
+        let ProposedRelease { rendered, proposal, previous, unlabelled } = proposed;
+        let RenderedRelease { mut history, identity, made, is_upgrade_requested, saved, .. } = rendered;
+        let (last, plan) = (history.last(), Arc::clone(&proposal.plan));
+        let is_frozen = intent.input.restored().is_none() && hold::held(intent, &history).is_some();
+        let render = ComparedRender {
+            identity: &identity,
+            digest: &plan.digest,
+            unlabelled: &unlabelled,
+            maintenance,
+            is_frozen,
+        };
+        let stored = Vec::from_iter(history.iter().map(|it| render.compared(it.stored(), || it.identity())));
+        let is_rename = proposal.findings.rename.is_some();
+        let released = revisions::released(&stored, &plan, &unlabelled, maintenance);
+        let follows_success = last.is_some_and(|it| it.status == ReleaseStatus::Deployed) && !is_rename;
+        let may_stay = released.as_ref().is_some_and(|it| it.digest == plan.digest || it.holds_against(&plan.digest));
+        let InventoryCheck { missing, prunable } = match follows_success && (may_stay || maintenance) {
+            true => release.check_inventory(intent, &lasting(previous)).await?,
+            false => InventoryCheck::default(),
+        };
+        let released =
+            released.zip(last).map(|(it, last)| self.as_requested(it, last, is_rename, is_upgrade_requested));
+
+        let without_template = last
+            .filter(|_| Actor::of(intent).rules().guards_missing_templates)
+            .map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
+        let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
+        let pruned_revisions =
+            history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
+        let journal = last.map(Record::hook_journal).unwrap_or_default();
+        let earlier = (!made.generated.is_empty()).then(|| passwords::Earlier::of(&history, saved.as_ref())).flatten();
+        let replaced_passwords = match earlier {
+            Some(earlier) => Box::pin(passwords::replaced(&release.env, &plan, &made.generated, &earlier)).await?,
+            None => BTreeMap::new(),
+        };
+        Ok(Planned {
+            prune_protection: PruneProtection::of(intent),
+            replaced_passwords,
+            hook_notes: journal.notes(&intent.apply_work(&package.package.digest), &plan),
+            without_template: without_template.into_iter().flatten().cloned().collect(),
+            has_earlier_values: made.earlier_values.is_some(),
+            computed: rendered.computed,
+            chart_values: rendered.chart_values,
+            restoring_rules: revisions::restoring_rules(&stored, &plan, maintenance),
+            released,
+            several_deployed: history.iter().filter(|it| it.status == ReleaseStatus::Deployed).count() > 1,
+            plan,
+            proposal,
+            last: history.pop(),
+            pruned_revisions,
+            package_digest: package.package.digest.clone(),
+            missing,
+            prunable: if intent.mode == ReconcileMode::Once { Vec::new() } else { prunable },
+            follows_success,
+            notes: made.notes,
+            identity,
+            next_renewal: made.generated.next_renewal_unix_ms().map(|time| Time(time.try_into().unwrap_or_default())),
+            resumes: rendered.resumes,
+            is_upgrade_requested,
+            changes: made.changes,
+            rendered: rendered.unplanned,
+        })
+    }
+
+    /// The last revision, changed so that the pipeline applies the plan if a request needs a revision of its own.
+    fn as_requested(
+        &self,
+        mut released: Released,
+        last: &Record,
+        is_rename: bool,
+        is_upgrade_requested: bool,
+    ) -> Released {
+        if is_rename {
+            released = release::rename::compared(released);
+        }
+        if is_upgrade_requested {
+            released = revision::outdated(released);
+        }
+        if self.intent.mode == ReconcileMode::Once {
+            let (source, settings) =
+                (source_of(self.release, self.package), self.release.packages.documents().settings);
+            released = revision::compared_once(released, &recorded_input(last), &source, &settings);
+        }
+        released
+    }
+}
+
+fn source_of<'a>(release: &Release, package: &'a Arc<LoadedPackage>) -> RevisionSource<'a> {
+    let has_hook = |stage| package.all_hooks().any(|(_, it)| it.declaration.order_at(stage).is_some());
+    let has_orphans = || orphan_kinds(&release.packages.documents().values).is_ok_and(|it| !it.is_empty());
+    let uninstall_work = if has_hook(Stage::BeforeDeleteHelm) || has_hook(Stage::AfterDeleteHelm) {
+        UninstallWork::DeleteHooks
+    } else if has_orphans() {
+        UninstallWork::Purge
+    } else {
+        UninstallWork::Nothing
+    };
+    RevisionSource {
+        version: package.package.manifest.version.to_string(),
+        uses_helm_values: package.package.uses_helm_values(),
+        hooks: package.all_hooks().map(|(_, it)| it.name().to_owned()).collect(),
+        revision_hooks: package
+            .all_hooks()
+            .filter(|(_, it)| it.declaration.is_revision_hook())
+            .map(|(_, it)| it.name().to_owned())
+            .collect(),
+        object_names: package.object_names,
+        uninstall_work,
+        requested: &package.requested,
+        attachments: &package.attachments.resolved,
+        attachments_have_delete_hooks: package.attachments.have_delete_hooks(),
+        module_repository: release.env.instance.module_repository.clone(),
+    }
+}
+
+fn recorded_input(record: &Record) -> RecordedInput<'_> {
+    RecordedInput {
+        version: &record.package.1,
+        settings: &record.settings,
+        attachments: record.identity().map(|it| it.attachments.all).unwrap_or_default(),
+        is_held_rollback: record.set_aside.is_some(),
+    }
+}
