@@ -37,7 +37,7 @@ pub use application::{
 pub use approval::ApplicationApproval;
 pub use approval::{ApplicationApprovalSpec, PendingApproval, PendingDeletion};
 #[doc(hidden)]
-pub use change::{ChangeKind, ChangeOrigin, ChangePhase, ChangeStatus};
+pub use change::{ChangeKind, ChangeOrigin, ChangePhase, ChangeStatus, FollowUpStatus, RevisionCause};
 #[cfg(feature = "kube")]
 pub use definitions::crds;
 pub use depends_on::DependencyReference;
@@ -49,6 +49,8 @@ pub use package::{
     ApplicationPackage, ApplicationPackageSpec, ApplicationPackageStatus, ApplicationPackageVersion,
     ApplicationPackageVersionSpec, ApplicationPackageVersionStatus, Bundle, UsedBy,
 };
+#[doc(hidden)]
+pub use release::HelmHookMode;
 pub use release::{CrdPolicy, ReleaseSettings};
 #[cfg(feature = "kube")]
 pub use repository::{

@@ -73,6 +73,15 @@ impl Cluster {
         Ok(input)
     }
 
+    /// Internal. Who has last written an Application, as its managed fields tell.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn last_editor(&self, id: &ApplicationId) -> Result<Option<String>, Error> {
+        let application = self.host().get(&reference(id)).await?;
+        Ok(application.and_then(|it| barbless_domain::release::cause::last_editor(&it, MANAGER)))
+    }
+
     /// Internal. Why the release of an Application that is being deleted stays, if it does.
     ///
     /// # Errors

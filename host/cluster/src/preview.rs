@@ -20,7 +20,7 @@ use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Plan, ReleaseObject, ResourcePolicy, check_definition, defined_by,
-    is_kept, is_permanent, stale, why_kept,
+    is_kept, is_permanent, maintenance, stale, why_kept,
 };
 use futures::future::BoxFuture;
 use futures::lock::Mutex;
@@ -259,7 +259,19 @@ impl Look<'_> {
             }
             seen.before = Some(live);
         }
-        if seen.role == Role::Object
+        let labelled;
+        let mut object = object;
+        if seen.role == Role::Object && maintenance::only_labels(&self.rules, target) {
+            let Some(live) = &seen.before else {
+                return Ok(Foreseen { outlook: PlannedChange::Left(maintenance::STAYS_DELETED.to_owned()), ..seen });
+            };
+            let is_updated = !Directives::of(object).resource_policies.contains(&ResourcePolicy::SkipUpdate);
+            labelled = maintenance::labelled(target, object, live, MANAGER).filter(|_| is_updated);
+            let Some(labelled) = &labelled else {
+                return Ok(Foreseen { outlook: PlannedChange::Applied, after: seen.before.clone(), ..seen });
+            };
+            object = labelled;
+        } else if seen.role == Role::Object
             && let Some(outlook) = by_policy(target, object, seen.before.is_some())
         {
             seen.outlook = outlook;

@@ -125,7 +125,7 @@ pub enum Effect {
         revision: u32,
     },
     /// Internal. Pass a plan through the gate, and keep it for `beforeApply` hooks. Answered with [`Answer::Revision`], or with
-    /// [`Answer::Done`] if no revision is needed.
+    /// [`Answer::Done`] if they need not run.
     #[doc(hidden)]
     Admit {
         /// To be given back.

@@ -21,6 +21,8 @@ mod accept;
 pub mod access;
 pub mod adoption;
 #[doc(hidden)]
+pub mod cause;
+#[doc(hidden)]
 pub mod claims;
 pub(crate) mod comparison;
 pub mod conflict;
@@ -40,6 +42,8 @@ pub mod helm_marks;
 pub mod history;
 #[doc(hidden)]
 pub mod hook_journal;
+#[doc(hidden)]
+pub mod hook_policy;
 mod identity;
 #[doc(hidden)]
 pub mod integers;
@@ -47,6 +51,8 @@ pub mod integers;
 pub mod live_difference;
 #[doc(hidden)]
 pub mod lost_values;
+#[doc(hidden)]
+pub mod maintenance;
 mod names;
 mod nulls;
 #[doc(hidden)]

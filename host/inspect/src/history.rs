@@ -94,6 +94,8 @@ pub(super) fn description(record: &Record, show_secrets: bool) -> String {
 }
 
 fn item(record: &Record, show_secrets: bool) -> Revision {
+    let (change, origin) =
+        record.identity().filter(|_| !record.written_by_helm).map(|it| (it.change, it.origin)).unwrap_or_default();
     Revision {
         revision: record.revision,
         status: record.status.as_str().to_owned(),
@@ -101,8 +103,9 @@ fn item(record: &Record, show_secrets: bool) -> Revision {
         version: record.package.1.clone(),
         updated: record.last_deployed.map(|it| format!("{it:.0}")),
         rollback_of: record.rollback_of,
-        follow_up: !record.written_by_helm
-            && record.identity().and_then(|it| it.change).is_some_and(|it| it.is_follow_up),
+        follow_up: change.is_some_and(|it| it.is_follow_up),
+        cause: origin.as_ref().map(|it| it.cause.as_str().to_owned()),
+        requested_by: origin.and_then(|it| it.requested_by),
         objects: record.objects.len(),
         description: description(record, show_secrets),
     }

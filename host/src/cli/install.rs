@@ -137,9 +137,21 @@ impl Install {
     /// `spec.release` with these flags. A field that no flag names keeps its value.
     pub(crate) fn release_settings(&self, previous: ReleaseSettings) -> ReleaseSettings {
         // Without `..`, so that a new field does not compile until it has its flag here.
-        let ReleaseSettings { name, wait, timeout, crds, skip_schema_validation, history_limit } = previous;
+        let ReleaseSettings {
+            name,
+            wait,
+            timeout,
+            crds,
+            skip_schema_validation,
+            history_limit,
+            helm_hooks,
+            helm_hook_retries,
+        } = previous;
         ReleaseSettings {
             name,
+            // A command is a request, so these are only for the operator.
+            helm_hooks,
+            helm_hook_retries,
             wait: self.rollback_on_failure.then_some(true).or(self.wait).or(wait),
             timeout: self.timeout.map(whole_seconds).or(timeout),
             crds: match self.skip_crds.then_some(Crds::Skip).or(self.crds) {

@@ -101,3 +101,54 @@ impl ChangePhase {
         !matches!(self, Self::Progressing | Self::Waiting | Self::Retrying)
     }
 }
+
+/// Why a revision is made.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum RevisionCause {
+    /// A command, a rollback, or a change of the spec or its sources.
+    #[default]
+    Request,
+    /// The requirements of a suspended application are met again.
+    Resumption,
+    /// A generated value is rotated, or a certificate is renewed.
+    Rotation,
+    /// Hooks have set other values.
+    HookValues,
+    /// Objects are missing.
+    Repair,
+    /// Maintenance mode begins or ends.
+    Maintenance,
+    /// The templates read something else from the cluster, such as an edited Secret.
+    Refresh,
+}
+
+impl RevisionCause {
+    /// The name that users see.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Request => "Request",
+            Self::Resumption => "Resumption",
+            Self::Rotation => "Rotation",
+            Self::HookValues => "HookValues",
+            Self::Repair => "Repair",
+            Self::Maintenance => "Maintenance",
+            Self::Refresh => "Refresh",
+        }
+    }
+}
+
+/// A revision that the operator has started without a request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FollowUpStatus {
+    /// Its number.
+    pub revision: i64,
+    /// Why it is made.
+    pub cause: RevisionCause,
+    /// `Progressing`, `Retrying` or `Succeeded`.
+    pub phase: ChangePhase,
+    /// The reason code of its failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}

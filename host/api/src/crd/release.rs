@@ -31,6 +31,24 @@ pub struct ReleaseSettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 0))]
     pub history_limit: Option<u32>,
+    /// Which revisions run Helm hooks. Defaults to what the package says, or `Automatic`.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub helm_hooks: Option<HelmHookMode>,
+    /// How often a failed Helm hook is retried without a request. Defaults to what the package says, or no limit.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<i32>", range(min = 0))]
+    pub helm_hook_retries: Option<u32>,
+}
+
+/// Which revisions run Helm hooks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum HelmHookMode {
+    /// Requests, rotations, new values of hooks, and the repair of a package.
+    Automatic,
+    /// Only requests.
+    OnRequest,
 }
 
 /// What happens to the objects in `crds/`.

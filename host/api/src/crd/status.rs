@@ -45,6 +45,10 @@ pub struct ApplicationStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
     pub previous_change: Option<Box<super::ChangeStatus>>,
+    /// The newest revision, if the operator has started it without a request.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follow_up: Option<Box<super::FollowUpStatus>>,
     /// The requests for actions that are under way, and the last five that have ended.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -614,6 +614,8 @@ reasons! {
             .fix("Split the package, or keep large data out of its templates."),
         ReleaseUninstalled(Failed, "The release was uninstalled with its history kept.")
             .fix("Roll back to one of its revisions, or delete its history."),
+        RetriesExceeded(Failed, "A Helm hook has failed, and `helmHookRetries` or maintenance mode allows no further retry.")
+            .fix("Correct the cause and run `barbless retry`, or roll back."),
         RollbackUndoesRotation(Failed,
             "The rollback would restore generated values that have since been rotated.")
             .fix("Set the version and settings of that revision instead."),
@@ -866,6 +868,7 @@ reasons! {
         Removing(Failed, "In `barbless debug scheduler`: the application is being removed."),
         ResourceMissing(Failed,
             "An object of the release does not exist. It is restored, except in maintenance mode."),
+        RevisionStarted(Failed, "The operator makes a revision without a request. The message has the cause."),
         RollbackForbidden(Failed, "An upgrade failed, and its `versionCompatibilityRules` forbid the downgrade.")
             .fix("Repair the application, or upgrade it to a later version."),
         RolledBack(Failed,

@@ -9,7 +9,7 @@ use barbless_domain::release::is_kept;
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
-    check_definition, is_permanent, stale, volumes, without_foreign_conversion,
+    check_definition, is_permanent, maintenance, stale, volumes, without_foreign_conversion,
 };
 use serde_json::{Value, json};
 
@@ -66,6 +66,9 @@ impl Run<'_> {
         let ReleaseObject { target, object, .. } = object;
         let directives = Directives::of(object);
         let policies = &directives.resource_policies;
+        if maintenance::only_labels(&self.rules, target) && !policies.contains(&ResourcePolicy::SkipUpdate) {
+            return Box::pin(self.label(step, target, object)).await;
+        }
         let after_hook;
         let mut before = self.live.get(target);
         // A hook of the same name may have replaced or deleted the object.
@@ -115,6 +118,16 @@ impl Run<'_> {
             return Ok(Ended::of(outcome));
         }
         Ok(Ended { object: Some(applied.1), ..Ended::of(outcome) })
+    }
+
+    /// Gives an object the label of maintenance mode. Its readiness is not waited for, because the user may be about to repair it.
+    async fn label(&self, step: StepId, target: &ObjectRef, manifest: &Value) -> Result<Ended, ReleaseError> {
+        let Some(live) = self.cluster.get(target).await? else { return Ok(Ended::left(maintenance::STAYS_DELETED)) };
+        let Some(object) = maintenance::labelled(target, manifest, &live, &self.options.manager) else {
+            return Ok(Ended::of(Outcome::Unchanged));
+        };
+        let object = self.cluster.prune_protection.annotated(&target.gvk, &object, Some(&live));
+        Ok(Ended::of(self.bring(step, target, &object, Some(&live), false).await?.0))
     }
 
     /// Applies an object that gets its replicas once. Another manager holds them, so that a later apply, which does not

@@ -8,7 +8,9 @@ mod tests;
 
 use std::time::Duration;
 
-use barbless_api::crd::{ApplicationStatus, ChangeKind, ChangeOrigin, ChangePhase, ChangeStatus};
+use barbless_api::crd::{
+    ApplicationStatus, ChangeKind, ChangeOrigin, ChangePhase, ChangeStatus, FollowUpStatus, RevisionCause,
+};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -27,6 +29,8 @@ const RESUMED_MIN: Duration = Duration::from_secs(30);
 pub struct ChangeLog {
     pub(crate) current: Option<Box<ChangeStatus>>,
     pub(crate) previous: Option<Box<ChangeStatus>>,
+    /// The newest revision, unless it was requested.
+    pub(crate) follow_up: Option<Box<FollowUpStatus>>,
 }
 
 /// What the running attempt of a change reports.
@@ -34,6 +38,8 @@ pub struct ChangeLog {
 pub struct AttemptProgress {
     /// The revision that it has begun.
     pub revision: Option<u32>,
+    /// Why that is made.
+    pub cause: RevisionCause,
     /// The Helm hook of an earlier change that it waits for, and the deadline of that change.
     pub earlier_hook: Option<(ObjectRef, Time)>,
     /// Whether all objects of the revision are applied. They may not be ready.
@@ -120,6 +126,7 @@ fn ids_of(command: &CommandRequest) -> Vec<String> {
         rotations: _,
         timeout_seconds: _,
         undoes: _,
+        user: _,
     } = command;
     let options = [
         rollback_to.map(rollback_id),
@@ -131,7 +138,11 @@ fn ids_of(command: &CommandRequest) -> Vec<String> {
 
 impl ChangeLog {
     pub(super) fn of(status: &ApplicationStatus) -> Self {
-        Self { current: status.change.clone(), previous: status.previous_change.clone() }
+        Self {
+            current: status.change.clone(),
+            previous: status.previous_change.clone(),
+            follow_up: status.follow_up.clone(),
+        }
     }
 
     /// Takes the next input.
@@ -265,6 +276,20 @@ impl ChangeLog {
             change.deadline = None;
             change.reason.take_if(|_| result == ChangePhase::Succeeded);
         });
+    }
+
+    /// Notes a revision that has begun.
+    pub(crate) fn begin_revision(&mut self, revision: u32, cause: RevisionCause) {
+        let status = FollowUpStatus { revision: revision.into(), cause, phase: ChangePhase::Progressing, reason: None };
+        self.follow_up = (cause != RevisionCause::Request).then(|| Box::new(status));
+    }
+
+    /// Notes the result of a revision. `failure` is a reason code.
+    pub(crate) fn end_revision(&mut self, revision: u32, failure: Option<&str>) {
+        if let Some(follow_up) = self.follow_up.as_mut().filter(|it| it.revision == i64::from(revision)) {
+            follow_up.phase = if failure.is_some() { ChangePhase::Retrying } else { ChangePhase::Succeeded };
+            follow_up.reason = failure.map(str::to_owned);
+        }
     }
 
     /// Sets the deadline of an attempt. If an interrupted one has left a deadline, returns the time until then.

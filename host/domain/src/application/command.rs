@@ -32,6 +32,9 @@ pub struct CommandRequest {
     /// The ID of the failed request that it undoes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undoes: Option<String>,
+    /// Who has run the command, by its own account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
 }
 
 /// What the operator needs to undo an upgrade whose command has ended early.

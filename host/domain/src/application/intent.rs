@@ -185,16 +185,21 @@ impl Intent {
         )
     }
 
-    /// The conflict rules of an apply, in order of precedence. `restoring` ends maintenance. `only_recreates` says that the
+    /// The conflict rules of an apply, in order of precedence. `of_maintenance` are those of that mode. `only_recreates` says that the
     /// plan equals the deployed revision.
     ///
     /// # Errors
     /// If the user's rules cannot be read.
-    pub fn conflict_rules(&self, plan: &Plan, restoring: &[Rule], only_recreates: bool) -> Result<Vec<Rule>, Failure> {
+    pub fn conflict_rules(
+        &self,
+        plan: &Plan,
+        of_maintenance: &[Rule],
+        only_recreates: bool,
+    ) -> Result<Vec<Rule>, Failure> {
         let mut rules = conflict::read(&self.input.requests.field_conflicts)?;
         let drift = self.input.drift();
         rules.extend(drift.iter().flat_map(|it| it.apply_rules(&plan.objects)));
-        rules.extend_from_slice(restoring);
+        rules.extend_from_slice(of_maintenance);
         if self.input.requests.forces_conflicts {
             rules.extend(conflict::restoring(&plan.objects));
             rules.extend(conflict::take_all(&plan.definitions));

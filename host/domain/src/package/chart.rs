@@ -95,6 +95,13 @@ impl Package {
         self.source.is_chart() || self.source.package_yaml().is_ok_and(|it| it.value["releaseName"] == "instance")
     }
 
+    /// Internal. The key `release` of its manifest.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn release_defaults(&self) -> serde_json::Value {
+        self.source.package_yaml().map(|it| it.value["release"].clone()).unwrap_or_default()
+    }
+
     /// Whether the settings are the values of a chart, merged and validated as Helm does.
     #[must_use]
     pub fn uses_helm_values(&self) -> bool {

@@ -123,6 +123,21 @@ impl<'a> Reader<'a> {
         messages
     }
 
+    /// Checks the defaults of `spec.release`.
+    fn release(&mut self, node: &At<'a>) {
+        if !self.object(node, &["helmHooks", "helmHookRetries"]) {
+            return;
+        }
+        if let Some(mode) = self.member(node, "helmHooks")
+            && self.text(&mode).is_some_and(|it| it != "Automatic" && it != "OnRequest")
+        {
+            self.report(Code::BadValue.as_str(), &mode.pointer, "must be 'Automatic' or 'OnRequest'", None);
+        }
+        if let Some(retries) = self.member(node, "helmHookRetries") {
+            self.whole_number(&retries);
+        }
+    }
+
     /// The document, if it is an object.
     fn root(&mut self, known: &[&str]) -> Option<At<'a>> {
         let root = At { pointer: String::new(), value: &self.document.value };
@@ -143,7 +158,7 @@ impl<'a> Reader<'a> {
     }
 
     fn manifest(&mut self) -> Option<Manifest> {
-        const KNOWN: [&str; 18] = [
+        const KNOWN: [&str; 19] = [
             "apiVersion",
             "type",
             "name",
@@ -158,6 +173,7 @@ impl<'a> Reader<'a> {
             "httpHosts",
             "continueAfterFailure",
             "releaseName",
+            "release",
             "weight",
             "critical",
             "exclusiveGroup",
@@ -175,6 +191,9 @@ impl<'a> Reader<'a> {
             let hint = "without the key, .Release.Name of a package is <namespace>.<name>";
             self.report(Code::BadValue.as_str(), &node.pointer, "must be 'instance'", Some(hint.to_owned()));
         }
+        if let Some(node) = self.member(&root, "release") {
+            self.release(&node);
+        }
         let package_type = self.required(&root, "type").and_then(|node| self.package_type(&node));
         let name = self.required(&root, "name").and_then(|node| self.name(&node));
         let version = self.required(&root, "version").and_then(|node| self.version(&node));
@@ -188,7 +207,7 @@ impl<'a> Reader<'a> {
         if let Some(node) = self.member(&root, "versionCompatibilityRules") {
             self.compatibility(&node);
         }
-        let weight = self.member(&root, "weight").and_then(|node| self.weight(&node));
+        let weight = self.member(&root, "weight").and_then(|node| self.whole_number(&node));
         let critical = self.member(&root, "critical").and_then(|node| self.flag(&node));
         if let Some(node) = self.member(&root, "exclusiveGroup") {
             self.text(&node);
@@ -217,7 +236,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn weight(&mut self, node: &At<'a>) -> Option<u32> {
+    fn whole_number(&mut self, node: &At<'a>) -> Option<u32> {
         let weight = node.value.as_u64().and_then(|weight| u32::try_from(weight).ok());
         if weight.is_none() {
             self.report(

@@ -168,6 +168,10 @@ impl App {
     fn run_answered(&mut self, at: RunAt, applies: u32, changed: bool, answer: &Answer) {
         let next = match (at, answer) {
             (RunAt::Before(index), _) => Task::Run { at: RunAt::Before(index + 1), applies, changed },
+            (RunAt::Admit, Answer::Done) => {
+                self.facts.applying();
+                Task::Run { at: RunAt::Apply, applies, changed }
+            }
             (RunAt::Admit, _) => Task::Run { at: RunAt::BeforeApply(0), applies, changed },
             (RunAt::BeforeApply(index), _) => Task::Run { at: RunAt::BeforeApply(index + 1), applies, changed },
             (RunAt::Render | RunAt::Restore(_), _) => self.after_apply(applies, changed),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 
+use super::answers::failure_of;
 use super::arrival::Arrival;
 use super::rollout::TRANSIENT;
 use super::{App, DeletionStep, RemoveAt, RollbackAt, RunAt, Task};
@@ -173,6 +174,9 @@ impl App {
             return;
         }
         self.change.log.update(|it| it.revision = progress.revision.map(i64::from));
+        if let Some(revision) = progress.revision.filter(|_| !self.id.is_module()) {
+            self.change.log.begin_revision(revision, progress.cause);
+        }
         if progress.earlier_hook.is_some() {
             self.change.log.update(|it| it.deadline = None);
         } else if self.change.attempt.earlier_hook.is_some() && !self.is_removing() {
@@ -186,10 +190,17 @@ impl App {
     pub(super) fn attempt_answered(&mut self, task: &Task, answer: &Answer, is_cancelled: bool) {
         let attempt = std::mem::take(&mut self.change.attempt);
         let is_done = matches!(answer, Answer::Done | Answer::RollbackHolds | Answer::Restored(_)) && !is_cancelled;
+        if let Some(revision) = attempt.revision {
+            self.change.log.end_revision(revision, failure_of(answer).as_ref().map(|it| it.reason.as_str()));
+        }
         match (task, answer) {
             (_, Answer::Rendered(rendered)) => {
                 let deployed = rendered.released.as_ref().filter(|it| it.deployed).map(|it| it.revision);
                 self.change.deployed_revision = deployed;
+                // An earlier process may have ended before it wrote the result.
+                if let Some(revision) = deployed {
+                    self.change.log.end_revision(revision, None);
+                }
                 self.change.base_revision = deployed.or(self.change.base_revision);
             }
             (Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }, _) if is_done => {

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::adoption::PinnedAnnotation;
+use super::cause::{RenderBasis, RevisionOrigin};
+use super::hook_policy::HelmHookPolicy;
 use super::object_names::ObjectNames;
 use super::rendering::RenderContext;
 use super::uninstall_work::UninstallWork;
@@ -153,6 +155,18 @@ pub struct ReleaseIdentity {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
+    /// Internal. Why this revision was made. Absent in the records of 0.1.4 and earlier, like the next two.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<RevisionOrigin>,
+    /// Internal. What its objects follow from.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub basis: Option<RenderBasis>,
+    /// Internal. What its package says about Helm hooks.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "HelmHookPolicy::is_default")]
+    pub helm_hook_defaults: HelmHookPolicy,
 }
 
 /// Internal. What a revision stores of its change, beside the version, the settings and the attachments.
@@ -242,6 +256,9 @@ impl ReleaseIdentity {
             change: None,
             replaced_version: None,
             hold: None,
+            origin: None,
+            basis: None,
+            helm_hook_defaults: HelmHookPolicy::default(),
         }
     }
 

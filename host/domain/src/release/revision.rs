@@ -5,6 +5,7 @@
 use serde_json::{Map, Value};
 
 use super::adoption::{apply_pins, without_taken_back};
+use super::cause::RenderBasis;
 use super::comparison::{self, Released};
 use super::history::{self, Revision};
 use super::identity::{Hold, RecordedChange};
@@ -252,6 +253,7 @@ pub fn restored_identity(
     identity.change = change.map(|it| RecordedChange { id: intent.change_id().to_owned(), is_follow_up, ..it });
     // An upgrade that was requested before the rollback must not undo it.
     identity.upgrade_request = requests.upgrade.clone().or(identity.upgrade_request);
+    identity.basis = target.identity.as_ref().and_then(|it| RenderBasis::restored(intent, it));
     let target_work = target.identity.as_ref().and_then(|it| it.uninstall_work);
     identity.uninstall_work = UninstallWork::of_all([identity.uninstall_work, target_work]);
     let Some(restored) = target.identity else {
@@ -309,6 +311,10 @@ pub fn kept_identity(
     intent: &Intent,
 ) -> Option<ReleaseIdentity> {
     planned.change = recorded.as_ref().and_then(|it| it.change.clone()).or(planned.change);
+    if standing == Standing::HeldBack || intent.input.is_in_maintenance() {
+        // The objects do not follow this render.
+        planned.basis = recorded.as_ref().and_then(|it| it.basis.clone());
+    }
     match standing {
         Standing::Changed => return None,
         // The values belong to the settings and the version of the record. Only missing ones are filled in.

@@ -1,6 +1,5 @@
 //! Internal. What the stored revisions imply for a rollback and for maintenance, so that a restart or a retry loses nothing.
 
-use super::conflict::{self, Rule};
 use super::history::{self, Revision};
 use super::{Plan, ReleaseIdentity, ReleaseStatus};
 use crate::failure::Failure;
@@ -82,14 +81,6 @@ pub fn set_aside<'a>(last: &StoredRevision<'a>, target: &StoredRevision<'_>, wan
     let follows_version =
         wanted_version == target.version && (last.version != target.version || last.rollback_of == Some(target.number));
     last.set_aside.or((!follows_version).then_some(last.digest))
-}
-
-/// The conflict rules that undo manual edits, if this plan ends maintenance.
-#[must_use]
-pub fn restoring_rules(history: &[StoredRevision<'_>], plan: &Plan, maintenance: bool) -> Vec<Rule> {
-    let deployed = history.iter().rposition(StoredRevision::is_deployed).unwrap_or(0);
-    let ends = !maintenance && history.iter().skip(deployed).any(|it| it.maintenance);
-    if ends { conflict::restoring(&plan.objects) } else { Vec::new() }
 }
 
 /// A render that the stored revisions are compared with.

@@ -5,6 +5,7 @@ use std::time::Duration;
 pub use barbless_api::crd::CrdPolicy;
 use barbless_api::crd::ReleaseSettings;
 
+use super::hook_policy::HelmHookPolicy;
 use crate::failure::Failure;
 use crate::identity::ApplicationId;
 pub use crate::manifest::marks::{CRD_POLICY_ANNOTATION, crd_policy, is_create_only};
@@ -29,6 +30,8 @@ pub struct ReleaseSpec {
     pub skips_schema_validation: bool,
     /// `historyLimit`. 0 keeps all.
     pub kept_revisions: usize,
+    /// `helmHooks` and `helmHookRetries`.
+    pub helm_hooks: HelmHookPolicy,
 }
 
 impl Default for ReleaseSpec {
@@ -40,7 +43,16 @@ impl Default for ReleaseSpec {
 impl From<&ReleaseSettings> for ReleaseSpec {
     fn from(settings: &ReleaseSettings) -> Self {
         // Without `..`, so that a new field does not compile until it has a meaning.
-        let ReleaseSettings { name, wait, timeout, crds, skip_schema_validation, history_limit } = settings;
+        let ReleaseSettings {
+            name,
+            wait,
+            timeout,
+            crds,
+            skip_schema_validation,
+            history_limit,
+            helm_hooks,
+            helm_hook_retries,
+        } = settings;
         let timeout = timeout.as_deref().and_then(barbless_compat::duration::parse);
         Self {
             name: name.clone(),
@@ -49,6 +61,7 @@ impl From<&ReleaseSettings> for ReleaseSpec {
             crds: *crds,
             skips_schema_validation: *skip_schema_validation == Some(true),
             kept_revisions: history_limit.map_or(super::history::KEPT_REVISIONS, |it| it as usize),
+            helm_hooks: HelmHookPolicy { mode: *helm_hooks, retries: *helm_hook_retries },
         }
     }
 }

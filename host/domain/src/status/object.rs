@@ -20,6 +20,7 @@ impl App {
         status.blocked_by = self.blocked_by();
         status.change.clone_from(&self.changes().current);
         status.previous_change.clone_from(&self.changes().previous);
+        status.follow_up.clone_from(&self.changes().follow_up);
         status.pending_deletion = self.pending_deletion().map(Into::into);
         status.pending_approval = self.pending_permissions().cloned().map(|it| PendingApproval {
             id: it.id,

@@ -57,6 +57,12 @@ pub struct Revision {
     /// Whether it only repairs the revision before it, or has newer values of hooks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub follow_up: bool,
+    /// Why it was made. Absent in revisions of Helm, and of 0.1.4 and earlier.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// Who requested it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub requested_by: Option<String>,
     pub objects: usize,
     pub description: String,
 }

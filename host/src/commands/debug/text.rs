@@ -128,9 +128,24 @@ pub(super) fn applications(list: &List<ApplicationRow>, style: Style) -> String 
 fn revisions<'a>(revisions: impl Iterator<Item = &'a Revision>, style: Style) -> String {
     let rows = revisions.map(|it| {
         let age = it.updated.as_deref().and_then(age);
-        cells![it.revision, age, it.status, it.version, it.rollback_of, it.description, it.objects]
+        cells![
+            it.revision,
+            age,
+            it.status,
+            it.version,
+            it.rollback_of,
+            it.description,
+            it.cause,
+            it.requested_by,
+            it.objects
+        ]
     });
-    table(["REVISION", "AGE", "STATUS", "VERSION", "ROLLBACK-OF", "DESCRIPTION", "OBJECTS"], 1, rows, style)
+    table(
+        ["REVISION", "AGE", "STATUS", "VERSION", "ROLLBACK-OF", "DESCRIPTION", "CAUSE", "REQUESTED-BY", "OBJECTS"],
+        2,
+        rows,
+        style,
+    )
 }
 
 pub(super) fn history(list: &List<Revision>, style: Style) -> String {

@@ -54,7 +54,7 @@ impl Reader<'_> {
             editions: self.member(&root, "accessibility").map(|node| self.editions(&node)).unwrap_or_default(),
             disable: self.member(&root, "disable").map(|node| self.disable(&node)).unwrap_or_default(),
             permissions: self.member(&root, "permissions").map(|node| self.permissions(&node)).unwrap_or_default(),
-            weight: self.member(&root, "weight").and_then(|node| self.weight(&node)),
+            weight: self.member(&root, "weight").and_then(|node| self.whole_number(&node)),
             critical: self.member(&root, "critical").and_then(|node| self.flag(&node)),
             // Last, so that the other problems are found without it.
             name: self.required(&root, "name").and_then(|node| self.name(&node))?,

@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use self::history::{Action, Noise, Step};
-use self::player::{Law, Outcome, Violation, play};
+use self::player::{Outcome, play};
 
 mod application;
 mod history;
@@ -52,11 +52,11 @@ fn each_request_has_one_job() {
     assert_eq!(play(&steps).unwrap().jobs, expected);
 }
 
-/// A known fault: a change of the mode is carried out as an upgrade. [`history::any`] can draw it once that is fixed.
 #[test]
-fn maintenance_mode_breaks_the_fifth_law() {
-    let violation = play(&quiet(&[Action::EnterMaintenance])).unwrap_err();
-    assert!(matches!(violation, Violation { law: Law::NothingRunsUnasked, .. }), "{violation}");
+fn maintenance_mode_starts_no_job() {
+    use Action::{Maintain, Rollback, Tenant};
+    assert_eq!(play(&quiet(&[Maintain])).unwrap().jobs, ["1 0 0 0"]);
+    assert_eq!(play(&quiet(&[Tenant(1), Rollback, Maintain])).unwrap().jobs, ["1 0 0 0", "1 0 1 0", "1 0 0 0"]);
 }
 
 #[test]

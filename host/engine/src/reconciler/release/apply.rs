@@ -10,6 +10,7 @@ use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::limits;
 use barbless_domain::reason::Code;
 use barbless_domain::release::access::ReleaseAccess;
+use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::release::data_loss::holds_data;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::rules::Actor;
@@ -23,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::planning::Planned;
 use super::preflight::Preflight;
 use super::progress::{MANAGER, reporting_options};
-use super::{Release, attempt, comparison, executor, lasting, repair, revision_hooks};
+use super::{Release, attempt, comparison, executor, lasting, origin, repair, revision_hooks};
 use crate::reconciler::package::{transition, unrecorded};
 use crate::reconciler::{gate, health, records};
 use crate::redaction::sources::copied_secrets;
@@ -31,6 +32,7 @@ use crate::redaction::sources::copied_secrets;
 /// What a new revision stores beside its objects, and how they are applied. See [`NewRevision`] for the fields.
 pub(super) struct RevisionContent<'a> {
     pub(super) action: history::Action,
+    pub(super) cause: RevisionCause,
     /// See [`barbless_cluster::ChangeAttempt::work`].
     pub(super) work: String,
     pub(super) package_version: &'a str,
@@ -95,6 +97,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
             ReleaseAction::Install => history::Action::Install,
             _ => history::Action::Upgrade,
         },
+        cause: planned.cause,
         package_version: &package.package.manifest.version.to_string(),
         settings: &settings,
         notes: &planned.notes,
@@ -152,8 +155,15 @@ pub(super) async fn deploy(
     let preflight = Preflight { release, intent, plan, rules: &content.rules, take_over: content.take_over };
     token.run_until_cancelled(Box::pin(preflight.check(content.last_revision))).await.ok_or(Answer::Cancelled)??;
     // Without `..`, so that a new field of `spec.release` does not compile until it is applied or ignored here.
-    let ReleaseSpec { timeout, kept_revisions, name: _, skips_waiting: _, crds: _, skips_schema_validation: _ } =
-        intent.input.release();
+    let ReleaseSpec {
+        timeout,
+        kept_revisions,
+        name: _,
+        skips_waiting: _,
+        crds: _,
+        skips_schema_validation: _,
+        helm_hooks: _,
+    } = intent.input.release();
     let revision = NewRevision {
         plan,
         action: content.action,
@@ -177,6 +187,7 @@ pub(super) async fn deploy(
         identity.secret_settings = redactor.paths();
         identity.exemptions = Some(release.gate.exemptions());
         identity.later_settings = None;
+        identity.origin = Some(Box::pin(origin::find(&release.env, intent, content.cause)).await);
     }
     redactor.add_settings(revision.settings, None);
     redactor.add_revision(revision.settings, plan.objects().map(|it| &it.object));
@@ -202,7 +213,8 @@ pub(super) async fn deploy(
     let cluster = cluster.with_confirmed_plan(gate::confirmed_plan(&release.env, intent, plan.action).cloned());
     unrecorded::begin_release(&release.packages).await;
     Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;
-    let (mut attempt, forwarded) = attempt::begin(&release.env, intent, content.work, deadline);
+    Box::pin(origin::announce(&release.env, plan, content.cause)).await;
+    let (mut attempt, forwarded) = attempt::begin(&release.env, intent, content.work, content.cause, deadline);
     attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
     let result =
         Box::pin(executor::deploy(&cluster.with_attempt(attempt), admitted, revision, identity, options)).await;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use barbless_cluster::ChangeAttempt;
 use barbless_domain::application::{AttemptProgress, Intent};
 use barbless_domain::event::Event;
+use barbless_domain::release::cause::RevisionCause;
 use tokio::sync::watch;
 
 use crate::reconciler::environment::Environment;
@@ -15,9 +16,10 @@ pub(super) fn begin(
     env: &Arc<Environment>,
     intent: &Intent,
     work: String,
+    cause: RevisionCause,
     timeout: Duration,
 ) -> (ChangeAttempt, impl Future<Output = ()> + use<>) {
-    let (progress, mut news) = watch::channel(AttemptProgress::default());
+    let (progress, mut news) = watch::channel(AttemptProgress { cause, ..AttemptProgress::default() });
     let attempt = ChangeAttempt {
         work,
         change: intent.change_id().to_owned(),

@@ -11,6 +11,7 @@ use barbless_domain::event::{Answer, Failure, Released, Rendered};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule, guarded_writes};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
+use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::scope::GuardedWrite;
 use barbless_domain::release::spec::is_create_only;
@@ -65,7 +66,9 @@ pub struct Planned {
     /// Whether it is applied because a user has asked for an upgrade.
     pub(crate) is_upgrade_requested: bool,
     /// Conflict rules that apply after the user's.
-    pub(crate) restoring_rules: Vec<conflict::Rule>,
+    pub(crate) maintenance_rules: Vec<conflict::Rule>,
+    /// Why its revision is made.
+    pub(crate) cause: RevisionCause,
     /// What its apply adds to the objects.
     pub(crate) prune_protection: PruneProtection,
     /// What the plan is compared with.
@@ -100,7 +103,7 @@ impl Planned {
 
     /// Whether its apply would only bring back missing objects.
     pub(crate) fn is_repair(&self) -> bool {
-        self.is_deployed() && !self.missing.is_empty() && self.restoring_rules.is_empty()
+        self.is_deployed() && !self.missing.is_empty() && self.maintenance_rules.is_empty()
     }
 
     /// Whether a frozen rollback holds, and only its missing objects have to come back.
@@ -117,7 +120,7 @@ impl Planned {
 
     /// The conflict rules of its apply.
     pub(crate) fn conflict_rules(&self, intent: &Intent) -> Result<Vec<conflict::Rule>, Failure> {
-        intent.conflict_rules(&self.plan, &self.restoring_rules, self.is_deployed())
+        intent.conflict_rules(&self.plan, &self.maintenance_rules, self.is_deployed())
     }
 
     /// The identity to store in a record.

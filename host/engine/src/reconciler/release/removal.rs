@@ -8,6 +8,7 @@ use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedPurge, DataAtRisk, DeletionRule, PlanFindings};
 use barbless_domain::grant::Grant;
+use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::scope;
 use barbless_domain::release::transition::Transition;
@@ -151,7 +152,8 @@ pub(crate) async fn uninstall(
     release.cache().lasting = None;
     release.packages.data().transition = Transition::default();
     release.cache().remaining = if is_deferred { admitted.plan().prune.clone() } else { Vec::new() };
-    let (attempt, forwarded) = super::attempt::begin(&release.env, intent, intent.uninstall_work(), deadline);
+    let (attempt, forwarded) =
+        super::attempt::begin(&release.env, intent, intent.uninstall_work(), RevisionCause::Request, deadline);
     let mut remover = cluster.with_verified_hooks(verified).with_prune_protection(PruneProtection::of(intent));
     // Skipping the hooks is the way out of a deletion that hangs, so it waits for none either.
     if let Some(attempt) = (!skip_hooks).then_some(attempt) {

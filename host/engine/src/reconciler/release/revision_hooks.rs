@@ -7,6 +7,7 @@ use barbless_domain::application::{Intent, ReconcileMode, Undertaking};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
+use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::run::facts::{RevisionFailure, RevisionPlan};
 
 use super::Release;
@@ -15,8 +16,11 @@ use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::Proposal;
 use crate::reconciler::records;
 
-/// Keeps the plan of a render for `beforeApply` hooks.
+/// Keeps the plan of a render for `beforeApply` hooks. A change of the mode is no cause for them.
 pub(crate) async fn keep_rendered(release: &Release, intent: &Intent, planned: &Planned) -> Result<Answer, Failure> {
+    if planned.cause == RevisionCause::Maintenance {
+        return Ok(Answer::Done);
+    }
     let history = Box::pin(records::history(&release.env, intent)).await?;
     Ok(keep_plan(release, &planned.proposal, &history))
 }

@@ -10,12 +10,14 @@ use barbless_domain::catalogue::signature::is_unverified;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
 use barbless_domain::reason::Code;
+use barbless_domain::release::cause::{self, RevisionCause};
+use barbless_domain::release::hook_policy::HelmHookPolicy;
 use barbless_domain::release::revision::{RestoredRevision, restored_identity, restores_inputs};
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{
-    Hold, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history, rendering,
-    scope,
+    Hold, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history,
+    maintenance, rendering, scope,
 };
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
@@ -23,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::apply::{RevisionContent, check_rbac, deploy};
 use super::planning::Planned;
-use super::{Release, generated, repair, revision_hooks, stored};
+use super::{Release, generated, helm_hooks, repair, revision_hooks, stored};
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::{self, PlanOrigin, Proposal, approvals, policy, propose};
 use crate::reconciler::package::hold::restored;
@@ -176,7 +178,8 @@ struct PreparedRollback<'a> {
     last: &'a Record,
     patches: Patches,
     identity: Option<ReleaseIdentity>,
-    restoring_rules: Vec<conflict::Rule>,
+    cause: RevisionCause,
+    maintenance_rules: Vec<conflict::Rule>,
 }
 
 async fn prepare_rollback<'a>(
@@ -267,9 +270,12 @@ async fn prepare_rollback<'a>(
     let objects = in_use.objects.iter().map(|it| (&it.target, &it.object));
     let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
     proposal.findings.secret_changes = scope::secret_changes(&proposal.plan, objects.chain(hooks));
-    let restoring_rules =
-        revisions::restoring_rules(&Vec::from_iter(history.iter().map(Record::stored)), &proposal.plan, maintenance);
-    Ok(PreparedRollback { proposal, target, last, patches, identity, restoring_rules })
+    let stored = Vec::from_iter(history.iter().map(Record::stored));
+    let cause = cause::of_rollback(intent, &stored, maintenance);
+    let hook_policy = HelmHookPolicy::of(intent, identity.as_ref().map(|it| it.helm_hook_defaults).unwrap_or_default());
+    helm_hooks::select(release, &mut proposal, history, cause, hook_policy);
+    let maintenance_rules = maintenance::rules(&stored, &proposal.plan, maintenance, cause);
+    Ok(PreparedRollback { proposal, target, last, patches, identity, cause, maintenance_rules })
 }
 
 /// The plan that applies the objects of a stored revision, with the authority of its version and attachments.
@@ -290,7 +296,7 @@ pub(crate) async fn restoration(
     revision: u32,
 ) -> Result<Planned, Answer> {
     let history = records::history(&release.env, intent).await?;
-    let PreparedRollback { proposal, restoring_rules, .. } =
+    let PreparedRollback { proposal, cause, maintenance_rules, .. } =
         Box::pin(prepare_rollback(release, intent, &history, revision, Purpose::Revision)).await?;
     let mut released = rendered.released;
     // The spec stays held back, although this plan replaces its render.
@@ -299,7 +305,8 @@ pub(crate) async fn restoration(
         plan: Arc::clone(&proposal.plan),
         released,
         proposal,
-        restoring_rules,
+        cause,
+        maintenance_rules,
         without_template: Vec::new(),
         replaced_passwords: Default::default(),
         ..rendered
@@ -321,7 +328,7 @@ async fn apply_rollback(
     revision: u32,
     token: &CancellationToken,
 ) -> Result<Answer, Answer> {
-    let PreparedRollback { proposal, target, last, patches, identity, restoring_rules } =
+    let PreparedRollback { proposal, target, last, patches, identity, cause, maintenance_rules } =
         Box::pin(prepare_rollback(release, intent, history, revision, Purpose::Revision)).await?;
     let plan = &proposal.plan;
     let admitted = Box::pin(pass_gate(release, intent, &proposal, [target, last], token)).await?;
@@ -334,7 +341,7 @@ async fn apply_rollback(
     }
     let rules = intent.conflict_rules(
         plan,
-        &restoring_rules,
+        &maintenance_rules,
         last.status == ReleaseStatus::Deployed && last.digest == plan.digest,
     )?;
     let hold = hold_of(intent, history, target);
@@ -357,6 +364,7 @@ async fn apply_rollback(
 
     let content = RevisionContent {
         action: history::Action::Rollback,
+        cause,
         package_version: &target.package.1,
         settings: &target.settings,
         notes: &target.notes,

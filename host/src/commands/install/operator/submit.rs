@@ -60,6 +60,7 @@ pub(super) async fn write(
             rotations: Vec::from_iter(&draft.seen()?.input().requests.rotations - &earlier),
             force_conflicts: request.args.force_conflicts,
             take_over: request.args.take_ownership,
+            user: session.user_name().await.ok(),
             ..CommandRequest::new(parse(&stored)?.generation(), jiff::Timestamp::now())
         };
         draft.annotate(COMMAND, command.to_annotation());

@@ -201,6 +201,7 @@ async fn request(
     let command = CommandRequest {
         rollback_to: Some(revision),
         force_conflicts: forces_conflicts,
+        user: session.user_name().await.ok(),
         ..CommandRequest::new(install::release::parse(live)?.generation(), jiff::Timestamp::now())
     };
     let mut annotations =

@@ -20,7 +20,8 @@ pub(super) enum Action {
     DeleteObject,
     /// The requirements are lost, and met again once the release is removed.
     Suspend,
-    EnterMaintenance,
+    /// Maintenance mode is turned on, and off again once the release has settled.
+    Maintain,
     Delete,
 }
 
@@ -57,6 +58,7 @@ pub(super) fn any() -> impl Strategy<Value = Vec<Step>> {
         1 => Just(Action::Rotate),
         2 => Just(Action::DeleteObject),
         1 => Just(Action::Suspend),
+        1 => Just(Action::Maintain),
         1 => Just(Action::Delete),
     ];
     let noise = prop_oneof![

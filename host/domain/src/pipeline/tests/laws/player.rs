@@ -32,7 +32,7 @@ pub(super) enum Law {
 
 #[derive(Debug)]
 pub(super) struct Violation {
-    pub(super) law: Law,
+    law: Law,
     details: String,
 }
 
@@ -127,12 +127,10 @@ impl Player {
             }
             Action::DeleteObject => self.cluster.release.lacks_object = true,
             Action::Suspend => self.suspend(noise)?,
-            Action::EnterMaintenance => {
-                application.edit(|it| it.maintenance = Some(Maintenance::NoResourceReconciliation));
-            }
+            Action::Maintain => self.maintain(noise)?,
             Action::Delete => application.is_deleting = true,
         }
-        self.jobs_asked_for += usize::from(action != Action::EnterMaintenance);
+        self.jobs_asked_for += usize::from(action != Action::Maintain);
         self.operator.observe(&mut self.cluster);
         Ok(())
     }
@@ -171,6 +169,16 @@ impl Player {
         self.wait(noise, false)?;
         self.expected = Expected::Spec;
         self.set_unmet(Vec::new());
+        Ok(())
+    }
+
+    fn maintain(&mut self, noise: Noise) -> Result<(), Violation> {
+        // A change that is still on its way when the mode begins may or may not get through, also without noise.
+        self.wait(Noise::None, false)?;
+        self.cluster.application().edit(|it| it.maintenance = Some(Maintenance::NoResourceReconciliation));
+        self.operator.observe(&mut self.cluster);
+        self.wait(noise, false)?;
+        self.cluster.application().edit(|it| it.maintenance = None);
         Ok(())
     }
 

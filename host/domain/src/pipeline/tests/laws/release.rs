@@ -1,6 +1,6 @@
 //! The records and objects of a release. It follows the engine, and leaves the engine's decisions to the same functions.
 //!
-//! As in the engine, every revision starts the package's Job, unless it repeats an attempt at the same work.
+//! As in the engine, a revision starts the package's Job if its cause runs Helm hooks, unless it repeats an attempt at the same work.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,6 +10,9 @@ use serde_json::json;
 use crate::application::Intent;
 use crate::application::hold::{self, RestoredInputs, RevisionInputs};
 use crate::event::{Answer, Failure, Released, Rendered};
+use crate::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause, RevisionOrigin};
+use crate::release::hook_policy::{HelmHookPolicy, RepairKind};
+use crate::release::rendering::RenderContext;
 use crate::release::revision::{self, RestoredRevision};
 use crate::release::revisions::{RollbackVerdict, StoredRevision, check_rollback};
 use crate::release::{Hold, ReleaseIdentity, ReleaseStatus};
@@ -52,6 +55,7 @@ pub(super) struct Plan {
     objects: Objects,
     maintenance: bool,
     identity: ReleaseIdentity,
+    cause: RevisionCause,
 }
 
 #[derive(Default)]
@@ -129,16 +133,31 @@ impl Release {
         let deployed = self.deployed().map(|it| it.identity.clone());
         let is_requested = revision::is_upgrade_requested(intent, || deployed.clone());
         let earlier = deployed.unwrap_or_else(|| ReleaseIdentity::new("web".to_owned()));
-        let identity = ReleaseIdentity {
+        let digest = objects.to_string();
+        let mut render = RenderContext::new(1, false, 0, input.version(), input.settings());
+        render.output = Some(digest.clone());
+        let mut identity = ReleaseIdentity {
+            render: Some(render),
+            rotations: input.requests.rotations.clone(),
             hold: input.restored().map(|it| it.hold.clone()),
             upgrade_request: input.requests.upgrade.clone().or(earlier.upgrade_request),
             change: Some(revision::recorded_change(intent, PACKAGE_DIGEST, earlier.change.filter(|_| !is_requested))),
             ..ReleaseIdentity::new("web".to_owned())
         };
-        let digest = objects.to_string();
+        identity.basis = RenderBasis::new(intent, &identity, Some(objects.tenant.to_string()));
+        let next = NextRevision {
+            identity: &identity,
+            digest: &digest,
+            maintenance,
+            due: is_requested.then_some(Due::Request),
+        };
+        let cause = cause::of_render(intent, &self.stored(), |it| Some(self.records[it].identity.clone()), &next);
         let released = self.compared(intent, &digest, maintenance);
         let released = released.map(|it| if is_requested { revision::outdated(it) } else { it });
-        (Plan { objects, maintenance, identity }, Rendered { digest, released, missing: self.lacks_object.into() })
+        (
+            Plan { objects, maintenance, identity, cause },
+            Rendered { digest, released, missing: self.lacks_object.into() },
+        )
     }
 
     /// The revision that a render is compared with. An unfinished attempt to reapply a frozen rollback does not end that.
@@ -164,7 +183,7 @@ impl Release {
     }
 
     pub(super) fn begin_apply(&mut self, intent: &Intent, plan: Plan) -> Objects {
-        self.begin(plan, None, intent.apply_work(PACKAGE_DIGEST))
+        self.begin(intent, plan, None, intent.apply_work(PACKAGE_DIGEST))
     }
 
     /// The error is the answer if no revision follows.
@@ -186,8 +205,10 @@ impl Release {
             hold,
         };
         let identity = revision::restored_identity(last.identity.clone(), restored, intent);
-        let plan = Plan { objects: target.objects, maintenance: false, identity };
-        Ok(self.begin(plan, Some(revision), Intent::rollback_work(revision)))
+        let maintenance = intent.input.is_in_maintenance();
+        let cause = cause::of_rollback(intent, &self.stored(), maintenance);
+        let plan = Plan { objects: target.objects, maintenance, identity, cause };
+        Ok(self.begin(intent, plan, Some(revision), Intent::rollback_work(revision)))
     }
 
     fn hold_of(&self, intent: &Intent, revision: u32) -> Option<Hold> {
@@ -213,12 +234,15 @@ impl Release {
 
     fn begin(
         &mut self,
-        Plan { objects, maintenance, identity }: Plan,
+        intent: &Intent,
+        Plan { objects, maintenance, mut identity, cause }: Plan,
         rollback_of: Option<u32>,
         work: String,
     ) -> Objects {
         let attempt = self.records.last().filter(|it| it.status != ReleaseStatus::Deployed);
-        if attempt.is_none_or(|it| it.work != work || it.objects != objects) {
+        let runs_hooks = HelmHookPolicy::of(intent, HelmHookPolicy::default()).runs_hooks(cause, RepairKind::Upgrade);
+        identity.origin = Some(RevisionOrigin { cause, requested_by: None });
+        if runs_hooks && attempt.is_none_or(|it| it.work != work || it.objects != objects) {
             self.jobs.push(objects);
         }
         (self.live, self.lacks_object) = (Some(objects), false);

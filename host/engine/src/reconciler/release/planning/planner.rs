@@ -11,6 +11,8 @@ use barbless_domain::event::{Failure, Released};
 use barbless_domain::hook::Stage;
 use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::pin_annotations;
+use barbless_domain::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause};
+use barbless_domain::release::hook_policy::HelmHookPolicy;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
 use barbless_domain::release::revisions::ComparedRender;
@@ -18,7 +20,8 @@ use barbless_domain::release::rules::Actor;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_domain::release::{
-    self, InventoryItem, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, data_loss, history, revisions, scope,
+    self, InventoryItem, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, data_loss, history, maintenance,
+    revisions, scope,
 };
 use barbless_domain::values::{Computed, orphan_kinds};
 use barbless_template::ReleaseState;
@@ -30,7 +33,7 @@ use crate::reconciler::gate::{self, Proposal, permissions, propose};
 use crate::reconciler::package::{ChartValues, LoadedPackage, hold};
 use crate::reconciler::release::manifests::{Manifests, ReleaseRenderer};
 use crate::reconciler::release::stored::{self, StoredRelease};
-use crate::reconciler::release::{Release, adoption, generated, lasting, passwords, rename, resumption};
+use crate::reconciler::release::{Release, adoption, generated, helm_hooks, lasting, passwords, rename, resumption};
 
 pub(super) struct Planner<'a> {
     pub(super) release: &'a Release,
@@ -48,6 +51,7 @@ pub(super) struct RenderedRelease {
     lineage: Lineage,
     resumes: bool,
     is_upgrade_requested: bool,
+    is_renewal_due: bool,
     /// What a suspension has saved.
     saved: Option<ReleaseState>,
     action: ReleaseAction,
@@ -100,6 +104,8 @@ impl Planner<'_> {
         let options = renderer.plan_options();
         let computed = release.packages.computed();
         let saved = (!state.suspended.is_empty()).then(|| state.clone());
+        let now = i64::try_from(env.instance.now().0).unwrap_or(i64::MAX);
+        let is_renewal_due = state.values.next_renewal_unix_ms().is_some_and(|due| due <= now);
         let mut made = match adoption::pending(intent, &history) {
             // Its own check reports Secrets that would change.
             Some(adoption) => {
@@ -124,6 +130,11 @@ impl Planner<'_> {
         let continued =
             stored::deployed(&history).filter(|_| !is_upgrade_requested).and_then(|it| it.identity()?.change);
         identity.change = Some(revision::recorded_change(intent, &package.package.digest, continued));
+        let computed = made.earlier_values.clone().or(computed);
+        let can_set_values = env.id.is_module() || package.all_hooks().next().is_some();
+        let values = computed.as_ref().filter(|_| can_set_values).map(|it| it.digest.clone());
+        identity.basis = RenderBasis::new(intent, &identity, values);
+        identity.helm_hook_defaults = serde_json::from_value(package.package.release_defaults()).unwrap_or_default();
         identity.permission_warnings =
             gate::approvals::wildcard_warnings(env, intent, &package.package, &package.requested, &made.listed_kinds);
         revision::mark_objects(&env.id, &identity, &mut made.objects);
@@ -133,10 +144,11 @@ impl Planner<'_> {
             lineage,
             resumes,
             is_upgrade_requested,
+            is_renewal_due,
             saved,
             action,
             options,
-            computed: made.earlier_values.clone().or(computed),
+            computed,
             chart_values: release.packages.chart_values(&package.package),
             made,
             unplanned,
@@ -194,20 +206,22 @@ impl Planner<'_> {
     /// Compares the plan with the stored revisions, and with the cluster.
     pub(super) async fn compare(&self, proposed: ProposedRelease) -> Result<Planned, Failure> {
         let Self { release, intent, package, maintenance, .. } = *self;
-        let ProposedRelease { rendered, proposal, previous, unlabelled } = proposed;
-        let RenderedRelease { mut history, identity, made, is_upgrade_requested, saved, .. } = rendered;
-        let (last, plan) = (history.last(), Arc::clone(&proposal.plan));
+        let ProposedRelease { rendered, mut proposal, previous, unlabelled } = proposed;
+        let RenderedRelease { mut history, mut identity, made, is_upgrade_requested, saved, .. } = rendered;
+        let (last, digest) = (history.last(), proposal.plan.digest.clone());
         let is_frozen = intent.input.restored().is_none() && hold::held(intent, &history).is_some();
-        let render = ComparedRender {
-            identity: &identity,
-            digest: &plan.digest,
-            unlabelled: &unlabelled,
-            maintenance,
-            is_frozen,
-        };
+        let render =
+            ComparedRender { identity: &identity, digest: &digest, unlabelled: &unlabelled, maintenance, is_frozen };
         let stored = Vec::from_iter(history.iter().map(|it| render.compared(it.stored(), || it.identity())));
         let is_rename = proposal.findings.rename.is_some();
-        let released = revisions::released(&stored, &plan, &unlabelled, maintenance);
+        let released = revisions::released(&stored, &proposal.plan, &unlabelled, maintenance);
+        let is_request = is_upgrade_requested || is_rename || rendered.lineage == Lineage::Adopted;
+        let due = is_request.then_some(Due::Request).or(rendered.is_renewal_due.then_some(Due::Renewal));
+        let next = NextRevision { identity: &identity, digest: &digest, maintenance, due };
+        let cause = cause::of_render(intent, &stored, |index| history[index].identity(), &next);
+        let hook_policy = HelmHookPolicy::of(intent, identity.helm_hook_defaults);
+        helm_hooks::select(release, &mut proposal, &history, cause, hook_policy);
+        let plan = Arc::clone(&proposal.plan);
         let follows_success = last.is_some_and(|it| it.status == ReleaseStatus::Deployed) && !is_rename;
         let may_stay = released.as_ref().is_some_and(|it| it.digest == plan.digest || it.holds_against(&plan.digest));
         let InventoryCheck { missing, prunable } = match follows_success && (may_stay || maintenance) {
@@ -229,6 +243,11 @@ impl Planner<'_> {
             Some(earlier) => Box::pin(passwords::replaced(&release.env, &plan, &made.generated, &earlier)).await?,
             None => BTreeMap::new(),
         };
+        let maintenance_rules = maintenance::rules(&stored, &plan, maintenance, cause);
+        if maintenance && cause == RevisionCause::Maintenance {
+            // The objects get only the label.
+            identity.basis = stored::deployed(&history).and_then(|it| RenderBasis::recorded(intent, &it.identity()?));
+        }
         Ok(Planned {
             prune_protection: PruneProtection::of(intent),
             replaced_passwords,
@@ -237,7 +256,8 @@ impl Planner<'_> {
             has_earlier_values: made.earlier_values.is_some(),
             computed: rendered.computed,
             chart_values: rendered.chart_values,
-            restoring_rules: revisions::restoring_rules(&stored, &plan, maintenance),
+            maintenance_rules,
+            cause,
             released,
             several_deployed: history.iter().filter(|it| it.status == ReleaseStatus::Deployed).count() > 1,
             plan,

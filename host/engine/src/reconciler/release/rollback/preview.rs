@@ -37,8 +37,8 @@ pub(crate) async fn foresee(
 ) -> Result<RollbackPreview, Answer> {
     let env = &release.env;
     let is_needed = is_needed(release, intent, history, revision)?;
-    let PreparedRollback { proposal, last, restoring_rules, .. } =
-        Box::pin(prepare_rollback(release, intent, history, revision)).await?;
+    let PreparedRollback { proposal, last, maintenance_rules, .. } =
+        Box::pin(prepare_rollback(release, intent, history, revision, super::Purpose::Revision)).await?;
     let plan = Arc::clone(&proposal.plan);
     let (rule, mut at_risk) = Box::pin(gate::data_at_risk(env, intent, &plan, &[], DataAtRisk::default())).await?;
     // A deletion that needs no approval is shown too.
@@ -57,7 +57,7 @@ pub(crate) async fn foresee(
     check_rbac(release, &plan, &CancellationToken::new()).await?;
 
     let is_deployed = last.status == ReleaseStatus::Deployed && last.digest == plan.digest;
-    let rules = intent.conflict_rules(&plan, &restoring_rules, is_deployed)?;
+    let rules = intent.conflict_rules(&plan, &maintenance_rules, is_deployed)?;
     let dry_runs = env.cluster.for_dry_runs().with_prune_protection(PruneProtection::of(intent));
     let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false)).await.map_err(cluster_failure)?;
     writes.extend(live_secret_changes(&foreseen));

@@ -1,0 +1,172 @@
+//! Internal. Why a revision is made. It follows from the records, so a restart and a plan find the same cause.
+
+pub use barbless_api::crd::RevisionCause;
+use barbless_api::crd::{ChangeOrigin, ChangeStatus};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::revisions::StoredRevision;
+use super::{RecordedChange, ReleaseIdentity, ReleaseStatus};
+use crate::application::{Intent, ReconcileMode};
+
+#[cfg(test)]
+mod tests;
+
+/// Why a revision was made, and for whom.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RevisionOrigin {
+    /// Why.
+    pub cause: RevisionCause,
+    /// Who made the request, if that is known. Nothing has verified it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requested_by: Option<String>,
+}
+
+/// Digests of what the objects of a revision follow from. Later inputs that give the same objects update them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RenderBasis {
+    /// What users have decided.
+    request: String,
+    /// The values, if hooks can set any.
+    values: Option<String>,
+    /// The rendered objects, without the label of maintenance mode.
+    output: Option<String>,
+}
+
+impl RenderBasis {
+    /// The basis of the render that has this identity.
+    #[must_use]
+    pub fn new(intent: &Intent, identity: &ReleaseIdentity, values: Option<String>) -> Option<Self> {
+        let output = identity.render.as_ref().and_then(|it| it.output.clone());
+        Some(Self { request: request_digest(intent, identity.change.as_ref()?), values, output })
+    }
+
+    /// The basis of a stored revision. Records of 0.1.4 lack the values, and those of 0.1.3 all of it.
+    #[must_use]
+    pub fn recorded(intent: &Intent, identity: &ReleaseIdentity) -> Option<Self> {
+        identity.basis.clone().or_else(|| Self::new(intent, identity, None))
+    }
+
+    /// The basis of a rollback to a stored revision, which restores its first inputs and not the later ones.
+    pub(super) fn restored(intent: &Intent, target: &ReleaseIdentity) -> Option<Self> {
+        Self::new(intent, target, target.basis.as_ref().and_then(|it| it.values.clone()))
+    }
+}
+
+fn request_digest(intent: &Intent, change: &RecordedChange) -> String {
+    let input = intent.input.requested();
+    crate::values::digest(&json!([change.inputs, change.package, input.release().crds, input.requests.skip_hooks]))
+}
+
+/// What is known to be due, whatever the render gives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Due {
+    /// An upgrade, an adoption or a rename.
+    Request,
+    /// The renewal of a certificate.
+    Renewal,
+}
+
+/// The revision that a render would become.
+#[derive(Debug)]
+pub struct NextRevision<'a> {
+    /// With its basis.
+    pub identity: &'a ReleaseIdentity,
+    /// The digest of its plan.
+    pub digest: &'a str,
+    /// Whether its objects have the label of maintenance mode.
+    pub maintenance: bool,
+    /// See [`Due`].
+    pub due: Option<Due>,
+}
+
+/// The index of the deployed revision. The revisions after it are attempts that have not succeeded.
+#[must_use]
+pub fn deployed_index(history: &[StoredRevision<'_>]) -> Option<usize> {
+    history.iter().rposition(|it| it.status == ReleaseStatus::Deployed)
+}
+
+/// The cause of the revision that follows a render. `identity_of` gives the identity at an index of the history.
+#[must_use]
+pub fn of_render(
+    intent: &Intent,
+    history: &[StoredRevision<'_>],
+    identity_of: impl Fn(usize) -> Option<ReleaseIdentity>,
+    next: &NextRevision<'_>,
+) -> RevisionCause {
+    let Some(index) = deployed_index(history) else {
+        return if intent.is_follow_up() { RevisionCause::Resumption } else { RevisionCause::Request };
+    };
+    let is_requested = intent.mode == ReconcileMode::Once || next.due == Some(Due::Request);
+    let (Some(deployed), Some(basis), false) = (identity_of(index), &next.identity.basis, is_requested) else {
+        return RevisionCause::Request;
+    };
+    // An attempt at other inputs was reverted, which is a request too.
+    let cause_of_attempt = |attempt: ReleaseIdentity| {
+        let has_same_request = attempt.basis?.request == basis.request;
+        attempt.origin.filter(|_| has_same_request).map(|it| it.cause)
+    };
+    let attempts = (index + 1..history.len()).map(|it| identity_of(it).and_then(cause_of_attempt).unwrap_or_default());
+    let attempts = Vec::from_iter(attempts);
+    let earlier = RenderBasis::recorded(intent, &deployed);
+    let changes_mode = changes_mode(history, next.maintenance);
+    let has_same_objects = earlier.as_ref().is_some_and(|it| it.output.is_some() && it.output == basis.output);
+    let is_rotation = next.due == Some(Due::Renewal)
+        || !next.identity.rotations.is_subset(&deployed.rotations)
+        || attempts.contains(&RevisionCause::Rotation);
+    match earlier {
+        _ if attempts.contains(&RevisionCause::Request) => RevisionCause::Request,
+        _ if changes_mode && has_same_objects => RevisionCause::Maintenance,
+        _ if !changes_mode && history[index].digest == next.digest => RevisionCause::Repair,
+        None => RevisionCause::Request,
+        Some(earlier) if earlier.request != basis.request => RevisionCause::Request,
+        _ if is_rotation => RevisionCause::Rotation,
+        // New values of hooks wait for its end.
+        _ if next.maintenance => RevisionCause::Maintenance,
+        Some(earlier) if earlier.values != basis.values => RevisionCause::HookValues,
+        _ if changes_mode => RevisionCause::Maintenance,
+        _ => RevisionCause::Refresh,
+    }
+}
+
+/// The cause of a revision that applies stored objects. Without a request, it applies a frozen rollback again.
+#[must_use]
+pub fn of_rollback(intent: &Intent, history: &[StoredRevision<'_>], maintenance: bool) -> RevisionCause {
+    if intent.mode == ReconcileMode::Once || intent.input.rollback_to().is_some() {
+        RevisionCause::Request
+    } else if changes_mode(history, maintenance) {
+        RevisionCause::Maintenance
+    } else {
+        RevisionCause::Repair
+    }
+}
+
+fn changes_mode(history: &[StoredRevision<'_>], maintenance: bool) -> bool {
+    history.iter().skip(deployed_index(history).unwrap_or(0)).any(|it| it.maintenance != maintenance)
+}
+
+/// Who has requested a change. `None` if only the field managers of the Application can tell.
+#[must_use]
+pub fn requester(intent: &Intent) -> Option<String> {
+    let ChangeStatus { origin, command, .. } = intent.change.as_deref()?;
+    let field = match origin {
+        ChangeOrigin::Spec | ChangeOrigin::Request => {
+            let request = intent.input.requests.command.as_ref().filter(|it| Some(&it.id) == command.as_ref());
+            return request?.user.clone();
+        }
+        ChangeOrigin::Source => "settingsFrom or scriptFrom",
+        ChangeOrigin::UpdatePolicy => "spec.update",
+        ChangeOrigin::AutoRollback => "spec.autoRollback",
+    };
+    Some(field.to_owned())
+}
+
+/// The field manager that has last written an Application, other than the operator's own.
+#[must_use]
+pub fn last_editor(application: &Value, operator: &str) -> Option<String> {
+    let entries = application["metadata"]["managedFields"].as_array()?.iter();
+    let edits = entries.filter(|it| it["subresource"].is_null() && it["manager"] != operator);
+    let manager = edits.max_by_key(|it| it["time"].as_str())?["manager"].as_str()?;
+    Some(format!("field manager {manager}"))
+}
