@@ -11,7 +11,7 @@ mod retention;
 pub mod status;
 pub(crate) mod update_policy;
 
-pub use change::{AttemptProgress, ChangeLog};
+pub use change::{AttemptProgress, ChangeLog, FailedAttempts};
 pub use command::{CommandRequest, RollbackOnFailure};
 pub use confirmation::{CONFIRMATION_BYTES, Confirmation};
 pub use input::{ApplicationInput, Observed};

@@ -72,6 +72,9 @@ pub enum Event {
     /// Internal. News of the apply, rollback or uninstall that is running.
     #[doc(hidden)]
     Attempt(Box<crate::application::AttemptProgress>),
+    /// Internal. A Helm hook has failed in earlier attempts at what the running render gives.
+    #[doc(hidden)]
+    EarlierFailures(Box<crate::application::FailedAttempts>),
     /// Internal. The apply that is about to be answered lacks the newest values of hooks.
     #[doc(hidden)]
     HookValuesPending,

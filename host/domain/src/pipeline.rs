@@ -55,6 +55,7 @@ mod readiness;
 mod rejected;
 mod removal;
 mod requirements;
+mod retries;
 mod revision_hooks;
 mod rollback;
 mod rollout;
@@ -168,6 +169,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Observed(desired) => app.receive(desired.into(), now, &mut out),
         Event::Input(input) => app.receive(*input, now, &mut out),
         Event::Attempt(progress) => app.attempt_progressed(*progress, now),
+        Event::EarlierFailures(attempts) => app.change.earlier_failures = Some(attempts),
         // The answer that follows shows it, together with the conditions that it belongs to.
         Event::Published(publication) => {
             if app.publication() != Some(&*publication) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use barbless_domain::application::AttemptProgress;
 use barbless_domain::queue::Time;
-use barbless_domain::release::hook_journal::{HookJournal, JournalEntry};
+use barbless_domain::release::hook_journal::{HookJournal, JournalEntry, RetryLimit};
 use barbless_domain::release::{Plan, ReleaseStatus};
 use serde_json::json;
 use tokio::sync::watch;
@@ -28,6 +28,8 @@ pub struct ChangeAttempt {
     pub is_first_try: bool,
     /// Whether failing containers end the wait for a workload that has no annotation about it.
     pub fails_early: bool,
+    /// What the failures of its hooks count against.
+    pub retry_limit: RetryLimit,
     /// When it times out.
     pub deadline: Time,
     /// A revision that it must not prune.
@@ -54,7 +56,11 @@ impl Record {
     }
 
     pub(crate) fn set_hook_journal(&mut self, journal: &HookJournal) {
-        chart_files::write(&mut self.document, FILE, (!journal.runs.is_empty()).then(|| json!(journal)).as_ref());
+        chart_files::write(
+            &mut self.document,
+            FILE,
+            (*journal != HookJournal::default()).then(|| json!(journal)).as_ref(),
+        );
     }
 
     /// The journal with which an attempt at `plan` continues from this revision.
@@ -82,6 +88,6 @@ impl Record {
                 ..JournalEntry::new(work, event, hook, attempt.deadline)
             })
         };
-        HookJournal { runs: self.hooks.iter().filter_map(entry).collect() }
+        HookJournal { runs: self.hooks.iter().filter_map(entry).collect(), failures: None }
     }
 }

@@ -74,6 +74,13 @@ impl Run<'_> {
         }
         attempt.progress.send_modify(|it| it.earlier_hook = None);
 
+        if let RunState::Failed { uid, .. } | RunState::CannotStart { uid } = &state
+            && is_own
+            && run.change == attempt.change
+        {
+            self.count_failure(target, uid);
+        }
+        let is_last_try = attempt.retry_limit.is_exceeded(&self.chronicle.journal());
         match state {
             RunState::Running if has_to_end => {
                 return Err(self.timed_out(vec![(target.clone(), "it has not finished".to_owned())]));
@@ -85,7 +92,7 @@ impl Run<'_> {
             RunState::Succeeded if is_own && (was_running || !run.is_overtaken) => {
                 self.chronicle.journal().succeed(target);
             }
-            RunState::Failed { uid, mut why } if is_resumed || (is_own && was_running) => {
+            RunState::Failed { uid, mut why } if is_resumed || (is_own && was_running) || is_last_try => {
                 if let Some((_, hook)) = self.plan.running_hooks().find(|(_, it)| it.target == *target) {
                     why += &self.output_of(&hook.object, target, &uid).await;
                 }
@@ -95,6 +102,10 @@ impl Run<'_> {
             RunState::CannotStart { uid } => {
                 self.tell(Progress::Deleting { target: target.clone() });
                 self.delete_applied(target, Some(uid), Propagation::Background).await?;
+                if is_last_try {
+                    let why = "its Pods cannot start".to_owned();
+                    return Err(ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why });
+                }
             }
             RunState::Succeeded | RunState::Failed { .. } | RunState::Gone => {}
         }
@@ -131,6 +142,12 @@ impl Run<'_> {
         }
         let warnings = self.cluster.warnings_of(&target.namespace, uid).await.unwrap_or_default();
         warnings.iter().any(|it| it["reason"] == "FailedCreate")
+    }
+
+    pub(super) fn count_failure(&self, target: &ObjectRef, uid: &str) {
+        if let Some(attempt) = &self.cluster.attempt {
+            self.chronicle.journal().count_failure(&attempt.retry_limit, target, uid, now());
+        }
     }
 
     pub(super) fn add_to_journal(&self, attempt: &ChangeAttempt, event: HookEvent, hook: &HelmHook) {

@@ -706,6 +706,7 @@ impl<'r> PlanExecutor<'r> {
         let (Some(hook), Some(uid)) = (hook, uid) else {
             return self.fail(id, ReleaseError::ObjectFailed { target: Box::new(target), why });
         };
+        run.count_failure(&target, &uid);
         // The watch of the Pods may be behind that of the hook.
         let knows_trouble = self.waiter.knows_trouble(&target);
         let work = async move {

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use super::requests::{rollback_id, upgrade_id};
 use super::status::whole_seconds;
 use super::{ApplicationInput, CommandRequest};
+use crate::failure::Failure;
 use crate::identity::ObjectRef;
 use crate::queue::Time;
 use crate::request::{FORCE_CONFLICTS, TAKE_OVER};
@@ -44,6 +45,17 @@ pub struct AttemptProgress {
     pub earlier_hook: Option<(ObjectRef, Time)>,
     /// Whether all objects of the revision are applied. They may not be ready.
     pub has_applied_objects: bool,
+}
+
+/// The attempts at the current request in which a Helm hook has failed, as the release records tell.
+#[derive(Debug, Clone, PartialEq)]
+pub struct FailedAttempts {
+    /// How many there were.
+    pub count: u32,
+    /// When the last one failed.
+    pub last_time: Time,
+    /// Why it did.
+    pub failure: Failure,
 }
 
 /// What an input has started.

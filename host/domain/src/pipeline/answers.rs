@@ -135,7 +135,11 @@ impl App {
             // The rules may have changed.
             self.objects_touched(now, out);
         }
+        let earlier_failures = self.change.earlier_failures.take();
         let next = match self.needed(rendered) {
+            Needed::Apply if self.resumes_backoff(earlier_failures.as_deref(), now) => {
+                return self.report_failure(None, now);
+            }
             Needed::Apply if self.delays_change(rendered, now) => return,
             Needed::Apply if self.defers_apply(rendered) => {
                 self.facts.is_change_pending = true;
@@ -338,20 +342,13 @@ impl App {
         let failure = self.name_rollback(task, failure);
         self.facts.failed(task, &failure);
         self.attempt_failed(task, &failure);
-        // A stage is repeated from its first hook; a run from its beginning, because afterHelm hooks may have changed
-        // what was rendered.
         let restart = match task {
-            Task::Enable(EnableAt::Startup(_)) => Task::Enable(EnableAt::Startup(0)),
-            Task::Run { .. } => Task::Run { at: RunAt::Before(0), applies: 0, changed: false },
             Task::Rollback(at) => Task::Rollback(at.pending_revision().map_or(*at, |it| self.first_rollback_step(it))),
-            Task::Disable(DisableAt::Before(_)) => Task::Disable(DisableAt::Before(0)),
-            // The hooks get another chance to remove what holds the objects.
-            Task::Disable(DisableAt::After(_) | DisableAt::Gone) => Task::Disable(DisableAt::After(0)),
-            Task::Remove { step, at: RemoveAt::Act(_) } => Task::Remove { step: *step, at: RemoveAt::Act(0) },
-            other => other.clone(),
+            task => task.restarted(),
         };
         self.become_task(restart);
         self.lifecycle.fail(failure, now);
+        self.stop_retrying_if_exceeded();
         if self.change.is_step_outdated {
             self.lifecycle.hurry();
         }

@@ -11,7 +11,7 @@ use super::rollout::TRANSIENT;
 use super::{App, DeletionStep, RemoveAt, RollbackAt, RunAt, Task};
 use crate::application::CommandRequest;
 use crate::application::change::{Transition, format_time};
-use crate::application::{ApplicationInput, AttemptProgress, ChangeLog};
+use crate::application::{ApplicationInput, AttemptProgress, ChangeLog, FailedAttempts};
 use crate::approval::APPROVAL_REQUIRED;
 use crate::effect::Cause;
 use crate::effect::Effect;
@@ -43,6 +43,8 @@ pub(super) struct ChangeState {
     /// Whether the running step was stopped in order to start again.
     pub(super) is_step_stopped: bool,
     pub(super) attempt: AttemptProgress,
+    /// What the running render has found in the records.
+    pub(super) earlier_failures: Option<Box<FailedAttempts>>,
 }
 
 impl ChangeState {
@@ -222,7 +224,8 @@ impl App {
             true => !self.change.is_step_outdated,
             false => matches!(task, Task::Configure | Task::Run { .. } | Task::Rollback(_)),
         };
-        if is_attempt && failure.reason != APPROVAL_REQUIRED && !TRANSIENT.contains(&failure.reason.as_str()) {
+        let has_begun = failure.reason != APPROVAL_REQUIRED && failure.reason != Code::RetriesExceeded;
+        if is_attempt && has_begun && !TRANSIENT.contains(&failure.reason.as_str()) {
             self.change.log.update(|change| {
                 change.failures = change.failures.saturating_add(1);
                 change.deadline = None;

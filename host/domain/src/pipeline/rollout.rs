@@ -76,9 +76,12 @@ impl App {
 
     /// The failure of the lifecycle, if this process or the stored change has seen enough of them.
     fn repeated_failure(&self) -> Option<String> {
-        let head = self.lifecycle.head().filter(|head| !head.cancelled)?;
+        let head = self.current_operation().filter(|head| !head.cancelled)?;
         let stored = self.changes().unfinished().map_or(0, |it| it.failures.unsigned_abs());
-        let failure = head.failure.as_ref().filter(|_| head.failures.max(stored) >= ATTEMPTS)?;
+        let failure = head
+            .failure
+            .as_ref()
+            .filter(|it| head.failures.max(stored) >= ATTEMPTS || it.reason == Code::RetriesExceeded)?;
         let counts = failure.reason != APPROVAL_REQUIRED && !TRANSIENT.contains(&failure.reason.as_str());
         counts.then(|| format!("{}: {}", failure.reason, failure.message))
     }

@@ -88,6 +88,20 @@ impl Task {
         matches!(self, Self::Run { at: RunAt::Apply | RunAt::Restore(_), .. } | Self::Rollback(RollbackAt::Apply(_)))
     }
 
+    /// Where the task begins again. A stage is repeated from its first hook, and a run from its beginning, because afterHelm hooks
+    /// may have changed what was rendered.
+    pub(super) fn restarted(&self) -> Self {
+        match self {
+            Self::Enable(EnableAt::Startup(_)) => Self::Enable(EnableAt::Startup(0)),
+            Self::Run { .. } => Self::Run { at: RunAt::Before(0), applies: 0, changed: false },
+            Self::Disable(DisableAt::Before(_)) => Self::Disable(DisableAt::Before(0)),
+            // The hooks get another chance to remove what holds the objects.
+            Self::Disable(DisableAt::After(_) | DisableAt::Gone) => Self::Disable(DisableAt::After(0)),
+            Self::Remove { step, at: RemoveAt::Act(_) } => Self::Remove { step: *step, at: RemoveAt::Act(0) },
+            other => other.clone(),
+        }
+    }
+
     /// The same task, the next hook of its stage left out.
     pub(super) fn past_hook(&self) -> Self {
         let mut task = self.clone();

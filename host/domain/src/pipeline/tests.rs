@@ -26,6 +26,7 @@ mod input_builder;
 mod laws;
 mod legacy;
 mod policies;
+mod retries;
 mod revision_hooks;
 mod rollback;
 mod rollout;

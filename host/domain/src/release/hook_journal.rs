@@ -4,17 +4,84 @@
 //! entry for a hook that runs at several events, and does not say which change it belongs to.
 
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::Plan;
+use super::hook_policy::HelmHookPolicy;
 use super::{HelmHook, HookEvent};
+use crate::application::Intent;
+use crate::failure::Failure;
 use crate::identity::ObjectRef;
 use crate::queue::Time;
+use crate::reason::Code;
 
 /// The hook runs that the next attempt has to know of.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookJournal {
     /// Oldest first.
     pub runs: Vec<JournalEntry>,
+    /// How often they have failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failures: Option<HookFailures>,
+}
+
+/// The failures of hooks since the last request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HookFailures {
+    /// See [`RetryLimit::request`].
+    pub request: String,
+    /// How many.
+    pub count: u32,
+    /// The Job or Pod that failed last.
+    pub target: ObjectRef,
+    /// Its UID, so that it counts once.
+    pub uid: String,
+    /// When that was seen.
+    pub time: Time,
+}
+
+/// How often the attempts of one request may run a failed hook again.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RetryLimit {
+    /// Changes with the inputs, with each command, and with `barbless retry`.
+    pub request: String,
+    /// Absent means no limit.
+    pub retries: Option<u32>,
+}
+
+impl RetryLimit {
+    /// The limit for the attempts at this work.
+    #[must_use]
+    pub fn new(intent: &Intent, work: &str, policy: HelmHookPolicy) -> Self {
+        let request = crate::values::digest(&json!([work, intent.change_id(), intent.input.requests.retry]));
+        Self { request, retries: policy.retries }
+    }
+
+    /// The failures that count against it.
+    #[must_use]
+    pub fn failures<'a>(&self, journal: &'a HookJournal) -> Option<&'a HookFailures> {
+        journal.failures.as_ref().filter(|it| it.request == self.request)
+    }
+
+    /// Whether no hook may run again.
+    #[must_use]
+    pub fn is_exceeded(&self, journal: &HookJournal) -> bool {
+        self.failures(journal).zip(self.retries).is_some_and(|(failures, retries)| failures.count > retries)
+    }
+
+    /// Refuses another attempt once the retries are used up. `description` is that of the last one.
+    ///
+    /// # Errors
+    /// `RetriesExceeded`.
+    pub fn check(&self, journal: &HookJournal, description: &str) -> Result<(), Failure> {
+        let Some(HookFailures { count, .. }) = self.failures(journal).filter(|_| self.is_exceeded(journal)) else {
+            return Ok(());
+        };
+        let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
+        Err(Code::RetriesExceeded
+            .failure(format!("a Helm hook has failed {times}, and is not retried: {description}"))
+            .hint("correct the cause and run `barbless retry`, or change the spec, or roll back"))
+    }
 }
 
 /// One run of a hook. It is stored after the object of an earlier run is gone, and before its own is created.
@@ -87,6 +154,15 @@ impl HookJournal {
         run.map(|it| it.has_succeeded = true).is_some()
     }
 
+    /// Counts the failure of a Job or Pod, unless that is the one that was counted last.
+    pub fn count_failure(&mut self, limit: &RetryLimit, target: &ObjectRef, uid: &str, time: Time) {
+        if self.failures.as_ref().is_none_or(|it| it.uid != uid) {
+            let count = limit.failures(self).map_or(0, |it| it.count).saturating_add(1);
+            let (request, target, uid) = (limit.request.clone(), target.clone(), uid.to_owned());
+            self.failures = Some(HookFailures { request, count, target, uid, time });
+        }
+    }
+
     /// Notes whether a change goes on without the unfinished run with this object.
     pub fn set_overtaken(&mut self, target: &ObjectRef, is_overtaken: bool) {
         self.runs
@@ -105,7 +181,7 @@ impl HookJournal {
     #[must_use]
     pub fn after_success(mut self) -> Self {
         self.runs.retain(|it| it.is_overtaken && !it.has_succeeded);
-        self
+        Self { failures: None, ..self }
     }
 
     /// Whether a missing object of the deployed revision may be recreated after this attempt has failed. The attempt must not have
@@ -165,8 +241,6 @@ impl HookJournal {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn job(name: &str) -> HelmHook {
@@ -176,10 +250,26 @@ mod tests {
     }
 
     #[test]
+    fn each_failed_job_counts_once_against_the_limit_of_its_request() {
+        let limit = |request: &str, retries| RetryLimit { request: request.to_owned(), retries };
+        let mut journal = HookJournal::default();
+        for (request, uid, expected) in [("a", "1", 1), ("a", "1", 1), ("a", "2", 2), ("b", "2", 0), ("b", "3", 1)] {
+            journal.count_failure(&limit(request, None), &job("migrate").target, uid, Time(1));
+            let is_exceeded = |retries| limit(request, retries).check(&journal, "it failed").is_err();
+            assert_eq!(
+                [None, Some(0), Some(1)].map(is_exceeded),
+                [false, expected > 0, expected > 1],
+                "{request} {uid}"
+            );
+        }
+        assert_eq!(journal.after_success(), HookJournal::default());
+    }
+
+    #[test]
     fn a_success_counts_for_one_hook_of_the_same_work_and_event() {
         let runs =
             ["step1-7", "step2-7"].map(|name| JournalEntry::new("a", HookEvent::PreUpgrade, &job(name), Time(1)));
-        let mut journal = HookJournal { runs: runs.into() };
+        let mut journal = HookJournal { runs: runs.into(), failures: None };
         assert!(journal.succeed(&job("step1-7").target));
         let skipped = |work, event, names: [&str; 2]| {
             let mut journal = journal.clone().continued("reverted while it waited", Time(2)).continued(work, Time(2));

@@ -12,6 +12,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::access::ReleaseAccess;
 use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::release::data_loss::holds_data;
+use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::rules::Actor;
 use barbless_domain::release::spec::ReleaseSpec;
@@ -35,6 +36,7 @@ pub(super) struct RevisionContent<'a> {
     pub(super) cause: RevisionCause,
     /// See [`barbless_cluster::ChangeAttempt::work`].
     pub(super) work: String,
+    pub(super) retry_limit: RetryLimit,
     pub(super) package_version: &'a str,
     pub(super) settings: &'a Value,
     pub(super) notes: &'a str,
@@ -62,6 +64,7 @@ async fn pass_gate(
     if let Some(confirmed) = gate::confirmed_plan(&release.env, intent, planned.plan.action) {
         confirmed.allows_package(&planned.package_digest)?;
     }
+    planned.retries.check()?;
     // Before the gate, whose reads would fail on the first kind that is forbidden.
     check_rbac(release, &planned.plan, token).await?;
     let assessment = Box::pin(planned.assess(release, intent)).await?;
@@ -98,6 +101,7 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
             _ => history::Action::Upgrade,
         },
         cause: planned.cause,
+        retry_limit: planned.retries.limit.clone(),
         package_version: &package.package.manifest.version.to_string(),
         settings: &settings,
         notes: &planned.notes,
@@ -215,6 +219,7 @@ pub(super) async fn deploy(
     Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;
     Box::pin(origin::announce(&release.env, plan, content.cause)).await;
     let (mut attempt, forwarded) = attempt::begin(&release.env, intent, content.work, content.cause, deadline);
+    attempt.retry_limit = content.retry_limit;
     attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
     let result =
         Box::pin(executor::deploy(&cluster.with_attempt(attempt), admitted, revision, identity, options)).await;

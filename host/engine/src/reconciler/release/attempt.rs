@@ -26,6 +26,7 @@ pub(super) fn begin(
         is_follow_up: intent.is_follow_up(),
         is_first_try: intent.is_first_try(),
         fails_early: true,
+        retry_limit: Default::default(),
         deadline: env.instance.now().after(timeout),
         protected_revision: intent.input.observed.healthy_revision,
         progress,

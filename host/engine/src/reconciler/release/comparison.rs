@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use barbless_cluster::Record;
 use barbless_domain::application::Intent;
-use barbless_domain::event::{Failure, Rendered};
+use barbless_domain::event::{Event, Failure, Rendered};
 use barbless_domain::reason::Code;
 use barbless_domain::release::revision::{self, Standing};
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
@@ -77,6 +77,9 @@ pub(crate) async fn render(
                     .failure("the objects of this rollback are frozen, so rotate-secrets waits until it ends"),
             )
             .await;
+    }
+    if let Ok(Some(earlier)) = &planned.retries.earlier {
+        let _ = release.env.events.send(Event::EarlierFailures(Box::new(earlier.clone()))).await;
     }
     let mut cache = release.cache();
     cache.lasting = last.map(|last| lasting(last.inventory()));

@@ -3,7 +3,12 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::application::FailedAttempts;
+use barbless_domain::event::Failure;
+use barbless_domain::reason::Code;
+use barbless_domain::release::Plan;
 use barbless_domain::release::cause::RevisionCause;
+use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::{HelmHookPolicy, RepairKind, has_new_data, retain_hooks};
 
 use super::{Release, repair, stored};
@@ -24,4 +29,31 @@ pub(super) fn select(
     let deployed = || stored::deployed(history).into_iter().flat_map(|it| &it.hooks).map(|it| &it.hook);
     let has_same_objects = matches!(cause, RevisionCause::Repair | RevisionCause::Maintenance);
     retain_hooks(Arc::make_mut(&mut proposal.plan), |hook| !has_same_objects && has_new_data(hook, deployed()));
+}
+
+/// What the failed hooks of earlier attempts mean for the next one.
+#[derive(Debug)]
+pub(crate) struct Retries {
+    pub(super) limit: RetryLimit,
+    /// The error is the refusal of another attempt.
+    pub(super) earlier: Result<Option<FailedAttempts>, Failure>,
+}
+
+impl Retries {
+    pub(super) fn of(limit: RetryLimit, plan: &Plan, last: Option<&Record>) -> Self {
+        let earlier = last.filter(|_| plan.running_hooks().next().is_some()).map_or(Ok(None), |last| {
+            let journal = last.hook_journal();
+            limit.check(&journal, &last.description)?;
+            Ok(limit.failures(&journal).filter(|_| last.has_failed()).map(|it| FailedAttempts {
+                count: it.count,
+                last_time: it.time,
+                failure: Code::HelmHookFailed.failure(&last.description),
+            }))
+        });
+        Self { limit, earlier }
+    }
+
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        self.earlier.as_ref().map(drop).map_err(Clone::clone)
+    }
 }

@@ -19,6 +19,7 @@ use barbless_domain::release::{self, Plan, ReleaseIdentity, conflict, schema_fie
 
 use self::planner::Planner;
 use super::Release;
+use super::helm_hooks::Retries;
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal};
 use crate::reconciler::package::{ChartValues, load};
@@ -69,6 +70,7 @@ pub struct Planned {
     pub(crate) maintenance_rules: Vec<conflict::Rule>,
     /// Why its revision is made.
     pub(crate) cause: RevisionCause,
+    pub(super) retries: Retries,
     /// What its apply adds to the objects.
     pub(crate) prune_protection: PruneProtection,
     /// What the plan is compared with.

@@ -11,6 +11,7 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
 use barbless_domain::reason::Code;
 use barbless_domain::release::cause::{self, RevisionCause};
+use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::HelmHookPolicy;
 use barbless_domain::release::revision::{RestoredRevision, restored_identity, restores_inputs};
 use barbless_domain::release::revisions::{self, RollbackVerdict};
@@ -24,6 +25,7 @@ use barbless_domain::values::Patches;
 use tokio_util::sync::CancellationToken;
 
 use super::apply::{RevisionContent, check_rbac, deploy};
+use super::helm_hooks::Retries;
 use super::planning::Planned;
 use super::{Release, generated, helm_hooks, repair, revision_hooks, stored};
 use crate::reconciler::environment::{Environment, cluster_failure};
@@ -102,8 +104,9 @@ pub(crate) async fn admit(
     if !is_needed(release, intent, &history, revision).map_err(Answer::Refused)? {
         return Ok(Answer::Done);
     }
-    let PreparedRollback { proposal, target, last, .. } =
+    let PreparedRollback { proposal, target, last, retries, .. } =
         Box::pin(prepare_rollback(release, intent, &history, revision, Purpose::Revision)).await?;
+    retries.check()?;
     Box::pin(pass_gate(release, intent, &proposal, [target, last], token)).await?;
     Ok(revision_hooks::keep_plan(release, &proposal, &history))
 }
@@ -179,6 +182,7 @@ struct PreparedRollback<'a> {
     patches: Patches,
     identity: Option<ReleaseIdentity>,
     cause: RevisionCause,
+    retries: Retries,
     maintenance_rules: Vec<conflict::Rule>,
 }
 
@@ -274,8 +278,10 @@ async fn prepare_rollback<'a>(
     let cause = cause::of_rollback(intent, &stored, maintenance);
     let hook_policy = HelmHookPolicy::of(intent, identity.as_ref().map(|it| it.helm_hook_defaults).unwrap_or_default());
     helm_hooks::select(release, &mut proposal, history, cause, hook_policy);
+    let limit = RetryLimit::new(intent, &Intent::rollback_work(revision), hook_policy);
+    let retries = Retries::of(limit, &proposal.plan, Some(last));
     let maintenance_rules = maintenance::rules(&stored, &proposal.plan, maintenance, cause);
-    Ok(PreparedRollback { proposal, target, last, patches, identity, cause, maintenance_rules })
+    Ok(PreparedRollback { proposal, target, last, patches, identity, cause, retries, maintenance_rules })
 }
 
 /// The plan that applies the objects of a stored revision, with the authority of its version and attachments.
@@ -328,8 +334,9 @@ async fn apply_rollback(
     revision: u32,
     token: &CancellationToken,
 ) -> Result<Answer, Answer> {
-    let PreparedRollback { proposal, target, last, patches, identity, cause, maintenance_rules } =
+    let PreparedRollback { proposal, target, last, patches, identity, cause, retries, maintenance_rules } =
         Box::pin(prepare_rollback(release, intent, history, revision, Purpose::Revision)).await?;
+    retries.check()?;
     let plan = &proposal.plan;
     let admitted = Box::pin(pass_gate(release, intent, &proposal, [target, last], token)).await?;
     let rendered = release.cache().planned.clone();
@@ -371,6 +378,7 @@ async fn apply_rollback(
         last_revision: Some(last.revision),
         rollback_of: Some(revision),
         work: Intent::rollback_work(revision),
+        retry_limit: retries.limit,
         set_aside: holds.then(|| last.set_aside.as_deref().unwrap_or(&last.digest)),
         seed: last.seed.as_deref(),
         // They are those of now, as the plan is that was set aside.

@@ -12,6 +12,7 @@ use barbless_domain::hook::Stage;
 use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause};
+use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::HelmHookPolicy;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
@@ -31,6 +32,7 @@ use super::Planned;
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal, permissions, propose};
 use crate::reconciler::package::{ChartValues, LoadedPackage, hold};
+use crate::reconciler::release::helm_hooks::Retries;
 use crate::reconciler::release::manifests::{Manifests, ReleaseRenderer};
 use crate::reconciler::release::stored::{self, StoredRelease};
 use crate::reconciler::release::{Release, adoption, generated, helm_hooks, lasting, passwords, rename, resumption};
@@ -237,6 +239,7 @@ impl Planner<'_> {
         let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
         let pruned_revisions =
             history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
+        let work = intent.apply_work(&package.package.digest);
         let journal = last.map(Record::hook_journal).unwrap_or_default();
         let earlier = (!made.generated.is_empty()).then(|| passwords::Earlier::of(&history, saved.as_ref())).flatten();
         let replaced_passwords = match earlier {
@@ -251,7 +254,8 @@ impl Planner<'_> {
         Ok(Planned {
             prune_protection: PruneProtection::of(intent),
             replaced_passwords,
-            hook_notes: journal.notes(&intent.apply_work(&package.package.digest), &plan),
+            hook_notes: journal.notes(&work, &plan),
+            retries: Retries::of(RetryLimit::new(intent, &work, hook_policy), &plan, last),
             without_template: without_template.into_iter().flatten().cloned().collect(),
             has_earlier_values: made.earlier_values.is_some(),
             computed: rendered.computed,

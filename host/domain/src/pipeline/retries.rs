@@ -1,0 +1,32 @@
+//! When a failed Helm hook runs again. The release records have its failures, so a restart resets neither count nor backoff.
+
+use super::{App, RunAt, Task};
+use crate::application::FailedAttempts;
+use crate::effect::Cause;
+use crate::queue::Time;
+use crate::reason::Code;
+
+impl App {
+    /// Gives the first run of a process the failures of an earlier one. True if its apply has to wait.
+    pub(super) fn resumes_backoff(&mut self, earlier: Option<&FailedAttempts>, now: Time) -> bool {
+        let is_start = self.cause == Cause::Scheduled && !self.id.is_module();
+        let head = self.lifecycle.head_mut().filter(|it| is_start && it.failures == 0);
+        let Some((head, FailedAttempts { count, last_time, failure })) = head.zip(earlier) else { return false };
+        head.failures = *count;
+        let due = now.min(*last_time).after(self.intervals.lifecycle.wait(*count, None));
+        if due <= now {
+            return false;
+        }
+        (head.task, head.not_before, head.failure) = (head.task.restarted(), due, Some(failure.clone()));
+        self.facts.failed(&Task::Run { at: RunAt::Apply, applies: 0, changed: false }, failure);
+        true
+    }
+
+    /// Only a user ends the wait after the last retry.
+    pub(super) fn stop_retrying_if_exceeded(&mut self) {
+        let head = self.lifecycle.head_mut();
+        if let Some(head) = head.filter(|it| it.failure.as_ref().is_some_and(|it| it.reason == Code::RetriesExceeded)) {
+            head.not_before = Time::NEVER;
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! A Helm hook that has failed.
+
+use std::time::Duration;
+
+use super::*;
+use crate::application::FailedAttempts;
+use crate::status::Activity;
+
+fn run_until(world: &mut World, effect: &str) {
+    while !world.flying.values().any(|it| word(it) == effect) {
+        assert!(world.answer(), "{effect} is not reached: {:?}", world.log);
+    }
+}
+
+#[test]
+fn after_the_last_retry_only_a_user_starts_another_attempt() {
+    let mut world = installed();
+    world.digest = "d2".into();
+    world.observe(input_of("2.0.0"));
+    run_until(&mut world, "Apply");
+    world.fail("RetriesExceeded");
+    assert!(matches!(world.app.rollout(), Rollout::Failed(_)));
+    world.take_log();
+
+    world.send(Event::HookValuesPending);
+    world.now = world.now.after(Duration::from_secs(24 * 3600));
+    world.send(Event::Tick);
+    while world.answer() {}
+    assert_eq!(world.take_log(), ["CheckDeployed"]);
+
+    world.observe(input_of("2.0.0").with_retry("1"));
+    run_until(&mut world, "Apply");
+}
+
+#[test]
+fn a_new_process_continues_the_backoff() {
+    for (seconds_ago, seconds_left) in [(0, 60), (45, 15), (60, 0)] {
+        let mut world = World { released: installed().released, digest: "d2".into(), ..World::new() };
+        world.observe(input_of("1.0.0"));
+        run_until(&mut world, "Render");
+        let (start, failure) = (world.now, Failure::new("HelmHookFailed", "it broke"));
+        let attempts = FailedAttempts { count: 3, last_time: Time(start.0 - seconds_ago * 1000), failure };
+        world.send(Event::EarlierFailures(Box::new(attempts)));
+        world.answer();
+        if seconds_left > 0 {
+            assert_eq!(world.app.status().activity, Activity::Stalled("ManifestsApplyFailed".to_owned()));
+            world.now = world.app.wake().unwrap();
+            world.send(Event::Tick);
+        }
+        run_until(&mut world, "Apply");
+        assert_eq!(world.now.0 - start.0, seconds_left * 1000);
+        world.fail("HelmHookFailed");
+        assert_eq!(world.app.lifecycle().head().unwrap().not_before, world.now.after(Duration::from_secs(120)));
+    }
+}
