@@ -240,7 +240,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     }
     app.queue_actions(now);
     app.pump(now, &mut out);
-    app.repair_during_action(now);
+    app.repair_while_waiting(now);
     app.protect_if_due(now, &mut out);
 
     app.follow_availability(now);
@@ -468,7 +468,7 @@ impl App {
 
     fn catalogue_changed(&mut self, now: Time, out: &mut Vec<Effect>) {
         self.recheck_approval(now, out);
-        let may_succeed = self.lifecycle.head().is_some_and(|head| match head.task {
+        let may_succeed = self.current_operation().is_some_and(|head| match head.task {
             Task::Deploy { .. } | Task::Load { .. } => true,
             Task::Run { .. } => self.facts.unapproved.is_some(),
             _ => false,

@@ -71,6 +71,8 @@ mod removal;
 pub mod rename;
 pub mod rendering;
 #[doc(hidden)]
+pub mod repair;
+#[doc(hidden)]
 pub mod revision;
 #[doc(hidden)]
 pub mod revisions;

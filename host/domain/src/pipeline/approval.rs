@@ -37,7 +37,7 @@ impl App {
 
     /// Why an operation waits before it deletes data.
     pub(crate) fn awaited_approval(&self) -> Option<&Failure> {
-        let failure = self.lifecycle.head().filter(|head| !head.cancelled).and_then(|head| head.failure.as_ref());
+        let failure = self.current_operation().filter(|head| !head.cancelled).and_then(|head| head.failure.as_ref());
         let of_lifecycle =
             failure.filter(|it| it.reason == APPROVAL_REQUIRED).or(self.facts.postponed_suspension.as_ref());
         let mut all = of_lifecycle.into_iter().chain(self.hooks_awaiting_approval());

@@ -40,8 +40,9 @@ impl App {
         local.any(|dependency| sources.iter().any(|it| it.is_application() && it.name == dependency.name))
     }
 
+    /// Whether the current operation is. A drift check in front of it goes on.
     pub(super) fn is_held_by_dependencies(&self) -> bool {
-        self.has_unready_dependency() && self.lifecycle.head().is_some_and(|head| self.needs_dependencies(head))
+        self.has_unready_dependency() && self.current_operation().is_some_and(|it| self.needs_dependencies(it))
     }
 
     fn has_unready_dependency(&self) -> bool {
@@ -86,7 +87,7 @@ impl App {
         }
         let was_unready = self.has_unready_dependency();
         let was_switch_held = self.is_held_by_dependencies()
-            && self.lifecycle.head().is_some_and(|it| matches!(it.task, Task::Switch(_)));
+            && self.current_operation().is_some_and(|it| matches!(it.task, Task::Switch(_)));
         self.facts.dependencies.clone_from(&new.observed.dependencies);
         if !was_unready || self.has_unready_dependency() {
             return;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::drift_correction::Corrections;
-use super::{App, Task};
+use super::{App, EnableAt, Task};
+use crate::application::ReconcileMode;
 use crate::effect::Effect;
 use crate::queue::Time;
 use crate::status::throttled::Throttle;
@@ -13,6 +14,8 @@ const SETTLE: Duration = Duration::from_secs(1);
 /// Such checks are limited to one per interval after a burst: another controller may be undoing each correction.
 const INTERVAL: Duration = Duration::from_secs(10);
 const BURST: u32 = 10;
+/// A check waits for a moment in which no hook runs, but only for this long.
+const BUSY_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct DriftChecks {
@@ -21,6 +24,8 @@ pub(super) struct DriftChecks {
     alert_due: Option<Time>,
     /// When the whole burst is available again.
     refilled: Time,
+    /// Since when running hooks have put off a check that is due.
+    put_off_since: Option<Time>,
     pub(super) corrections: Corrections,
 }
 
@@ -49,6 +54,34 @@ impl App {
         self.drift.next = Some(now.after(wait).min(self.drift.alert_due.unwrap_or(Time::NEVER)));
     }
 
+    /// Whether a change of an installed release waits: for its next attempt, an approval, a dependency, an action or a hook. A
+    /// command writes only what its user has confirmed, so it repairs nothing meanwhile.
+    pub(super) fn is_change_waiting(&self) -> bool {
+        let Some(head) = self.lifecycle.head().filter(|it| it.running.is_none()) else { return false };
+        let is_change = match head.task {
+            Task::Configure | Task::Enable(_) | Task::Run { .. } => self.release,
+            // After a restart, only the status knows of the release.
+            Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_) => self.facts.installed && !self.facts.suspended,
+            _ => false,
+        };
+        let is_synchronising = head.task == Task::Enable(EnableAt::Synchronization);
+        let has_failed = || head.failure.is_some() || (is_synchronising && self.stuck_synchronization().is_some());
+        is_change
+            && self.mode == ReconcileMode::Continuous
+            && !self.is_removing()
+            && ((!self.id.is_module() && has_failed())
+                || self.is_held_by_dependencies()
+                || self.waiting_hook().is_some()
+                || self.waits_for_action())
+    }
+
+    /// The deployed revision keeps its objects for as long as a change waits.
+    pub(super) fn repair_while_waiting(&mut self, now: Time) {
+        if self.drift.next.is_none() && self.unmet().is_empty() && self.is_change_waiting() {
+            self.plan_drift_check(now);
+        }
+    }
+
     pub(super) fn may_check_drift(&self) -> bool {
         self.lifecycle.is_empty() || self.is_change_waiting()
     }
@@ -59,10 +92,10 @@ impl App {
         }
         if self.is_removing() || self.maintenance() || !self.unmet().is_empty() {
             self.drift.next = None;
-        } else if self.hooks_running() {
+        } else if self.hooks_running() && now < self.drift.put_off_since.get_or_insert(now).after(BUSY_MAX) {
             self.drift.next = Some(now.after(Duration::from_secs(1)));
         } else {
-            (self.drift.next, self.drift.alert_due) = (None, None);
+            (self.drift.next, self.drift.alert_due, self.drift.put_off_since) = (None, None, None);
             self.drift.corrections.begin_check();
             self.put_first(vec![Task::CheckDrift], now);
         }

@@ -4,7 +4,6 @@
 
 use super::App;
 use super::task::Task;
-use crate::application::ReconcileMode;
 use crate::effect::Effect;
 use crate::event::Failure;
 use crate::queue::{Entry, Time};
@@ -68,17 +67,5 @@ impl App {
     /// The head of the lifecycle queue, or the task behind a drift check.
     pub(crate) fn current_operation(&self) -> Option<&Entry<Task>> {
         self.lifecycle.iter().find(|it| it.task != Task::CheckDrift)
-    }
-
-    /// Whether a change of an installed release is between two attempts, of its own or of the hook that it waits for. A command
-    /// writes only what its user has confirmed, so it repairs nothing meanwhile.
-    pub(super) fn is_change_waiting(&self) -> bool {
-        let Some(head) = self.lifecycle.head().filter(|it| it.running.is_none()) else { return false };
-        let has_failed =
-            head.failure.as_ref().is_some_and(|it| it.reason != Code::ApprovalRequired) && !self.id.is_module();
-        let is_change = matches!(head.task, Task::Configure | Task::Enable(_) | Task::Run { .. }) && self.release;
-        (is_change || self.is_download_for_release(&head.task))
-            && self.mode == ReconcileMode::Continuous
-            && (has_failed || self.waiting_hook().is_some() || self.waits_for_action())
     }
 }

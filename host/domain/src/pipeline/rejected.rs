@@ -1,4 +1,4 @@
-//! Keeps the accepted settings running while those of the spec are rejected or fail: their hooks, and the repair of their objects.
+//! Keeps the accepted settings running while those of the spec are rejected or fail.
 
 use super::SwitchAt;
 use super::{App, EnableAt, RunAt, Task};
@@ -38,27 +38,17 @@ impl App {
     /// A task has failed, and waits for its next attempt.
     pub(super) fn keep_accepted_running(&mut self, task: &Task, now: Time) {
         self.rejection.task_failed(task);
-        let is_change = matches!(task, Task::Configure | Task::Run { .. }) && self.release;
-        if !(is_change || self.is_download_for_release(task)) || self.id.is_module() || self.mode == ReconcileMode::Once
-        {
+        if *task != Task::Configure || !self.release || self.id.is_module() || self.mode == ReconcileMode::Once {
             return;
-        }
-        if self.drift.next.is_none() {
-            self.plan_drift_check(now);
         }
         // The settings of the last revision are meant for its version.
         let has_installed_hooks =
             self.loaded().is_some_and(|it| !it.hooks.is_empty() && it.installed.as_ref() == Some(&it.version));
-        if *task == Task::Configure && !self.is_listening() && has_installed_hooks {
+        if !self.is_listening() && has_installed_hooks {
             self.put_first(vec![Task::ConfigureAccepted], now);
-        } else if *task == Task::Configure {
+        } else {
             self.load_accepted_version(now);
         }
-    }
-
-    /// Whether a task fetches a package while a release is installed. After a restart, only the status knows of that release.
-    pub(super) fn is_download_for_release(&self, task: &Task) -> bool {
-        matches!(task, Task::Deploy { .. }) && self.facts.installed && !self.facts.suspended && !self.is_removing()
     }
 
     /// Returns to the hooks of the installed version, once a new version has rejected its settings twice. Another attempt would

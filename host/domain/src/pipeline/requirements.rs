@@ -40,7 +40,7 @@ impl App {
         let unmet = self.freeze_if_unknown(unmet);
         // An update asks by itself; its new version may be waiting for just this change.
         if self.loaded.is_none() || self.is_removing() || self.updating() {
-            if self.lifecycle.head().is_some_and(|head| matches!(head.task, Task::Load { .. })) {
+            if self.current_operation().is_some_and(|head| matches!(head.task, Task::Load { .. })) {
                 self.lifecycle.hurry();
             }
             return;

@@ -120,7 +120,7 @@ impl App {
         }
         // A hold ends when another version is loaded and rendered, which may fail in turn.
         let is_loaded = self.loaded().map(|it| it.version.as_str()) == self.input().map(|it| it.version());
-        let head = self.lifecycle.head().filter(|head| !head.cancelled);
+        let head = self.current_operation().filter(|head| !head.cancelled);
         let is_changing =
             matches!(self.facts.manifests, Condition::False { .. }) || head.is_some_and(|it| it.failure.is_some());
         if is_inactive || self.rollback.restored.is_some() || (self.facts.held.is_some() && is_loaded && !is_changing) {

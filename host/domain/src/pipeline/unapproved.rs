@@ -17,8 +17,9 @@ impl App {
     fn is_resuming(&self) -> bool {
         let starts =
             |task: &Task| matches!(task, Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_) | Task::Enable(_));
-        self.lifecycle.head().is_some_and(|head| !head.cancelled && starts(&head.task))
-            && self.lifecycle.iter().skip(1).any(|it| matches!(it.task, Task::Deploy { .. }))
+        let mut entries = self.lifecycle.iter().filter(|it| it.task != Task::CheckDrift);
+        entries.next().is_some_and(|head| !head.cancelled && starts(&head.task))
+            && entries.any(|it| matches!(it.task, Task::Deploy { .. }))
     }
 
     /// Handles a failed task. False if it is still to be retried like any other.
@@ -73,7 +74,7 @@ impl App {
     /// Checks the approval again, if the update waits behind the installed version's start: its hooks may never succeed.
     pub(super) fn recheck_approval(&mut self, now: Time, out: &mut Vec<Effect>) {
         if self.is_resuming()
-            && self.lifecycle.head().is_some_and(|it| it.task == Task::Enable(EnableAt::Synchronization))
+            && self.current_operation().is_some_and(|it| it.task == Task::Enable(EnableAt::Synchronization))
         {
             self.begin_update(Cause::RetryRequested, now, out);
         }

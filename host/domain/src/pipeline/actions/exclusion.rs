@@ -92,13 +92,6 @@ impl App {
         ))
     }
 
-    /// The action may need an object that is missing, so drift checks go on meanwhile.
-    pub(in crate::pipeline) fn repair_during_action(&mut self, now: Time) {
-        if self.drift.next.is_none() && self.waits_for_action() && self.is_change_waiting() {
-            self.plan_drift_check(now);
-        }
-    }
-
     /// Delays a render or a plan that follows an action, and discards a render from before it. True if it did.
     pub(in crate::pipeline) fn catch_up_with_action(&mut self, task: &Task, now: Time) -> bool {
         let is_affected = has_plan(task) || matches!(task, Task::Run { at: RunAt::Before(0), .. });

@@ -36,3 +36,61 @@ fn a_change_during_a_reconciliation_is_checked_after_it_and_none_in_maintenance(
     world.send(Event::ObjectsTouched);
     assert_eq!((world.app.next_drift_check(), condition(&world, "Drifted")), (None, None));
 }
+
+/// Lets an hour pass without a retry of the change, and returns the effects in it.
+fn an_hour_later(world: &mut World) -> Vec<String> {
+    world.take_log();
+    let end = world.now.after(std::time::Duration::from_secs(3600));
+    while let Some(due) = world.app.next_drift_check().filter(|it| *it < end) {
+        if let Some(head) = world.app.lifecycle.head_mut().filter(|it| it.failure.is_some()) {
+            head.not_before = end;
+        }
+        world.now = due;
+        world.send(Event::Tick);
+        let (ticket, _) = world.flying.pop_first().unwrap();
+        let report = crate::drift::DriftReport { missing: 1, ..Default::default() };
+        world.send(Event::Answered(ticket, Answer::Drifted(report)));
+        while world.answer() {}
+    }
+    let mut log = world.take_log();
+    log.sort();
+    log.dedup();
+    log
+}
+
+#[test]
+fn missing_objects_come_back_whatever_a_change_waits_for() {
+    for (effect, reason) in [
+        ("Deploy", "RepositoryNotFound"),
+        ("Load", "AwaitingApproval"),
+        ("Configure", "SettingsInvalid"),
+        ("Render", "AwaitingApproval"),
+        ("Apply", "ApprovalRequired"),
+    ] {
+        let mut world = installed();
+        world.digest = "d2".into();
+        world.observe(input_of("2.0.0"));
+        while !world.log.iter().any(|it| it == effect) {
+            world.answer();
+        }
+        world.fail(reason);
+        let before = world.app.status().activity;
+        assert_eq!(an_hour_later(&mut world), ["CheckDeployed", "RepairDeployed"], "{effect}");
+        assert_eq!(world.app.status().activity, before, "{effect}");
+    }
+}
+
+#[test]
+fn a_hook_that_never_rests_puts_a_check_off_for_half_a_minute() {
+    let mut world = installed();
+    let (binding, namespace, name) = ("objects".to_owned(), "demo".to_owned(), "a".to_owned());
+    let change = Change { binding, event: WatchEventType::Modified, namespace, name, last: None };
+    world.send(Event::ObjectsChanged { hook: "a".to_owned(), changes: vec![change] });
+    let due = world.app.next_drift_check().unwrap();
+    while !world.log.iter().any(|it| it == "CheckDrift") {
+        assert!(world.now.0 < due.0 + 30_000, "{:?}", world.log);
+        world.now = world.app.next_drift_check().unwrap();
+        world.send(Event::Tick);
+    }
+    assert_eq!(world.now.0, due.0 + 30_000);
+}

@@ -158,6 +158,10 @@ pub(super) async fn deploy(
     release.packages.data().next_revision = None;
     let preflight = Preflight { release, intent, plan, rules: &content.rules, take_over: content.take_over };
     token.run_until_cancelled(Box::pin(preflight.check(content.last_revision))).await.ok_or(Answer::Cancelled)??;
+    token
+        .run_until_cancelled(Box::pin(repair::before_hooks(release, intent, plan)))
+        .await
+        .ok_or(Answer::Cancelled)??;
     // Without `..`, so that a new field of `spec.release` does not compile until it is applied or ignored here.
     let ReleaseSpec {
         timeout,

@@ -1,16 +1,18 @@
 //! Checks and repairs the deployed revision from its release record. It makes no revision and runs no hook.
 //!
-//! That is how a plain chart gets its missing objects back, and any release while a change waits or fails: the active package
-//! and settings are then those of the change.
+//! That is how a plain chart gets its missing objects back, and any release before a Helm hook or while a change waits: the active
+//! package and settings are then those of the change.
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::drift::{Correction, DriftReport, ObjectEdit};
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::outage::is_outage;
 use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::{Directives, ResourcePolicy};
+use barbless_domain::release::repair::obstructs;
+use barbless_domain::release::{Directives, HookEvent, Plan, ReleaseObject, ResourcePolicy};
 
 use super::planning::Planned;
 use super::{Release, drift, executor, lasting, rollback, stored};
@@ -28,39 +30,77 @@ pub(crate) enum Occasion {
 
 /// The revision to repair.
 struct DeployedRevision {
-    proposal: Proposal,
+    history: Vec<Record>,
+    number: u32,
     missing: Vec<ObjectRef>,
     /// Whether a failed revision has other objects, so that a difference need not be an edit.
     is_being_replaced: bool,
 }
 
-/// `None` if nothing is deployed, or a failed revision may have replaced some of its objects.
-async fn deployed_revision(
-    release: &Release,
-    intent: &Intent,
-    occasion: Occasion,
-) -> Result<Option<DeployedRevision>, Answer> {
-    let env = &release.env;
-    let history = records::history(env, intent).await?;
-    let Some(deployed) = stored::deployed(&history).filter(|it| it.is_authentic() && !it.written_by_helm) else {
-        return Ok(None);
-    };
-    if release.packages.current().is_err() {
-        env.instance.redactor.add_record(deployed, None);
+impl DeployedRevision {
+    /// `None` if nothing is deployed, or a failed revision may have replaced some of its objects.
+    async fn find(release: &Release, intent: &Intent) -> Result<Option<Self>, Answer> {
+        let env = &release.env;
+        let history = records::history(env, intent).await?;
+        let Some(deployed) = stored::deployed(&history).filter(|it| it.is_authentic() && !it.written_by_helm) else {
+            return Ok(None);
+        };
+        if release.packages.current().is_err() {
+            env.instance.redactor.add_record(deployed, None);
+        }
+        let attempts = history.iter().filter(|it| it.revision > deployed.revision && it.digest != deployed.digest);
+        let journals = Vec::from_iter(attempts.map(Record::hook_journal));
+        let mut items = deployed.inventory();
+        items.retain(|item| journals.iter().all(|it| it.allows_repair(&item.target)));
+        if items.is_empty() {
+            return Ok(None);
+        }
+        let missing = env.cluster.missing_items(&env.id, &lasting(items)).await.map_err(cluster_failure)?;
+        Ok(Some(Self { number: deployed.revision, history, missing, is_being_replaced: !journals.is_empty() }))
     }
-    let attempts = history.iter().filter(|it| it.revision > deployed.revision && it.digest != deployed.digest);
-    let journals = Vec::from_iter(attempts.map(Record::hook_journal));
-    let mut items = deployed.inventory();
-    items.retain(|item| journals.iter().all(|it| it.allows_repair(&item.target)));
-    if items.is_empty() {
-        return Ok(None);
+
+    fn objects(&self) -> &[ReleaseObject] {
+        stored::deployed(&self.history).map_or(&[], |it| &it.objects)
     }
-    health::watch(&release.health, intent, &deployed.digest, &deployed.objects);
-    let missing = env.cluster.missing_items(&env.id, &lasting(items)).await.map_err(cluster_failure)?;
-    let missing =
-        missing.into_iter().filter(|it| occasion == Occasion::Idle || !is_written_by_hook(release, it)).collect();
-    let proposal = Box::pin(rollback::proposal_of(release, intent, &history, deployed.revision)).await?;
-    Ok(Some(DeployedRevision { proposal, missing, is_being_replaced: !journals.is_empty() }))
+
+    /// Leaves out what was deleted for the sake of a change, whose plan may be unknown.
+    fn spare_for(&mut self, release: &Release, change: Option<&Plan>) {
+        let mut missing = std::mem::take(&mut self.missing);
+        let is_in_the_way = |target: &ObjectRef| {
+            change
+                .zip(self.objects().iter().find(|it| it.target == *target))
+                .is_some_and(|(plan, it)| obstructs(plan, it))
+        };
+        missing.retain(|it| !is_written_by_hook(release, it) && !is_in_the_way(it));
+        self.missing = missing;
+    }
+
+    async fn on(occasion: Occasion, release: &Release, intent: &Intent) -> Result<Option<Self>, Answer> {
+        let Some(mut deployed) = Box::pin(Self::find(release, intent)).await? else { return Ok(None) };
+        if let Some(record) = stored::deployed(&deployed.history) {
+            health::watch(&release.health, intent, &record.digest, &record.objects);
+        }
+        if occasion == Occasion::Change {
+            let planned = release.cache().planned.clone();
+            deployed.spare_for(release, planned.as_ref().map(|it| &*it.plan));
+        }
+        Ok(Some(deployed))
+    }
+
+    async fn proposal(&self, release: &Release, intent: &Intent) -> Result<Proposal, Answer> {
+        Box::pin(rollback::proposal_of(release, intent, &self.history, self.number)).await
+    }
+
+    async fn admit(&self, release: &Release, intent: &Intent) -> Result<AdmittedPlan, Answer> {
+        let (intent, proposal) = (&intent.for_repair(), self.proposal(release, intent).await?);
+        let data = if self.missing.is_empty() {
+            // The executor skips an edit whose correction would scale PVCs away.
+            (DeletionRule::NeedsApproval(intent.input.observed.generation), DataAtRisk::default())
+        } else {
+            Box::pin(gate::data_at_risk(&release.env, intent, &proposal.plan, &[], DataAtRisk::default())).await?
+        };
+        Box::pin(proposal.admit(&release.gate, intent, data)).await
+    }
 }
 
 /// A hook may prepare the change by deleting or scaling down an object, and wait for the result.
@@ -71,10 +111,10 @@ pub(super) fn is_written_by_hook(release: &Release, target: &ObjectRef) -> bool 
 /// Compares the cluster with the deployed revision. It writes nothing.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Answer> {
     let mut report = DriftReport { is_repairable: true, ..DriftReport::default() };
-    let Some(deployed) = deployed_revision(release, intent, Occasion::Change).await? else { return Ok(report) };
+    let Some(deployed) = DeployedRevision::on(Occasion::Change, release, intent).await? else { return Ok(report) };
     report.missing = u32::try_from(deployed.missing.len()).unwrap_or(u32::MAX);
     if intent.input.detects_drift() && !deployed.is_being_replaced {
-        report.edits = drift::edits(release, intent, &deployed.proposal.plan).await?;
+        report.edits = drift::edits(release, intent, &deployed.proposal(release, intent).await?.plan).await?;
         report.edits.retain(|it| !is_written_by_hook(release, &it.target));
     }
     Ok(report)
@@ -87,19 +127,13 @@ pub(crate) async fn correct(
     occasion: Occasion,
     edits: Vec<ObjectEdit>,
 ) -> Result<Correction, Answer> {
-    let (env, intent) = (&release.env, &intent.for_repair());
+    let env = &release.env;
     let mut corrected = Vec::new();
-    let Some(DeployedRevision { proposal, missing, .. }) = deployed_revision(release, intent, occasion).await? else {
+    let Some(deployed) = DeployedRevision::on(occasion, release, intent).await? else {
         return Ok(Correction::RenderChanged);
     };
-    let data = if missing.is_empty() {
-        // The executor skips an edit whose correction would scale PVCs away.
-        (DeletionRule::NeedsApproval(intent.input.observed.generation), DataAtRisk::default())
-    } else {
-        Box::pin(gate::data_at_risk(env, intent, &proposal.plan, &[], DataAtRisk::default())).await?
-    };
-    let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
-    let is_complete = Box::pin(recreate(release, intent, &admitted, &missing)).await?;
+    let admitted = deployed.admit(release, intent).await?;
+    let is_complete = Box::pin(recreate(release, intent, &admitted, &deployed.missing)).await?;
     let rules = intent.drift_rules(admitted.plan())?;
     for edit in &edits {
         if Box::pin(executor::undo_edit(&env.cluster, &admitted, &rules, edit)).await.map_err(cluster_failure)? {
@@ -107,6 +141,30 @@ pub(crate) async fn correct(
         }
     }
     Ok(if is_complete { Correction::Applied(corrected) } else { Correction::RenderChanged })
+}
+
+/// Recreates the missing objects that the Helm hooks of a plan may need. Only an outage stops the plan, which may be the remedy for
+/// any other failure. A command writes only what its user has confirmed.
+pub(super) async fn before_hooks(release: &Release, intent: &Intent, plan: &Plan) -> Result<(), Answer> {
+    let has_early_hook =
+        plan.running_hooks().any(|(event, _)| matches!(event, HookEvent::PreUpgrade | HookEvent::PreRollback));
+    if !has_early_hook || intent.mode == ReconcileMode::Once {
+        return Ok(());
+    }
+    let repair = async {
+        let Some(mut deployed) = DeployedRevision::find(release, intent).await? else { return Ok(()) };
+        deployed.spare_for(release, Some(plan));
+        if !deployed.missing.is_empty() {
+            recreate(release, intent, &deployed.admit(release, intent).await?, &deployed.missing).await?;
+        }
+        Ok::<_, Answer>(())
+    };
+    let result = Box::pin(repair).await;
+    let failure = result.as_ref().err().and_then(Answer::failure).filter(|it| !is_outage(&it.reason)).cloned();
+    let Some(failure) = failure else { return result };
+    let message = format!("missing objects are not recreated: {}", failure.message);
+    release.env.warn(Failure { message, ..failure }).await;
+    Ok(())
 }
 
 /// Adds the annotations against Argo CD's pruning. Only a failure has an answer.

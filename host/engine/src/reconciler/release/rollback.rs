@@ -196,11 +196,11 @@ async fn prepare_rollback<'a>(
     let (Some(target), Some(last)) = (history.iter().find(|record| record.revision == revision), history.last()) else {
         return Err(Code::NoSuchRevision.failure(format!("there is no revision {revision} any more")).into());
     };
-    // A repair must not depend on the registry.
+    // A repair depends neither on the registry nor on the package of a change, and has the approval of today.
     let is_signed_repair = purpose == Purpose::Repair && target.is_signed();
     // A process that finds a request for a rollback when it starts has no package in force yet.
     let (grant, requested, patches) = match release.packages.current() {
-        loaded if intent.mode == ReconcileMode::Once || (loaded.is_err() && is_signed_repair) => {
+        loaded if intent.mode == ReconcileMode::Once || is_signed_repair => {
             let instance = &release.env.instance;
             policy::admit(&release.gate, &target.package.0, history, None).await?;
             let recorded = || target.identity().and_then(|it| it.requested_permissions).unwrap_or_default();
