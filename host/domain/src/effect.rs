@@ -358,6 +358,9 @@ pub enum Cause {
     RollbackRequested,
     /// Nobody wants the earlier revision back any more.
     RollbackWithdrawn,
+    /// Internal. `spec.paused` was set.
+    #[doc(hidden)]
+    Paused,
 }
 
 impl Cause {
@@ -372,7 +375,8 @@ impl Cause {
             | Self::RemovalStarted
             | Self::RetryRequested
             | Self::RollbackRequested
-            | Self::RollbackWithdrawn => true,
+            | Self::RollbackWithdrawn
+            | Self::Paused => true,
             Self::Scheduled
             | Self::PlatformChanged
             | Self::DriftDetected
@@ -394,6 +398,7 @@ impl Cause {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Scheduled => "Scheduled",
+            Self::Paused => Code::Paused.as_str(),
             Self::SettingsChanged => Code::SettingsChanged.as_str(),
             Self::MaintenanceChanged => Code::MaintenanceChanged.as_str(),
             Self::ResourceRequestsChanged => Code::ResourceRequestsChanged.as_str(),

@@ -48,6 +48,7 @@ mod hooks;
 pub mod inspect;
 mod not_yet;
 mod operations;
+mod pause;
 mod postponed_hook;
 mod prune_protection;
 mod reaction;
@@ -194,7 +195,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::UninstallWork(work) => app.removal.learn_work(work),
         Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
         Event::Requirements(unmet) if app.id.is_module() => app.decided(unmet),
-        Event::Requirements(unmet) if app.is_paused() => {
+        Event::Requirements(unmet) if app.waits_for_modules() => {
             *app.requirements.modules = Modules::AtWork { unmet: Some(unmet) }
         }
         Event::Requirements(unmet) => app.requirements_changed(unmet, now, &mut out),
@@ -422,8 +423,7 @@ impl App {
             .into_iter()
             .chain(lifecycle)
             .chain(drift)
-            .chain(self.protection.requested)
-            .chain(self.protection.regular)
+            .chain(self.protection_wake())
             .chain(self.budget_wake())
             .chain(self.actions_wake())
             .chain(self.postponed_hook_wake())
@@ -494,6 +494,7 @@ impl App {
             let shown = recorded.version.is_some() || (self.id.is_module() && recorded.generation > 0);
             self.shown.quiet_until = shown.then(|| now.after(crate::limits::TAKE_OVER_QUIET));
         }
+        self.follow_pause(old.as_ref().is_some_and(|it| it.spec.paused), now, out);
         self.follow_dependencies(old.as_deref(), new, now, out);
         self.turns.asked = false;
         self.turns.new_settings |= old.as_ref().is_some_and(|old| old.settings() != new.settings());
@@ -506,7 +507,8 @@ impl App {
         // operator can ask for another attempt, and for one without the delete hooks.
         if self.is_removing() {
             if new.requests.skip_delete_hooks && old.as_ref().is_some_and(|old| !old.requests.skip_delete_hooks) {
-                self.restart_uninstall(out);
+                // It may be waiting for a Helm hook.
+                self.stop_step(Task::uninstalls, Cause::RemovalStarted, out);
             }
             let is_retried = changes.is_some_and(|it| it.may_unblock)
                 || old.as_ref().is_some_and(|old| old.requests.confirmation != new.requests.confirmation)
@@ -558,11 +560,7 @@ impl App {
     fn tracked(&mut self, tracking: Tracking) {
         let Some(head) = self.lifecycle.head().filter(|head| head.running.is_some() && !head.cancelled) else { return };
         let applies = head.task.makes_revision();
-        let removes = matches!(
-            head.task,
-            Task::Disable(DisableAt::Uninstall) | Task::Remove { step: DeletionStep::Uninstall, at: RemoveAt::Act(_) }
-        );
-        if tracking.is_empty() || !(applies || removes) {
+        if tracking.is_empty() || !(applies || head.task.uninstalls()) {
             return;
         }
         if applies {

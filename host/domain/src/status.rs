@@ -32,6 +32,7 @@ mod facts;
 mod frozen;
 #[doc(hidden)]
 pub mod object;
+mod paused;
 #[cfg(test)]
 mod tests;
 pub(crate) mod throttled;
@@ -150,7 +151,7 @@ impl Status {
 /// The state in words.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
+    /// One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen, Paused, Suspended, Deleting.
     pub state: String,
     /// Why.
     pub message: String,
@@ -219,6 +220,7 @@ pub(crate) fn of(app: &App) -> Status {
     }
     approval::mark(&mut status, app);
     depends_on::mark(&mut status, app);
+    paused::mark(&mut status, app);
     status
 }
 
@@ -561,6 +563,9 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
 
 /// What is being done now, in words.
 pub(crate) fn progress(app: &App) -> String {
+    if app.is_paused() && app.is_held() {
+        return "paused".to_owned();
+    }
     if app.frozen().is_some() && app.is_held() && !app.awaits_dependency_output() {
         if !app.facts().unmet_in_maintenance.is_empty() {
             return "frozen until its requirements are met".to_owned();

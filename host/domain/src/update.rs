@@ -92,7 +92,7 @@ pub fn decide_for_change(
         (_, Rollout::RollingBack) => {}
         (_, Rollout::Paused) if spec.is_active() => {
             decision.status.upgrade = None;
-            decision.say(PAUSED, "it is in maintenance, suspended, frozen or held by a rollback".to_owned());
+            decision.say(PAUSED, "it is paused, in maintenance, suspended, frozen or held by a rollback".to_owned());
         }
         (Some(installed), _) if decision.observe(situation, change, installed, &wanted) => {}
         (Some(installed), _) => match &spec.policy {

@@ -321,6 +321,7 @@ impl Findings {
             let (command, purpose) = match (kind, Code::parse(reason)) {
                 _ if !reasons.insert(reason) => continue,
                 (_, Some(Code::DependencyNotGranted)) => continue,
+                (_, Some(Code::Paused)) => (edit.clone(), "remove spec.paused"),
                 ("HooksSkipped" | "RequestsAccepted" | "Throttled", _)
                 | (_, Some(Code::NoResourceReconciliation | Code::RolledBack)) => {
                     self.notes.push(message.to_owned());

@@ -105,6 +105,10 @@ pub struct ApplicationSpec {
     /// Maintenance mode. Stops reconciliation of the application's objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<Maintenance>,
+    /// Stops all hook runs and writes, also a deletion, until it is unset. A running Job finishes.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
     /// Overrides for the replicas and container resources of the package's workloads.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["kind", "name"]))]

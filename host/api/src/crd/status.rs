@@ -153,7 +153,7 @@ pub struct CurrentVersion {
 /// A human-readable summary of the state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Summary {
-    /// One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen, Suspended, Deleting.
+    /// One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen, Paused, Suspended, Deleting.
     #[serde(default)]
     pub state: String,
     /// The reason for the state.

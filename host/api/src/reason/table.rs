@@ -858,6 +858,7 @@ reasons! {
         ObjectsEdited(Failed, "Live objects differ from the release.")
             .fix("Undo the edit, or add the field to `spec.driftDetection.ignore`."),
         Observing(Failed, "A new version is installed, and is rolled back if it turns Degraded or unavailable."),
+        Paused(Failed, "`spec.paused` is set, so no hook runs and nothing is written.").fix("Remove `spec.paused`."),
         Pending(Failed, "The installation or update has not finished yet."),
         ReadinessProbeFailed(Failed, "The last run of a readiness hook failed. It runs again periodically."),
         Ready(Failed, "The application is installed and its resources are healthy."),

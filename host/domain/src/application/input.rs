@@ -143,9 +143,10 @@ impl ApplicationInput {
         Self { spec, requests, observed, refused }
     }
 
-    /// The input for a preview: no rollback is requested, no plan is confirmed, and nothing is known of an earlier process.
+    /// The input for a preview: no pause, no rollback, no confirmed plan, and nothing is known of an earlier process.
     #[must_use]
     pub fn for_preview(mut self) -> Self {
+        self.spec.paused = false;
         self.requests.rollback_to = None;
         self.requests.command = None;
         self.observed.changes = ChangeLog::default();

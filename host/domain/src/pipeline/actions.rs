@@ -83,7 +83,7 @@ impl App {
         let obstacle = self
             .lasting_obstacle(request)
             .or_else(|| self.passing_obstacle(request))
-            .or(self.is_paused().then_some("modules are being installed or configured"))
+            .or(self.waits_for_modules().then_some("modules are being installed or configured"))
             .or(is_full.then_some("too many actions are under way"));
         let state = obstacle.map_or(ActionState::Running, |why| {
             let failure = Code::ActionUnavailable.failure(format!("the action has not run: {why}"));
@@ -130,6 +130,7 @@ impl App {
 
     fn passing_obstacle(&self, request: &Request) -> Option<&'static str> {
         let obstacles = [
+            (self.is_paused(), "the application is paused"),
             (self.frozen().is_some(), "the application is frozen"),
             (
                 !(self.bindings.trigger_runs() || (self.is_listening() && request.is_active())),

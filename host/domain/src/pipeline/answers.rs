@@ -27,12 +27,15 @@ impl App {
             }
             self.attempt_answered(&task, answer, is_cancelled);
         }
+        let starts_again = std::mem::take(&mut self.change.is_step_stopped);
         if is_cancelled {
             self.lifecycle.pop();
             return;
         }
-        let starts_again = std::mem::take(&mut self.change.is_step_stopped);
-        let Some(answer) = answer.filter(|it| !(starts_again && *it == Answer::Cancelled)) else { return };
+        let Some(answer) = answer else { return };
+        if starts_again && answer == Answer::Cancelled {
+            return self.become_task(task.restarted());
+        }
         match (&task, failure_of(&answer)) {
             (Task::CheckDrift, _) => self.drift_answered(answer, now, out),
             (Task::ReportFailure(at), _) => self.report_answered(at, &answer, now, out),
@@ -268,12 +271,7 @@ impl App {
             {
                 self.bindings_stopped();
             }
-            Task::Disable(DisableAt::Uninstall)
-            | Task::Remove { step: DeletionStep::Uninstall, at: RemoveAt::Act(_) }
-                if ended_well =>
-            {
-                self.release = false;
-            }
+            task if task.uninstalls() && ended_well => self.release = false,
             Task::Run { at: RunAt::Render, .. } if ended_well => self.facts.unapproved = None,
             Task::Rollback(_) if *answer == Answer::RollbackHolds => self.facts.rolled_back(),
             Task::Deploy { .. } if ended_well => self.facts.filesystem = Condition::True,

@@ -8,7 +8,7 @@ use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 use super::answers::failure_of;
 use super::arrival::Arrival;
 use super::rollout::TRANSIENT;
-use super::{App, DeletionStep, RemoveAt, RollbackAt, RunAt, Task};
+use super::{App, RollbackAt, RunAt, Task};
 use crate::application::CommandRequest;
 use crate::application::change::{Transition, format_time};
 use crate::application::{ApplicationInput, AttemptProgress, ChangeLog, FailedAttempts};
@@ -24,7 +24,7 @@ use crate::status::Condition;
 /// The changes of an application, and what only this process knows of them.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct ChangeState {
-    log: ChangeLog,
+    pub(super) log: ChangeLog,
     /// The log as the last status has it.
     shown: ChangeLog,
     /// Whether a wait for a Helm hook has begun or ended since the last status. A follow-up has no change that would tell.
@@ -119,14 +119,13 @@ impl App {
         }
     }
 
-    /// Stops an uninstall that may be waiting for a Helm hook. It starts again with the current requests.
-    pub(super) fn restart_uninstall(&mut self, out: &mut Vec<Effect>) {
-        let uninstalls =
-            |task: &Task| matches!(task, Task::Remove { step: DeletionStep::Uninstall, at: RemoveAt::Act(_) });
-        let head = self.lifecycle.head().filter(|it| uninstalls(&it.task) && !self.change.is_step_stopped);
+    /// Stops the running effect of such a task. The task stays, and starts again with the input of that time.
+    pub(super) fn stop_step(&mut self, applies: impl Fn(&Task) -> bool, cause: Cause, out: &mut Vec<Effect>) {
+        let head =
+            self.lifecycle.head().filter(|it| applies(&it.task) && !it.cancelled && !self.change.is_step_stopped);
         if let Some(ticket) = head.and_then(|it| it.running) {
             self.change.is_step_stopped = true;
-            out.push(Effect::Cancel { ticket, cause: Cause::RemovalStarted });
+            out.push(Effect::Cancel { ticket, cause });
         }
     }
 
@@ -270,6 +269,9 @@ impl App {
 
     /// The reason code of what the change waits for.
     fn awaited(&self) -> Option<&str> {
+        if self.is_paused() {
+            return Some(Code::Paused.as_str());
+        }
         // A rollback goes ahead of the update that lacks an approval.
         let unapproved = self.facts.unapproved.as_ref().filter(|_| !self.rollback_under_way());
         if let Some(failure) = self.frozen().or(unapproved).or_else(|| self.awaited_approval()) {

@@ -83,7 +83,7 @@ impl App {
     }
 
     pub(super) fn may_check_drift(&self) -> bool {
-        self.lifecycle.is_empty() || self.is_change_waiting()
+        !self.is_paused() && (self.lifecycle.is_empty() || self.is_change_waiting())
     }
 
     pub(super) fn tick(&mut self, now: Time) {

@@ -69,6 +69,6 @@ impl App {
     }
 
     pub(super) fn are_hooks_held(&self) -> bool {
-        self.is_paused() || self.frozen().is_some() || self.is_rebinding()
+        self.is_paused() || self.waits_for_modules() || self.frozen().is_some() || self.is_rebinding()
     }
 }

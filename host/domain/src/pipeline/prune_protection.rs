@@ -45,6 +45,9 @@ impl App {
     }
 
     pub(super) fn protect_if_due(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if self.is_paused() {
+            return;
+        }
         let is_requested = self.protection.requested.take_if(|at| *at <= now).is_some();
         let is_regular = self.protection.regular.take_if(|at| *at <= now).is_some();
         if is_requested || is_regular {
@@ -52,6 +55,10 @@ impl App {
         }
         let next = self.protection.regular.unwrap_or(now.after(self.intervals.restoration));
         self.protection.regular = self.needs_regular_protection().then_some(next);
+    }
+
+    pub(super) fn protection_wake(&self) -> Option<Time> {
+        self.protection.requested.into_iter().chain(self.protection.regular).min().filter(|_| !self.is_paused())
     }
 
     /// New PVCs and removed annotations cannot wait for a drift check, which maintenance, changes and busy hooks put off.

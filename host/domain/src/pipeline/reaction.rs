@@ -49,6 +49,8 @@ impl Changes {
             // Without effect.
             release_channel: _,
             settings_version: _,
+            // It only holds the queues.
+            paused: _,
             // Read when the object is deleted.
             deletion_policy: _,
             integer_settings,

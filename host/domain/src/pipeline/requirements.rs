@@ -1,4 +1,4 @@
-//! What is known of the requirements, and the pause of an application while modules are at work.
+//! What is known of the requirements, and the wait of an application while modules are at work.
 
 use super::{App, DisableAt, Task, Tracked};
 use crate::effect::{Cause, Effect};
@@ -23,7 +23,7 @@ pub(super) enum Modules {
 }
 
 impl App {
-    pub(super) fn is_paused(&self) -> bool {
+    pub(super) fn waits_for_modules(&self) -> bool {
         *self.requirements.modules != Modules::Settled
     }
 

@@ -28,7 +28,7 @@ pub(crate) const TRANSIENT: [&str; 10] = [
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Rollout {
-    /// It is in maintenance, frozen, suspended, being deleted, or held at an earlier revision.
+    /// It is paused, in maintenance, frozen, suspended, being deleted, or held at an earlier revision.
     Paused,
     /// A rollback is queued or running.
     RollingBack,
@@ -113,8 +113,11 @@ impl App {
     /// See [`Rollout`].
     #[must_use]
     pub fn rollout(&self) -> Rollout {
-        let is_inactive =
-            self.is_removing() || self.maintenance() || self.frozen().is_some() || !self.unmet().is_empty();
+        let is_inactive = self.is_removing()
+            || self.is_paused()
+            || self.maintenance()
+            || self.frozen().is_some()
+            || !self.unmet().is_empty();
         if self.lifecycle.iter().any(|it| matches!(it.task, Task::Rollback(_))) {
             return Rollout::RollingBack;
         }

@@ -70,6 +70,7 @@ impl App {
     fn is_catching_up(&self) -> bool {
         let same_wish = self.input().is_some_and(|it| it.observed.recorded.generation == it.observed.generation);
         let on_its_way = match self.lifecycle.head() {
+            Some(_) if self.is_held_by_pause() => self.facts.awaits_health(),
             Some(head) => head.failure.is_none(),
             None => self.facts.awaits_health() || self.facts.probes.values().any(|it| *it == Probe::Pending),
         };

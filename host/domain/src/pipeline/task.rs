@@ -88,6 +88,14 @@ impl Task {
         matches!(self, Self::Run { at: RunAt::Apply | RunAt::Restore(_), .. } | Self::Rollback(RollbackAt::Apply(_)))
     }
 
+    /// Whether its effect deletes the objects.
+    pub(super) fn uninstalls(&self) -> bool {
+        matches!(
+            self,
+            Self::Disable(DisableAt::Uninstall) | Self::Remove { step: DeletionStep::Uninstall, at: RemoveAt::Act(_) }
+        )
+    }
+
     /// Where the task begins again. A stage is repeated from its first hook, and a run from its beginning, because afterHelm hooks
     /// may have changed what was rendered.
     pub(super) fn restarted(&self) -> Self {

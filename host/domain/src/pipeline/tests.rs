@@ -25,6 +25,7 @@ mod input;
 mod input_builder;
 mod laws;
 mod legacy;
+mod pause;
 mod policies;
 mod retries;
 mod revision_hooks;

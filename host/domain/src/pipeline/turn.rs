@@ -105,9 +105,9 @@ impl App {
     /// Whether the head of the lifecycle queue has to wait for modules or dependencies or, in a module, for its turn.
     pub(crate) fn is_held(&self) -> bool {
         match (self.lifecycle.head().map(|head| &head.task), &self.turns.current) {
-            _ if self.is_held_by_freeze() => true,
+            _ if self.is_held_by_freeze() || self.is_held_by_pause() => true,
             (task, _) if task != Some(&Task::CheckDrift) && self.is_held_by_dependencies() => true,
-            _ if !self.id.is_module() => self.is_paused(),
+            _ if !self.id.is_module() => self.waits_for_modules(),
             _ if self.turns.withdrawing.is_some() => true,
             (Some(Task::CheckDrift), _) | (_, Some((_, Progress::Loading | Progress::Working))) => false,
             // Its webhooks may be registered, and whatever runs before it may need their answers.

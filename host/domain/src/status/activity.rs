@@ -65,7 +65,7 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
         return stalled(&unapproved.reason);
     }
     // What failed for an earlier wish says nothing of the one that is being tried.
-    let new_wish = head.is_some() && facts.reconciled != facts.generation;
+    let new_wish = head.is_some() && !app.is_paused() && facts.reconciled != facts.generation;
     // A hook's new values or a change of the platform replace the task that failed, but not the spec.
     let has_failed = failure.is_some() || facts.last_failure.as_ref().is_some_and(|it| !is_wait(it));
     let untried = new_wish && !has_failed && facts.failing_hooks.is_empty();
@@ -77,7 +77,7 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
         _ if app.waiting_hook().is_some() => reconciling(Code::HookNotYet.as_str()),
         _ if !facts.installed || facts.suspended => reconciling("Pending"),
         _ if new_wish && app.last_cause() == Cause::SettingsChanged => reconciling(Code::SettingsChanged.as_str()),
-        _ if new_wish || is_changing || facts.manifests != Condition::True => {
+        _ if new_wish || is_changing || (facts.manifests != Condition::True && !app.is_paused()) => {
             reconciling(Code::ApplyingManifests.as_str())
         }
         _ if facts.is_rolled_back() && !app.id().is_module() => stalled(Code::RolledBack.as_str()),
@@ -99,9 +99,11 @@ impl Status {
         let (kind, reason, is_unready) = match &self.activity {
             Activity::Current => return conditions,
             Activity::Reconciling(reason) => ("Reconciling", reason, true),
-            Activity::Stalled(reason) => {
-                ("Stalled", reason, reason == Code::RolledBack || reason == Code::UpgradeRolledBack)
-            }
+            Activity::Stalled(reason) => (
+                "Stalled",
+                reason,
+                [Code::RolledBack, Code::UpgradeRolledBack, Code::Paused].iter().any(|it| reason == *it),
+            ),
         };
         let condition = |kind: &str, status: &str| StatusCondition {
             kind: kind.to_owned(),
@@ -142,6 +144,9 @@ impl Status {
                 }
                 _ => return None,
             },
+            Activity::Current if self.conditions.iter().any(|it| it.reason == Code::Paused) => {
+                (false, Code::Paused.as_str(), self.summary.message.clone())
+            }
             Activity::Current if in_maintenance => {
                 (false, Code::InMaintenance.as_str(), "objects are not reconciled".to_owned())
             }

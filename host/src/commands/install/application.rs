@@ -191,6 +191,8 @@ fn check_change(request: &Request<'_>, live: &Value) -> Result<(), Report> {
         )
     } else if !spec["maintenance"].is_null() && request.purpose == RequestPurpose::Apply {
         refuse("the Application is in maintenance mode".to_owned(), "remove spec.maintenance first")
+    } else if spec["paused"] == true && request.purpose == RequestPurpose::Apply {
+        refuse("the Application is paused".to_owned(), "remove spec.paused first")
     } else {
         Ok(())
     }

@@ -291,7 +291,7 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
     if matches!(answer, Answer::Loaded(_)) {
         let _ = parts.env.events.send(Event::ActionsFound(unrecorded::actions::all(&parts.packages))).await;
     }
-    if prepares && answer.failure().is_some() && !intent.is_uninstalling() {
+    if prepares && (answer.failure().is_some() || intent.input.spec.paused) && !intent.is_uninstalling() {
         token.run_until_cancelled(Box::pin(health::watch_deployed(&parts.health, &intent))).await;
     }
     // Taken before the answer: after it, other bindings may have taken the place of these.

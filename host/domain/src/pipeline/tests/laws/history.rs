@@ -36,6 +36,8 @@ pub(super) enum Noise {
     Failure(u8),
     /// The input is sent again, and the platform changes in a way that no template reads.
     Echo(u8),
+    /// The application is paused for a while, and the operator restarts meanwhile.
+    Pause(u8),
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -67,6 +69,7 @@ pub(super) fn any() -> impl Strategy<Value = Vec<Step>> {
         2 => Just(Noise::RestartDuringApply),
         2 => (0..16u8).prop_map(Noise::Failure),
         1 => (0..16u8).prop_map(Noise::Echo),
+        2 => (0..24u8).prop_map(Noise::Pause),
     ];
     let step = (action, noise, proptest::bool::weighted(0.3));
     proptest::collection::vec(step.prop_map(|(action, noise, is_overtaken)| Step { action, noise, is_overtaken }), 1..6)

@@ -88,7 +88,7 @@ impl Operator {
                 Effect::Cancel { ticket, .. } => {
                     if let Some(work) = self.work.remove(&ticket) {
                         if matches!(work.state, WorkState::Applying(_)) {
-                            cluster.release.end(ReleaseStatus::Failed);
+                            cluster.release.cancel();
                         }
                         self.inbox.push_back(Event::Answered(ticket, Answer::Cancelled));
                     }

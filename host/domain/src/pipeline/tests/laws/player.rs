@@ -18,6 +18,8 @@ use crate::request::{ROLLBACK_TO, ROTATE_SECRETS, UPGRADE};
 
 /// One attempt that runs into its deadline, and the backoff after one failure. A restart does not extend it.
 const CHANGE_MAX: Duration = Duration::from_secs(TIMEOUT_SECONDS + 45);
+/// How long the effects of a paused application may take to end.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// What follows a change can wait for a regular drift check, or for several backoffs.
 const SETTLING_MAX: Duration = Duration::from_secs(3600);
 
@@ -202,7 +204,13 @@ impl Player {
         let begun = self.cluster.now;
         let mut deadline = begun.after(CHANGE_MAX);
         while !self.is_settled() {
+            let before_noise = self.cluster.now;
+            let is_pause = matches!(noise, Noise::Pause(0));
             self.disturb(&mut noise)?;
+            if is_pause {
+                // Its attempt begins again.
+                deadline = deadline.max(before_noise.after(CHANGE_MAX + PAUSE_MAX));
+            }
             if self.is_settled() {
                 break;
             }
@@ -258,13 +266,37 @@ impl Player {
                 operator.observe(cluster);
                 operator.send(cluster, Event::PlatformChanged);
             }
-            Noise::Restart(left) | Noise::Failure(left) | Noise::Echo(left) => {
+            Noise::Pause(0) => self.pause()?,
+            Noise::Restart(left) | Noise::Failure(left) | Noise::Echo(left) | Noise::Pause(left) => {
                 *left = left.saturating_sub(1);
                 return Ok(());
             }
             Noise::None | Noise::RestartDuringApply => return Ok(()),
         }
         *noise = Noise::None;
+        Ok(())
+    }
+
+    fn pause(&mut self) -> Result<(), Violation> {
+        self.cluster.application().edit(|it| it.paused = true);
+        self.operator.observe(&mut self.cluster);
+        let revisions = self.cluster.release.last_revision();
+        for is_restarted in [false, true] {
+            if is_restarted && self.cluster.application.is_some() {
+                self.restart()?;
+            }
+            while !self.operator.is_quiet() {
+                self.operator.advance(&mut self.cluster);
+                self.check_success()?;
+            }
+        }
+        if self.cluster.release.last_revision() > revisions {
+            return Err(self.violation(Law::NothingRunsUnasked));
+        }
+        if let Some(application) = &mut self.cluster.application {
+            application.edit(|it| it.paused = false);
+            self.operator.observe(&mut self.cluster);
+        }
         Ok(())
     }
 

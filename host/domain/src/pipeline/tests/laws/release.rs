@@ -259,6 +259,11 @@ impl Release {
         objects
     }
 
+    /// The engine takes a cancelled revision for an interrupted one.
+    pub(super) fn cancel(&mut self) {
+        self.end(ReleaseStatus::PendingUpgrade);
+    }
+
     /// Ends the last revision.
     pub(super) fn end(&mut self, status: ReleaseStatus) {
         let (last, earlier) = self.records.split_last_mut().unwrap();
