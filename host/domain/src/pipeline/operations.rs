@@ -97,6 +97,8 @@ impl App {
         self.cause = cause;
         self.drift.next = None;
         self.postponement.interrupt();
+        // A newer request may have set one of them again.
+        self.cleanup.removed.clear();
         if self.lifecycle.iter().any(|entry| stays(&entry.task) && !entry.cancelled) {
             self.lifecycle.retain_waiting(stays);
             if cause.is_wish() {

@@ -224,3 +224,19 @@ fn a_rotation_that_arrives_after_the_render_gets_one_more() {
     world.settle();
     assert_eq!(world.take_log().iter().filter(|it| *it == "Render").count(), 1);
 }
+
+#[test]
+fn a_request_that_is_made_again_just_after_its_removal_is_removed_again() {
+    let mut world = installed();
+    let forced =
+        |word| input_of("1.0.0").with_settings(json!({"a": word})).edited(|it| it.requests.forces_conflicts = true);
+    world.observe(forced(1));
+    while !world.log.iter().any(|it| it == "ClearApproval") {
+        assert!(world.answer());
+    }
+    world.take_log();
+    world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
+    world.observe(forced(2));
+    world.settle();
+    assert_eq!(world.take_log().last().unwrap(), "ClearApproval");
+}
