@@ -253,6 +253,12 @@ pub enum Effect {
         /// To be given back.
         ticket: Ticket,
     },
+    /// Internal. Create the missing CRDs of `crds/` whose kinds the hooks of an application watch.
+    #[doc(hidden)]
+    CreateCrds {
+        /// To be given back.
+        ticket: Ticket,
+    },
     /// Register the webhooks of a module, or take them away. Answered with [`Answer::Registered`].
     SetWebhooks {
         /// To be given back.
@@ -318,6 +324,7 @@ impl Effect {
             | Self::PersistSuspension { ticket, .. }
             | Self::CheckEnabled { ticket, .. }
             | Self::EnsureCrds { ticket }
+            | Self::CreateCrds { ticket }
             | Self::SetWebhooks { ticket, .. }
             | Self::RemoveFinalizer { ticket } => Some(*ticket),
             Self::Signal(_) | Self::Warn(_) | Self::ProtectObjects(_) | Self::Cancel { .. } | Self::WriteStatus(_) => {

@@ -470,7 +470,7 @@ impl App {
         self.recheck_approval(now, out);
         let may_succeed = self.current_operation().is_some_and(|head| match head.task {
             Task::Deploy { .. } | Task::Load { .. } => true,
-            Task::Run { .. } => self.facts.unapproved.is_some(),
+            Task::Enable(EnableAt::Crds) | Task::Run { .. } => self.facts.unapproved.is_some(),
             _ => false,
         });
         if may_succeed {

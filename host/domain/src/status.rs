@@ -600,6 +600,7 @@ pub(crate) fn progress(app: &App) -> String {
         Task::Switch(_) => "switching to the new version".to_owned(),
         Task::Requirements => "checking the requirements".to_owned(),
         Task::Configure | Task::ConfigureAccepted => "checking the settings".to_owned(),
+        Task::Enable(EnableAt::Crds) => "creating the CRDs that the hooks watch".to_owned(),
         Task::Enable(EnableAt::Bindings) | Task::StartBindings => "waiting for the snapshots of the hooks".to_owned(),
         Task::Enable(EnableAt::Synchronization) => "waiting for the synchronization of the hooks".to_owned(),
         Task::Enable(EnableAt::Startup(_)) => hook(Stage::OnStartup),

@@ -163,6 +163,8 @@ impl App {
 
     fn enable_act(&mut self, at: EnableAt, attempt: u32) -> Act {
         match at {
+            EnableAt::Crds if self.may_lack_crds() => Act::effect(Effect::CreateCrds { ticket: self.ticket() }),
+            EnableAt::Crds => Act::Become(Task::Enable(EnableAt::Bindings)),
             EnableAt::Bindings if matches!(self.bindings, Bindings::Running(_)) => {
                 // An earlier reconciliation may have been stopped between the two.
                 if self.bindings != Bindings::Running(Phase::Synchronised) {
@@ -316,13 +318,14 @@ impl App {
         let skipped = self.input().is_some_and(|input| input.requests.skip_delete_hooks);
         let skip_hooks = self.loaded.is_none() || skipped;
         let hook_step = matches!(step, DeletionStep::BeforeHooks | DeletionStep::AfterHooks);
+        let needs_bindings = (hook_step && self.has_delete_hooks()) || self.serves_uninstall(step);
         let next = |step: DeletionStep| match step.next() {
             Some(step) => Act::Become(Task::Remove { step, at: RemoveAt::Persist }),
             None => Act::Finish,
         };
         match (at, step) {
             (RemoveAt::Persist, _) => Act::effect(Effect::PersistDeletion { ticket: self.ticket(), step }),
-            (RemoveAt::Bindings, _) if !hook_step || skip_hooks || self.is_listening() || !self.has_delete_hooks() => {
+            (RemoveAt::Bindings, _) if skip_hooks || self.is_listening() || !needs_bindings => {
                 Act::Become(Task::Remove { step, at: RemoveAt::Act(0) })
             }
             (RemoveAt::Bindings, _) => Act::effect(Effect::StartBindings { ticket: self.ticket() }),

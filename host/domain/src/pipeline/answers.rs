@@ -98,6 +98,7 @@ impl App {
                 self.rebind(answer);
                 self.start_accepted_hooks();
             }
+            (Task::Enable(EnableAt::Crds), _) => self.become_task(Task::Enable(EnableAt::Bindings)),
             (Task::Enable(EnableAt::Bindings), _) => {
                 self.enqueue_synchronization(now);
                 self.follow_schedules(now);
@@ -112,7 +113,7 @@ impl App {
             (Task::Run { at, applies, changed }, answer) => self.run_answered(at, applies, changed, &answer),
             (Task::Rollback(at), answer) => self.rollback_answered(at, answer, now, out),
             (Task::Disable(at), _) => self.become_task(Task::Disable(at.after_effect())),
-            (Task::Remove { step, at }, _) => self.remove_answered(step, at),
+            (Task::Remove { step, at }, _) => self.remove_answered(step, at, now),
             (Task::Load { .. } | Task::Requirements | Task::Enable(_), answer) => self.unexpected(&answer, now),
         }
     }
@@ -272,7 +273,9 @@ impl App {
                 self.bindings_stopped();
             }
             task if task.uninstalls() && ended_well => self.release = false,
-            Task::Run { at: RunAt::Render, .. } if ended_well => self.facts.unapproved = None,
+            Task::Enable(EnableAt::Crds) | Task::Run { at: RunAt::Render, .. } if ended_well => {
+                self.facts.unapproved = None
+            }
             Task::Rollback(_) if *answer == Answer::RollbackHolds => self.facts.rolled_back(),
             Task::Deploy { .. } if ended_well => self.facts.filesystem = Condition::True,
             Task::Load { version } if ended_well => {

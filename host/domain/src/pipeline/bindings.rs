@@ -4,9 +4,9 @@
 //! runs follow. Queued runs stay, unless their binding is gone.
 
 use super::App;
-use super::task::{EnableAt, Task};
+use super::task::{DeletionStep, EnableAt, Task};
 use crate::event::Answer;
-use crate::hook::Trigger;
+use crate::hook::{HookDeclaration, KubernetesBinding, Trigger};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Bindings {
@@ -63,6 +63,22 @@ impl App {
     pub(super) fn is_rebinding(&self) -> bool {
         self.bindings.are_outdated()
             && self.lifecycle.head().is_some_and(|it| it.task == Task::Enable(EnableAt::Bindings))
+    }
+
+    fn watches(&self) -> impl Iterator<Item = &KubernetesBinding> {
+        let hooks = self.loaded.iter().flat_map(|it| &it.hooks);
+        hooks.filter(|it| !self.is_skipped(&it.name)).flat_map(HookDeclaration::kubernetes)
+    }
+
+    /// Whether bindings are about to start for a kind that the package itself may define. The group of a CRD has a dot.
+    pub(super) fn may_lack_crds(&self) -> bool {
+        !matches!(self.bindings, Bindings::Running(_)) && self.watches().any(|it| it.api_version.contains('.'))
+    }
+
+    /// Whether watches have to run at this step of a deletion. A hook may keep a finalizer on the objects that are uninstalled.
+    pub(super) fn serves_uninstall(&self, step: DeletionStep) -> bool {
+        let has_run = self.facts.installed && !self.facts.suspended;
+        has_run && step <= DeletionStep::Uninstall && self.watches().next().is_some()
     }
 
     pub(super) fn bindings_started(&mut self, task: &Task) {

@@ -58,7 +58,7 @@ impl App {
             Task::Switch(SwitchAt::Stop) => {
                 self.candidate.as_ref().is_some_and(|new| new.installed.as_ref().is_some_and(|it| *it != new.version))
             }
-            Task::Enable(EnableAt::Bindings) => is_installation,
+            Task::Enable(EnableAt::Crds | EnableAt::Bindings) => is_installation,
             Task::Run { at: RunAt::Before(0), .. } => is_installation || facts.is_change_pending,
             _ => false,
         }

@@ -61,7 +61,7 @@ impl App {
             id if id.is_module() => {
                 &[EnableAt::Startup(0), EnableAt::Bindings, EnableAt::Schedules, EnableAt::Webhooks]
             }
-            _ => &[EnableAt::Bindings],
+            _ => &[EnableAt::Crds],
         };
         for phase in phases {
             self.push(Task::Enable(*phase), start);

@@ -78,13 +78,19 @@ impl App {
         self.push(Task::Remove { step, at: RemoveAt::Persist }, now);
     }
 
-    pub(super) fn remove_answered(&mut self, step: DeletionStep, at: RemoveAt) {
+    pub(super) fn remove_answered(&mut self, step: DeletionStep, at: RemoveAt, now: Time) {
         let next = match (at, step) {
             (RemoveAt::Persist, _) => {
                 self.facts.deletion = Some(step);
                 Task::Remove { step, at: RemoveAt::Bindings }
             }
-            (RemoveAt::Bindings, _) => Task::Remove { step, at: RemoveAt::Act(0) },
+            (RemoveAt::Bindings, _) => {
+                // An earlier process may have deleted objects already, and no event will tell of those.
+                if step == DeletionStep::Uninstall {
+                    self.enqueue_synchronization(now);
+                }
+                Task::Remove { step, at: RemoveAt::Act(0) }
+            }
             (RemoveAt::Act(index), DeletionStep::BeforeHooks | DeletionStep::AfterHooks) => {
                 Task::Remove { step, at: RemoveAt::Act(index + 1) }
             }

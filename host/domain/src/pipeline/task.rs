@@ -151,6 +151,9 @@ pub enum EnableAt {
     Schedules,
     /// The webhooks of a module are registered.
     Webhooks,
+    /// Internal. The missing CRDs that the bindings of an application watch are created.
+    #[doc(hidden)]
+    Crds,
 }
 
 /// How far [`Task::Run`] has come.

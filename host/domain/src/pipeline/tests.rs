@@ -31,6 +31,7 @@ mod retries;
 mod revision_hooks;
 mod rollback;
 mod rollout;
+mod start;
 mod suspension;
 mod unapproved;
 mod unloadable;

@@ -32,10 +32,10 @@ impl App {
             return true;
         }
         // The request of a bare chart follows from its render.
-        if matches!(task, Task::Run { at: RunAt::Render, .. }) {
+        if matches!(task, Task::Enable(EnableAt::Crds) | Task::Run { at: RunAt::Render, .. }) {
             self.facts.unapproved = (failure.reason == AWAITING_APPROVAL).then(|| failure.clone());
             if self.facts.unapproved.is_some() {
-                self.become_task(Task::Run { at: RunAt::Before(0), applies: 0, changed: false });
+                self.become_task(task.restarted());
                 self.lifecycle.fail(failure.clone(), now);
             }
             return self.facts.unapproved.is_some();

@@ -341,6 +341,8 @@ impl DryRunPerformer {
                 Box::pin(revision_hooks::keep_rendered(release, &intent, planned)).await?
             }
             Effect::MarkFailure { .. } => Answer::Done,
+            // The plan shows them, and their snapshots are empty.
+            Effect::CreateCrds { .. } => Answer::Done,
             // The rejection of the settings is the result.
             Effect::ConfigureAccepted { .. } => return Ok(None),
             Effect::Apply { .. }

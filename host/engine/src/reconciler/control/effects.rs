@@ -176,6 +176,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             check_enabled(packages, intent, &platform).await.map_or_else(Answer::Failed, Answer::Requirements)
         }),
         Effect::EnsureCrds { .. } => Box::pin(crds::ensure(release, intent, false).map(done)),
+        Effect::CreateCrds { .. } => Box::pin(crds::create_watched(release, intent).map(done)),
         Effect::SetWebhooks { registered, .. } => Box::pin(async move {
             let set =
                 if registered { webhooks::register(&parts.webhooks).await } else { webhooks::unregister(env).await };
@@ -227,6 +228,7 @@ pub(super) fn words(effect: &Effect) -> String {
         Effect::RemoveFinalizer { .. } => "remove finalizer".to_owned(),
         Effect::CheckEnabled { .. } => "check whether it is enabled".to_owned(),
         Effect::EnsureCrds { .. } => "apply CRDs".to_owned(),
+        Effect::CreateCrds { .. } => "create watched CRDs".to_owned(),
         Effect::SetWebhooks { registered: true, .. } => "register webhooks".to_owned(),
         Effect::SetWebhooks { registered: false, .. } => "remove webhooks".to_owned(),
         Effect::Signal(_) => "notify the scheduler".to_owned(),

@@ -220,6 +220,7 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
             | Effect::PersistSuspension { .. }
             | Effect::CheckDrift { .. }
             | Effect::CheckDeployed { .. }
+            | Effect::CreateCrds { .. }
             | Effect::ClearApproval { .. }
             | Effect::FindFailure { .. }
             | Effect::MarkFailure { .. }
@@ -232,7 +233,7 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
     let token = stop.token.clone();
     let starts_bindings = matches!(effect, Effect::StartBindings { .. });
     let is_probe = is_readiness_probe(&parts.packages, &effect);
-    let is_gated = matches!(effect, Effect::Load { .. } | Effect::Render { .. });
+    let is_gated = matches!(effect, Effect::Load { .. } | Effect::CreateCrds { .. } | Effect::Render { .. });
     let begun = Instant::now();
     let (acting, wanted) = (Arc::clone(&parts), intent.clone());
     let work = async move {

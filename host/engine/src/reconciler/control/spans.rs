@@ -122,6 +122,7 @@ fn name(effect: &Effect) -> &'static str {
         Effect::CheckRequirements { .. } => "requirements.check",
         Effect::CheckEnabled { .. } => "module.check_enabled",
         Effect::EnsureCrds { .. } => "module.ensure_crds",
+        Effect::CreateCrds { .. } => "release.create_crds",
         Effect::SetWebhooks { .. } => "module.webhooks",
         Effect::Configure { .. } | Effect::ConfigureAccepted { .. } => "settings.check",
         Effect::StartBindings { .. } => "bindings.start",
