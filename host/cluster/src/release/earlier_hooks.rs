@@ -160,6 +160,21 @@ impl Run<'_> {
         });
     }
 
+    /// Forgets the successes of Jobs whose volume, Secret or ConfigMap is gone, as when its delete policy has removed it.
+    pub(super) async fn repeat_hooks_without_output(&self) -> Result<(), ReleaseError> {
+        for (&event, hooks) in &self.plan.hooks {
+            let outputs = self.chronicle.journal().possible_outputs(event, hooks);
+            for index in outputs {
+                let live = self.cluster.get(&hooks[index].target).await?;
+                if live.is_none_or(|it| metadata(&it, "deletionTimestamp").is_some()) {
+                    self.chronicle.journal().forget_successes_after(event, hooks, index);
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// The object with which a hook of the plan has succeeded in an earlier attempt.
     pub(super) fn earlier_success(&self, event: HookEvent, index: usize) -> Option<ObjectRef> {
         self.chronicle.journal().success_of(event, self.plan.hooks.get(&event)?, index).map(|it| it.target.clone())

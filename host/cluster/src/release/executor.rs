@@ -132,6 +132,7 @@ impl Cluster {
         // A step asks once at a time, and so many work at once.
         let (asks, asked) = mpsc::channel(PARALLEL);
         let run = Run::new(self, plan, options, prepared, asks, chronicle);
+        Box::pin(run.repeat_hooks_without_output()).await?;
         let mut performance = PlanExecutor::new(&run, asked);
         Box::pin(performance.perform()).await?;
         Ok(summary(&performance.execution))

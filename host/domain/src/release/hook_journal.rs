@@ -204,10 +204,16 @@ impl HookJournal {
             notes.push(format!("the earlier hook {target} {outlook}{success}"));
         }
         for (event, hooks) in &plan.hooks {
+            let has_outputs = !journal.possible_outputs(*event, hooks).is_empty();
+            let unless = if has_outputs { ", unless a hook object before it is gone" } else { "" };
             let skipped =
                 hooks.iter().enumerate().filter(|(index, _)| journal.success_of(*event, hooks, *index).is_some());
             notes.extend(skipped.map(|(_, it)| {
-                format!("the {} hook {} is skipped: it has succeeded with the same inputs", event.as_str(), it.target)
+                format!(
+                    "the {} hook {} is skipped{unless}: it has succeeded with the same inputs",
+                    event.as_str(),
+                    it.target
+                )
             }));
         }
         notes
@@ -216,6 +222,24 @@ impl HookJournal {
     /// Forgets the unfinished run with this object, so that the hook runs again.
     pub fn forget(&mut self, target: &ObjectRef) {
         self.runs.retain(|it| it.target != *target || it.has_succeeded);
+    }
+
+    /// The indices of the hook objects in which a skipped Job may have left something for one that still has to run.
+    #[must_use]
+    pub fn possible_outputs(&self, event: HookEvent, hooks: &[HelmHook]) -> Vec<usize> {
+        let is_skipped = |index: &usize| self.success_of(event, hooks, *index).is_some();
+        let jobs = || (0..hooks.len()).filter(|it| hooks[*it].runs_once());
+        let last_skipped = jobs().rfind(is_skipped).filter(|_| !jobs().all(|it| is_skipped(&it)));
+        let holds_output = |index: &usize| {
+            ["ConfigMap", "PersistentVolumeClaim", "Secret"].iter().any(|kind| hooks[*index].target.gvk.is_core(kind))
+        };
+        (0..last_skipped.unwrap_or(0)).filter(holds_output).collect()
+    }
+
+    /// The hook object at this index is gone, so the Jobs after it run again.
+    pub fn forget_successes_after(&mut self, event: HookEvent, hooks: &[HelmHook], index: usize) {
+        let lost = Vec::from_iter((index..hooks.len()).filter_map(|it| self.success_of(event, hooks, it).cloned()));
+        self.runs.retain(|it| !lost.contains(it));
     }
 
     /// The successful run of the hook at this index of an event.
@@ -263,6 +287,28 @@ mod tests {
             );
         }
         assert_eq!(journal.after_success(), HookJournal::default());
+    }
+
+    #[test]
+    fn a_lost_volume_repeats_its_jobs_only_while_a_later_one_has_to_read_it() {
+        let mut volume = job("scratch");
+        volume.target =
+            ObjectRef::of(&json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "a"}}))
+                .unwrap();
+        let (event, hooks) = (HookEvent::PreUpgrade, [job("check"), volume, job("dump"), job("load")]);
+        let after = |names: &[&str]| {
+            let run = |name: &&str| JournalEntry {
+                has_succeeded: true,
+                ..JournalEntry::new("a", event, &job(name), Time(1))
+            };
+            HookJournal { runs: names.iter().map(run).collect(), failures: None }
+        };
+        assert!(after(&["check"]).possible_outputs(event, &hooks).is_empty());
+        assert!(after(&["check", "dump", "load"]).possible_outputs(event, &hooks).is_empty());
+        let mut journal = after(&["check", "dump"]);
+        assert_eq!(journal.possible_outputs(event, &hooks), [1]);
+        journal.forget_successes_after(event, &hooks, 1);
+        assert_eq!(journal, after(&["check"]));
     }
 
     #[test]
