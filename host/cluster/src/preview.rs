@@ -330,7 +330,7 @@ impl Look<'_> {
         let imported = Vec::from_iter(is_imported.then(|| conflict::take_object(at.object)));
         let (mut object, mut force) = (object.clone(), false);
         for _ in 0..SETTLE_ROUNDS {
-            let error = match self.cluster.apply_in(at, None, MANAGER, force, &object).await {
+            let error = match self.cluster.apply_of_release(at, MANAGER, force, &object).await {
                 Ok(after) => {
                     seen.outlook = if seen.before.is_some() { PlannedChange::Applied } else { PlannedChange::Created };
                     // What is made is shown as it was written; what is changed, as the API server will have it.

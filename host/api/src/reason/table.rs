@@ -586,6 +586,8 @@ reasons! {
             "A step of the removal was skipped or failed because the namespace is terminating."),
         NoRelease(Failed, "There is no release to upgrade, roll back or remove."),
         NoSuchRevision(Failed, "The release history has no revision to roll back to under this number."),
+        ObjectRejected(Failed, "The API server keeps answering 500 for one object, while it serves other requests.")
+            .fix("Check the admission webhooks that cover the object."),
         ObjectFailed(Failed, "An object of the release failed while Barbless waited for it.")
             .fix("Check its events and logs."),
         ObjectNotOwned(Failed,

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::conflict::{self, Settled};
 use barbless_domain::release::is_kept;
@@ -26,8 +27,36 @@ use crate::request::{Target, metadata};
 pub(super) const INITIAL_MANAGER: &str = "barbless-initial";
 /// Applies that taking a field needs: the first, one over a known resource version, and the forced one.
 const APPLIES_PER_ATTEMPT: u32 = 3;
+/// Responses of 500 in a row that are about the object, if a read of it succeeds after each.
+const SERVER_ERRORS_MAX: u32 = 4;
 
 impl crate::Cluster {
+    /// Applies an object. The API server reports a failed webhook like a failure of its own, so only other requests tell which it is.
+    pub(crate) async fn apply_of_release(
+        &self,
+        at: &Target<'_>,
+        manager: &str,
+        force: bool,
+        object: &Value,
+    ) -> Result<Value, Error> {
+        let mut count = 0;
+        loop {
+            let mut refusal = match self.apply_in(at, None, manager, force, object).await {
+                Err(Error::Api(refusal)) if refusal.code == 500 && refusal.reason == Code::InternalError => refusal,
+                result => return result,
+            };
+            count += 1;
+            if self.get_in(at).await.is_err() {
+                return Err(Error::Api(refusal));
+            }
+            if count == SERVER_ERRORS_MAX {
+                Code::ObjectRejected.as_str().clone_into(&mut refusal.reason);
+                return Err(Error::Api(refusal));
+            }
+            tokio::time::sleep(CONFLICT_PAUSE * count).await;
+        }
+    }
+
     /// Whether an object with a changed immutable field is recreated without an annotation that asks for it. The new form of a
     /// Job has to run, but only a rollback cuts off one that is at work. What a Helm hook has left is recreated like that hook.
     pub(crate) async fn is_replaceable(&self, action: ReleaseAction, target: &ObjectRef, live: Option<&Value>) -> bool {
@@ -254,7 +283,7 @@ impl Run<'_> {
                     self.remove_stale_fields(&at, object, checked.as_deref()).await?;
                     is_stale = false;
                 }
-                self.cluster.apply_in(&at, None, manager, force, &only_over(checked.as_deref(), &wanted)).await
+                self.cluster.apply_of_release(&at, manager, force, &only_over(checked.as_deref(), &wanted)).await
             };
             let error = match attempt.await {
                 Ok(after) => return Ok((outcome(&after), after)),

@@ -2,7 +2,7 @@
 
 use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 
-use super::{App, Task};
+use super::{App, Rejection, Task};
 use crate::approval::APPROVAL_REQUIRED;
 use crate::queue::Time;
 use crate::reason::Code;
@@ -55,7 +55,7 @@ pub struct ChangeProgress {
     pub(crate) is_rollback: bool,
     pub(crate) has_succeeded: bool,
     pub(crate) deployed_revision: Option<u32>,
-    /// Set once its revisions have failed repeatedly.
+    /// Set once its applies have failed repeatedly.
     pub(crate) failure: Option<String>,
 }
 
@@ -70,8 +70,15 @@ impl App {
             is_rollback: change.kind == ChangeKind::Rollback,
             has_succeeded: change.phase == ChangePhase::Succeeded,
             deployed_revision: self.change.deployed_revision,
-            failure: change.revision.and_then(|_| self.repeated_failure()),
+            failure: self.repeated_failure().filter(|_| change.revision.is_some() || self.has_failed_to_apply()),
         })
+    }
+
+    /// Whether the last failure came after the render. A dry run can refuse an attempt before it has a revision.
+    fn has_failed_to_apply(&self) -> bool {
+        let is_refused =
+            matches!(&self.facts.manifests, Condition::False { reason, .. } if reason == Code::ManifestsApplyFailed);
+        is_refused && self.rejection == Rejection::None
     }
 
     /// The failure of the lifecycle, if this process or the stored change has seen enough of them.

@@ -44,7 +44,9 @@ impl Preflight<'_> {
         let is_just_planned = intent.mode == ReconcileMode::Once && !has_hooks;
         // It restores as much as it can, since nobody is there to remove an obstacle.
         let is_automatic_rollback = intent.input.rollback_to().is_some_and(|it| intent.is_rollback_automatic(it));
-        if is_just_planned || is_automatic_rollback || (binding.is_none() && plan.running_hooks().next().is_none()) {
+        // Half an installation breaks nothing that ran, and most installations are not refused.
+        let is_harmless = last_revision.is_none() && binding.is_none() && plan.running_hooks().next().is_none();
+        if is_just_planned || is_automatic_rollback || is_harmless {
             return self.check_recreations().await;
         }
 
