@@ -73,6 +73,8 @@ pub mod rendering;
 #[doc(hidden)]
 pub mod repair;
 #[doc(hidden)]
+pub mod retired;
+#[doc(hidden)]
 pub mod revision;
 #[doc(hidden)]
 pub mod revisions;

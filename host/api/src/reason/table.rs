@@ -619,7 +619,7 @@ reasons! {
         RetriesExceeded(Failed, "A Helm hook has failed, and `helmHookRetries` or maintenance mode allows no further retry.")
             .fix("Correct the cause and run `barbless retry`, or roll back."),
         RollbackUndoesRotation(Failed,
-            "The rollback would restore generated values that have since been rotated.")
+            "The rollback would restore generated values or secret settings that have since been replaced.")
             .fix("Set the version and settings of that revision instead."),
         TakeOverForbidden(Failed, "The user may not read the records of the Helm release to adopt, or they are in a namespace that is not granted.")
             .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant. For another namespace, set `takeOverFrom`.")
@@ -904,7 +904,7 @@ reasons! {
         WaitingForAction(Failed, "An action of the release is still running.")
             .fix("Wait for it, or cancel it with `barbless run --cancel`."),
         WaitingForHelmHook(Failed, "A Helm hook of an earlier change is still running.")
-            .fix("Wait for it, or delete its Job or Pod."),
+            .fix("Wait for it. Deleting its Job or Pod ends the wait, but kills a migration that it runs."),
         WaitingForWindow(Failed, "An update waits for the next window of `spec.update.windows`."),
     }
     "Causes of a reconciliation or cancellation" {

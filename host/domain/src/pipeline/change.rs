@@ -295,7 +295,7 @@ impl App {
         let (hook, deadline) = self.change.attempt.earlier_hook.as_ref()?;
         let deadline = format_time(*deadline);
         Some(format!(
-            "waiting until {deadline} for the Helm hook {hook} of an earlier change; delete it to continue now"
+            "waiting until {deadline} for the Helm hook {hook} of an earlier change; deleting it continues now, but kills a migration that it runs"
         ))
     }
 }

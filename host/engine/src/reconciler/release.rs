@@ -72,6 +72,8 @@ pub(crate) struct ReleaseCache {
     expects_first_revision: bool,
     /// When a generated certificate is due for renewal.
     next_renewal: Option<Time>,
+    /// The resource versions of the edited Secrets that a drift check has seen.
+    edited_secrets: Vec<serde_json::Value>,
     /// The objects that an uninstall has deleted without waiting. A new process does not wait for them.
     remaining: Vec<barbless_domain::identity::ObjectRef>,
 }

@@ -10,6 +10,7 @@ use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::Plan;
 use barbless_domain::release::prune_protection::PruneProtection;
+use barbless_domain::release::rendering::overwritten_keys;
 
 use super::planning::{Planned, planned};
 use super::{Release, executor, lasting};
@@ -22,8 +23,9 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     let absent = u32::try_from(missing.len()).unwrap_or(u32::MAX);
     // A certificate that is due for renewal needs a render, as a missing object of a package does.
     let is_renewal_due = release.cache().next_renewal.is_some_and(|due| due <= release.env.instance.now());
+    let needs_render = is_renewal_due || (absent == 0 && Box::pin(has_edited_secret(release, intent)).await?);
     let mut report = DriftReport {
-        missing: absent.saturating_add(is_renewal_due.into()),
+        missing: absent.saturating_add(needs_render.into()),
         is_repairable: absent > 0 && super::repair::needs_no_revision(release),
         is_prunable: !prunable.is_empty() || Box::pin(has_prunable_claims(release, intent)).await,
         edits: Vec::new(),
@@ -35,6 +37,24 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     health::watch(&release.health, intent, &plan.digest, &plan.objects);
     report.edits = edits(release, intent, &plan).await?;
     Ok(report)
+}
+
+/// Whether a Secret of a release with generated values was edited since the last check. A render then records the chosen
+/// password, which a repair would otherwise replace with the old one. A correction renders by itself.
+async fn has_edited_secret(release: &Release, intent: &Intent) -> Result<bool, Failure> {
+    let is_corrected = intent.input.drift().is_some_and(|it| it.corrects);
+    let planned =
+        release.cache().planned.clone().filter(|it| it.has_generated_values && !it.is_held_back() && !is_corrected);
+    let Some(planned) = planned else { return Ok(false) };
+    let mut edited = Vec::new();
+    for secret in planned.plan.objects.iter().filter(|it| it.target.gvk.is_core("Secret")) {
+        let live = release.env.cluster.get(&secret.target).await.map_err(cluster_failure)?.unwrap_or_default();
+        if !overwritten_keys(&secret.object, &live).is_empty() {
+            edited.push(live["metadata"]["resourceVersion"].clone());
+        }
+    }
+    let known = std::mem::replace(&mut release.cache().edited_secrets, edited.clone());
+    Ok(edited.iter().any(|it| !known.contains(it)))
 }
 
 /// The objects of a deployed plan that were edited.

@@ -60,6 +60,7 @@ pub struct Planned {
     pub(crate) replaced_passwords: BTreeMap<ObjectRef, BTreeSet<String>>,
     /// What the Helm hooks of earlier attempts mean for its apply.
     pub(crate) hook_notes: Vec<String>,
+    pub(super) has_generated_values: bool,
     /// When a generated certificate is due for renewal.
     pub(crate) next_renewal: Option<Time>,
     /// Whether a suspension left a saved state.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_cluster::crd::SettingsReferenceKind;
 use barbless_domain::application::hold::{self, RevisionInputs};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::catalogue::signature::is_unverified;
@@ -18,7 +19,7 @@ use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{
     Hold, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history,
-    maintenance, rendering, scope,
+    maintenance, rendering, retired, scope,
 };
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
@@ -137,7 +138,7 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
     let (stored, rotated) =
         (Vec::from_iter(history.iter().map(Record::stored)), Vec::from_iter(rotated.iter().map(String::as_str)));
     match revisions::check_rollback(&stored, revision, &rotated)? {
-        RollbackVerdict::Proceed => Ok(true),
+        RollbackVerdict::Proceed => check_settings_sources(intent, history, revision).map(|()| true),
         // No earlier process can have carried out the request of a command.
         RollbackVerdict::AlreadyDone if intent.mode == ReconcileMode::Once => Ok(true),
         // An earlier rollback to the same revision does not hold against a newer spec or upgrade.
@@ -148,6 +149,20 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
         }
         RollbackVerdict::NotAuthentic => Err(records::not_authentic(&release.env, &format!("v{revision}"))),
     }
+}
+
+/// Refuses to restore a password that `settingsFrom` has replaced. An automatic rollback undoes the very change that did.
+fn check_settings_sources(intent: &Intent, history: &[Record], revision: u32) -> Result<(), Failure> {
+    let has_secret_source = intent.input.spec.settings_from.iter().any(|it| it.kind == SettingsReferenceKind::Secret);
+    let records = history.iter().find(|it| it.revision == revision).zip(stored::deployed(history));
+    let Some((target, deployed)) = records.filter(|_| has_secret_source && !intent.is_rollback_automatic(revision))
+    else {
+        return Ok(());
+    };
+    let secret_settings = deployed.identity().map(|it| it.secret_settings).unwrap_or_default();
+    let [target, deployed] =
+        [target, deployed].map(|it| retired::Contents { settings: &it.settings, objects: &it.objects });
+    retired::check(&secret_settings, target, deployed)
 }
 
 /// The objects that a rollback applies, and the `SECRET/KEY` entries in them that have a value from before a rotation. An

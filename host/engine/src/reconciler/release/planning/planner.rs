@@ -274,6 +274,7 @@ impl Planner<'_> {
             follows_success,
             notes: made.notes,
             identity,
+            has_generated_values: !made.generated.is_empty(),
             next_renewal: made.generated.next_renewal_unix_ms().map(|time| Time(time.try_into().unwrap_or_default())),
             resumes: rendered.resumes,
             is_upgrade_requested,

@@ -1,0 +1,87 @@
+//! Internal. Finds the passwords of `settingsFrom` that a rollback would bring back after their source has replaced them.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::ReleaseObject;
+use super::rendering::secret_data;
+use crate::failure::Failure;
+use crate::reason::Code;
+
+/// The settings of a revision, and its objects.
+#[derive(Debug, Clone, Copy)]
+pub struct Contents<'a> {
+    /// The effective settings.
+    pub settings: &'a Value,
+    /// The objects.
+    pub objects: &'a [ReleaseObject],
+}
+
+/// Refuses a rollback from `deployed` to `target` that writes the earlier value of a secret setting into a Secret.
+///
+/// # Errors
+/// `RollbackUndoesRotation`.
+pub fn check(secret_settings: &BTreeSet<String>, target: Contents<'_>, deployed: Contents<'_>) -> Result<(), Failure> {
+    let mut replaced = Vec::new();
+    for (old, new) in
+        secret_settings.iter().filter_map(|it| target.settings.pointer(it).zip(deployed.settings.pointer(it)))
+    {
+        collect_replaced(old, new, &mut replaced);
+    }
+    let contains = |data: &[u8], text: &str| String::from_utf8_lossy(data).contains(text);
+    let mut keys = Vec::new();
+    for secret in target.objects.iter().filter(|it| it.target.gvk.is_core("Secret")) {
+        let Some(current) = deployed.objects.iter().find(|it| it.target == secret.target) else { continue };
+        let current = secret_data(&current.object);
+        for (key, restored) in secret_data(&secret.object) {
+            let Some(current) = current.get(key).filter(|it| **it != restored) else { continue };
+            if replaced.iter().any(|(old, new)| contains(&restored, old) && contains(current, new)) {
+                keys.push(format!("{}/{key}", secret.target.name));
+            }
+        }
+    }
+    if keys.is_empty() {
+        return Ok(());
+    }
+    Err(Code::RollbackUndoesRotation
+        .failure(format!("that revision has secret settings that were replaced since: {}", keys.join(", ")))
+        .hint("set its version and settings instead, which keeps the current values; or first put the earlier values back into their source"))
+}
+
+fn collect_replaced<'a>(old: &'a Value, new: &'a Value, replaced: &mut Vec<(&'a str, &'a str)>) {
+    match (old, new) {
+        (Value::String(old), Value::String(new)) if old != new && !old.is_empty() => replaced.push((old, new)),
+        (Value::Object(old), _) => old.iter().for_each(|(key, old)| collect_replaced(old, &new[key], replaced)),
+        (Value::Array(old), Value::Array(new)) => {
+            old.iter().zip(new).for_each(|(old, new)| collect_replaced(old, new, replaced))
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::identity::ObjectRef;
+
+    fn revision(password: &str, host: &str) -> (Value, [ReleaseObject; 1]) {
+        let data = json!({"url": format!("postgres://app:{password}@{host}")});
+        let object = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "stringData": data});
+        let secret = ReleaseObject { target: ObjectRef::of(&object).unwrap(), object, source: String::new() };
+        (json!({"auth": {"password": password}, "host": host}), [secret])
+    }
+
+    #[test]
+    fn only_a_replaced_secret_setting_stops_a_rollback() {
+        let target = revision("retired", "first");
+        let verdict = |deployed: (Value, [ReleaseObject; 1])| {
+            let [target, deployed] = [&target, &deployed].map(|it| Contents { settings: &it.0, objects: &it.1 });
+            check(&["/auth".to_owned()].into(), target, deployed).map_err(|it| it.message)
+        };
+        assert_eq!(verdict(revision("retired", "second")), Ok(()));
+        assert!(verdict(revision("current", "first")).unwrap_err().ends_with("since: db/url"));
+    }
+}
