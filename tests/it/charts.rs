@@ -22,6 +22,7 @@ mod rollback;
 mod sources;
 pub(crate) mod standalone;
 mod tracked_claims;
+mod unrequested;
 mod upgrade;
 mod whole_plans;
 

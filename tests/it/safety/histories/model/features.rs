@@ -25,7 +25,8 @@ pub(super) const OPERATOR_HISTORIES: &[&str] = &[
     "spec.update.versions",
 ];
 
-pub(super) const LAW_HISTORIES: &[&str] = &["spec.autoRollback.includeSettings"];
+pub(super) const LAW_HISTORIES: &[&str] =
+    &["spec.autoRollback.includeSettings", "spec.paused", "spec.release.helmHookRetries", "spec.release.helmHooks"];
 
 pub(super) const USER_HISTORIES: &[&str] = &[
     "barbless approve",

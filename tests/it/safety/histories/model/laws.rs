@@ -1,9 +1,10 @@
-//! Checks the four laws of a change, on a release with a slow migration, a broken version and a password.
+//! Checks the five laws of a change, on a release with a slow migration, a broken version and a password.
 //!
 //! 1. Noise changes nothing: a history ends with the same objects and Jobs whether or not the operator is disturbed.
 //! 2. History leaves no trace: a settled release has the objects of a new installation of what was asked for last.
 //! 3. Every change ends: it succeeds or reports a failure in time.
 //! 4. Success is true: kstatus reads Current only while the spec is what runs.
+//! 5. Nothing runs unasked: a Job follows only a request, or a rule that is left on. A pause writes nothing.
 
 mod backups;
 mod migrations;
@@ -16,6 +17,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
 
+use barbless_domain::release::hook_policy::HelmHookMode;
+
 use self::package::Flavor;
 use self::player::{Outcome, Player};
 use self::steps::{Action, AutoRollback, Noise, Script, SettingsSize, Step};
@@ -26,6 +29,7 @@ const NOISE: &str = "noise changes nothing";
 const NO_TRACE: &str = "history leaves no trace";
 const ENDS: &str = "every change ends";
 const TRUE_SUCCESS: &str = "success is true";
+const UNASKED: &str = "nothing runs unasked";
 
 const SUITE: Suite = Suite {
     default_count: 12,
@@ -63,7 +67,7 @@ fn require_equal<T: PartialEq + std::fmt::Debug>(law: &'static str, found: &T, e
 
 #[test]
 #[ignore = "sweeps: plays many histories"]
-fn the_four_laws_hold_after_any_history() {
+fn the_five_laws_hold_after_any_history() {
     let packages = package::publish();
     // Many histories have the same undisturbed run, or end with the same inputs.
     let known = Mutex::new(BTreeMap::<String, Outcome>::new());
@@ -151,6 +155,24 @@ fn changes_wait_while_objects_exceed_the_bounds_on_memory() {
     for bound in ["live object bound", "watch bound"] {
         assert!(log.coverage.contains(&bound), "{bound}: {lines}");
     }
+}
+
+#[test]
+fn with_the_option_only_requests_start_jobs_and_a_pause_repeats_none() {
+    let packages = package::publish();
+    let life = [
+        Action::Install(Default::default()),
+        Action::Version(2),
+        Action::Tenant(1),
+        Action::DeleteSecret,
+        Action::Rollback,
+        Action::Maintain,
+        Action::Uninstall,
+    ];
+    let script = Script { helm_hooks: HelmHookMode::OnRequest, ..Script::of(Flavor::WithHooks, &life, Noise::Pause) };
+    let (outcome, log) = play_or_panic(&script, packages.path());
+    assert_eq!(outcome.jobs, ["1 0 0", "2 0 0", "1 0 0", "1 0 1"], "{}", log.lines.join("\n"));
+    assert!(log.coverage.contains(&"pause during a migration"));
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use barbless_domain::application::{CommandRequest, RollbackOnFailure};
 use barbless_domain::gitops::INSTANCE_LABEL;
 use barbless_domain::grant;
+use barbless_domain::release::hook_policy::HelmHookMode;
 use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -21,7 +22,7 @@ use super::migrations::Migrations;
 use super::package::{self, Flavor};
 use super::pruning::Pruning;
 use super::steps::{Action, AutoRollback, Inputs, Noise, Script, SettingsSize, Step};
-use super::{ENDS, NO_TRACE, TRUE_SUCCESS};
+use super::{ENDS, NO_TRACE, TRUE_SUCCESS, UNASKED};
 use crate::support::condition;
 
 const POLL: Duration = Duration::from_secs(1);
@@ -116,6 +117,7 @@ impl<'a> Player<'a> {
         if step.has_backup && Box::pin(self.backups.request(&self.operator)).await {
             self.log.coverage.push("action during a step");
         }
+        let allowed_jobs = (!self.may_start_job(step.action)).then_some(self.migrations.started.len());
         self.operator.set_fault(step.noise.fault());
         if step.noise == Noise::HugeObjects {
             self.operator.inflator.inflate_for(HUGE_FOR);
@@ -130,6 +132,9 @@ impl<'a> Player<'a> {
         let now = self.cluster.snapshot().await;
         self.log.lines.push(format!("    {} {:?} {:?}", now.describe(), now.revisions(), self.migrations.started));
         waited?;
+        if allowed_jobs.is_some_and(|it| self.migrations.started.len() > it) {
+            return Err(Violation::new(UNASKED, format!("{:?} has started a Job", step.action)));
+        }
         if !self.migrations.is_running() {
             let content = |name| {
                 now.objects.get(name).map(|it| json!([it["data"], it["spec"]["template"], it["spec"]["resources"]]))
@@ -142,6 +147,21 @@ impl<'a> Player<'a> {
         Ok(())
     }
 
+    /// The change before a step may still be running, and be followed by its automatic rollback.
+    fn may_start_job(&self, action: Action) -> bool {
+        let is_automatic = self.script.flavor == Flavor::WithHooks && self.script.helm_hooks == HelmHookMode::Automatic;
+        self.migrations.is_running()
+            || match action {
+                Action::Tenant(_) | Action::DeleteSecret => is_automatic,
+                Action::Track
+                | Action::Maintain
+                | Action::UpgradeOperator
+                | Action::RemoveAnnotations
+                | Action::Restore => false,
+                _ => true,
+            }
+    }
+
     /// Waits until the step has a stable result, or until its migration runs if it is to be overtaken.
     async fn wait(&mut self, step: &Step) -> Result<(), Violation> {
         let begun = Instant::now();
@@ -151,6 +171,10 @@ impl<'a> Player<'a> {
         loop {
             sleep(POLL).await;
             Box::pin(self.pruning.check(&self.cluster)).await?;
+            if noise == Noise::Pause && begun.elapsed() >= NOISE_AFTER {
+                noise = Noise::None;
+                Box::pin(self.pause()).await?;
+            }
             Box::pin(self.disturb(&mut noise, begun.elapsed())).await;
             let migrations = self.migrations.started.len();
             self.migrations.advance(&self.cluster).await?;
@@ -172,6 +196,22 @@ impl<'a> Player<'a> {
                 None => {}
             }
         }
+    }
+
+    async fn pause(&mut self) -> Result<(), Violation> {
+        self.log.coverage.extend(self.migrations.is_running().then_some("pause during a migration"));
+        self.patch(json!({"spec": {"paused": true}})).await;
+        sleep(NOISE_AFTER).await;
+        let before = self.cluster.snapshot().await;
+        self.operator.stop().await;
+        self.operator.start(&self.cluster).await;
+        sleep(STABLE_FOR).await;
+        let after = self.cluster.snapshot().await;
+        if after.revisions() != before.revisions() || after.describe() != before.describe() {
+            return Err(Violation::new(UNASKED, format!("{} during a pause", after.describe())));
+        }
+        self.patch(json!({"spec": {"paused": null}})).await;
+        Ok(())
     }
 
     /// Makes the noise if it is due, and then clears it.
@@ -318,6 +358,10 @@ impl<'a> Player<'a> {
                 "observationPeriod": "1h",
             },
         });
+        if self.script.helm_hooks == HelmHookMode::OnRequest {
+            spec["release"]["helmHooks"] = "OnRequest".into();
+            spec["release"]["helmHookRetries"] = 0.into();
+        }
         if self.script.settings_size == SettingsSize::Large {
             self.log.coverage.push("large settings");
             spec["settings"]["padding"] = "a b ".repeat(190_000).into();

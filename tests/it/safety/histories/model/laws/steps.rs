@@ -1,6 +1,7 @@
 //! The steps of a history. They are drawn before it is played, so that it can be played twice.
 
 use barbless_devcluster::{Effect, Fault, Scope};
+use barbless_domain::release::hook_policy::HelmHookMode;
 use fastrand::Rng;
 
 use super::package::{BROKEN_VERSION, BROKEN_WORD, Flavor};
@@ -72,6 +73,8 @@ pub(super) enum Noise {
     UnusedValue,
     /// For a while, objects exceed the bounds on live objects and on watches. The operator restarts meanwhile.
     HugeObjects,
+    /// The Application is paused a few seconds into the step. The operator restarts before the pause ends.
+    Pause,
 }
 
 impl Noise {
@@ -81,7 +84,7 @@ impl Noise {
             Self::KillAtWrite(passed) => Some(Fault::killed_after(Scope::Writes, passed, true)),
             Self::LostResponse(passed) => Some(once(passed, Effect::Drop)),
             Self::Stall(passed) => Some(once(passed, Effect::Hang)),
-            Self::None | Self::Restart | Self::UnusedValue | Self::HugeObjects => None,
+            Self::None | Self::Restart | Self::UnusedValue | Self::HugeObjects | Self::Pause => None,
         }
     }
 }
@@ -121,13 +124,20 @@ pub(super) struct Script {
     pub(super) flavor: Flavor,
     pub(super) auto_rollback: AutoRollback,
     pub(super) settings_size: SettingsSize,
+    pub(super) helm_hooks: HelmHookMode,
     pub(super) steps: Vec<Step>,
 }
 
 impl Script {
     pub(super) fn of(flavor: Flavor, actions: &[Action], noise: Noise) -> Self {
         let steps = actions.iter().map(|&action| Step::new(action, noise)).collect();
-        Self { flavor, auto_rollback: AutoRollback::Off, settings_size: SettingsSize::Small, steps }
+        Self {
+            flavor,
+            auto_rollback: AutoRollback::Off,
+            settings_size: SettingsSize::Small,
+            helm_hooks: HelmHookMode::Automatic,
+            steps,
+        }
     }
 
     pub(super) fn draw(seed: u64) -> Self {
@@ -138,6 +148,9 @@ impl Script {
         script.auto_rollback = [AutoRollback::Off, AutoRollback::Versions, AutoRollback::Everything][seed as usize % 3];
         if seed % 11 == 5 {
             script.settings_size = SettingsSize::Large;
+        }
+        if seed % 8 == 4 {
+            script.helm_hooks = HelmHookMode::OnRequest;
         }
         let mut version = 1;
         let mut has_word = false;
@@ -159,6 +172,9 @@ impl Script {
         }
         if seed % 7 == 1 {
             script.steps[Rng::with_seed(seed).usize(1..=STEPS.into())].noise = Noise::HugeObjects;
+        }
+        if seed % 5 == 2 {
+            script.steps[Rng::with_seed(!seed).usize(1..=STEPS.into())].noise = Noise::Pause;
         }
         if version != BROKEN_VERSION && rng.u8(..3) == 0 {
             script.steps.push(Step::new(Action::AbandonedUpgrade, noise(disturbances)));

@@ -1,0 +1,208 @@
+//! What the operator does to a database without a request, and what it leaves alone.
+
+use serde_json::{Value, json};
+
+use super::standalone::run;
+use super::upgrade::{Mode, ReleaseFixture};
+use crate::support::{OperatorEnv, condition, eventually};
+
+const DATABASE: (&str, &str) = (
+    "templates/database.yaml",
+    r#"{{- $live := lookup "v1" "Secret" .Release.Namespace "login" }}
+{apiVersion: v1, kind: Secret, metadata: {name: login}, data: {password:
+  {{ if .Values.password }}{{ b64enc .Values.password }}{{ else if $live }}{{ $live.data.password }}{{ else }}{{ randAlphaNum 20 | b64enc }}{{ end }}}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: plain}, stringData: {user: app}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: db}, spec: {replicas: 1, selector: {matchLabels: {a: {{ .Values.label | default "b" }}}},
+  template: {metadata: {labels: {a: {{ .Values.label | default "b" }}}}, spec: {containers: [{name: c, image: example.com/c}]}}}}"#,
+);
+const MIGRATION: (&str, &str) = (
+    "templates/migration.yaml",
+    "{apiVersion: v1, kind: Pod, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}, metadata: {name: migrate, \
+     annotations: {helm.sh/hook: pre-upgrade, devcluster.barbless.dev/run: {{ .Values.migration | default \"succeed\" }} }}}",
+);
+const SECRETS: &str = "permissions: [{apiGroups: [''], kinds: [Secret], verbs: [watch]}]";
+
+async fn installed(files: &[(&str, &str)], manifest: &str) -> ReleaseFixture {
+    let manifest = format!("{SECRETS}\n{manifest}");
+    let files = [files, &[DATABASE, ("package.yaml", &manifest)]].concat();
+    let fixture = ReleaseFixture::start(Mode::Operator, &files).await;
+    fixture.upgrade("--wait", 0).await;
+    fixture
+}
+
+async fn migration(env: &OperatorEnv) -> Value {
+    env.object("v1", "Pod", "migrate").await["metadata"]["uid"].take()
+}
+
+async fn password(env: &OperatorEnv) -> Value {
+    env.object("v1", "Secret", "login").await["data"]["password"].take()
+}
+
+async fn follow_up(env: &OperatorEnv, cause: &str) {
+    let has_ended =
+        |it: &Value| it["status"]["followUp"]["cause"] == cause && it["status"]["followUp"]["phase"] == "Succeeded";
+    env.wait_for_application("web", cause, has_ended).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn maintenance_mode_keeps_edits_until_its_end_and_runs_no_migration() {
+    let fixture = installed(&[MIGRATION], "").await;
+    let env = &fixture.env;
+    let containers = json!({"containers": [{"name": "c", "image": "example.com/debug"}]});
+    env.send("PATCH", "apis/apps/v1", "deployments/db", &json!({"spec": {"template": {"spec": containers}}}))
+        .await
+        .unwrap();
+    env.send("PATCH", "apis/apps/v1", "deployments/db/scale", &json!({"spec": {"replicas": 0}})).await.unwrap();
+    env.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();
+    let objects = async || {
+        let db = env.object("apps/v1", "Deployment", "db").await;
+        json!([
+            db["metadata"]["labels"]["maintenance.deckhouse.io/no-resource-reconciliation"],
+            db["spec"]["replicas"],
+            db["spec"]["template"]["spec"]["containers"][0]["image"],
+            env.config_map("web-config").await.is_object(),
+            env.object("v1", "Secret", "plain").await["data"],
+        ])
+    };
+
+    env.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
+    follow_up(env, "Maintenance").await;
+    assert_eq!(objects().await, json!(["", 0, "example.com/debug", false, {"user": "YXBw"}]));
+
+    env.change("web", json!({"maintenance": null})).await;
+    env.wait_for_application("web", "managed", |it| condition(it, "Managed") == "True/Managed").await;
+    assert_eq!(objects().await, json!([null, 1, "example.com/c", true, {"user": "YXBw"}]));
+    assert_eq!(migration(env).await, Value::Null);
+
+    let history: Value = serde_json::from_str(&run(env, "history web -o json", 0).await).unwrap();
+    let revisions = history["items"].as_array().unwrap();
+    assert_eq!([&revisions[0]["cause"], &revisions.last().unwrap()["cause"]], ["Request", "Maintenance"]);
+    assert!(revisions.last().unwrap()["requestedBy"].is_null());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_secret_is_back_before_the_migration_and_the_option_keeps_a_repair_from_running_one() {
+    let fixture = installed(&[MIGRATION], "release: {helmHooks: OnRequest}").await;
+    let env = &fixture.env;
+    let first = password(env).await;
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    run(env, "retry web", 0).await;
+    follow_up(env, "Repair").await;
+    assert_eq!((password(env).await, migration(env).await), (first.clone(), Value::Null));
+
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    env.change("web", json!({"settings": {"migration": "hang"}})).await;
+    eventually("the migration", async || migration(env).await.is_string().then_some(()).ok_or_else(String::new)).await;
+    assert_eq!(password(env).await, first);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_migration_runs_again_only_on_request() {
+    let fixture = installed(&[MIGRATION], "release: {helmHookRetries: 0}").await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"migration": "fail"}})).await;
+    let first = eventually("the migration", async || {
+        Some(migration(env).await).filter(Value::is_string).ok_or_else(String::new)
+    })
+    .await;
+    env.fails_with("web", "RetriesExceeded").await;
+    assert_eq!(migration(env).await, first);
+
+    run(env, "retry web", 0).await;
+    eventually("another migration", async || {
+        let now = migration(env).await;
+        (now.is_string() && now != first).then_some(()).ok_or_else(String::new)
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_that_the_api_server_refuses_changes_nothing() {
+    let fixture = installed(&[], "").await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"label": "other"}})).await;
+    env.fails_with("web", "ImmutableField").await;
+    assert_eq!(fixture.values().await, json!({}));
+
+    env.change("web", json!({"settings": {"label": null}, "autoRollback": {"enabled": true, "includeSettings": true}}))
+        .await;
+    env.wait_for_application("web", "observed", |it| it["status"]["update"]["healthy"].is_object()).await;
+    env.change("web", json!({"settings": {"label": "other"}})).await;
+    env.rolled_back("web").await;
+    assert_eq!(fixture.values().await, json!({}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repair_brings_back_the_password_that_was_chosen_by_an_edit() {
+    let fixture = installed(&[MIGRATION], "release: {helmHooks: OnRequest}").await;
+    let env = &fixture.env;
+    env.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
+    env.ready("web").await;
+    env.send("PATCH", "api/v1", "secrets/login", &json!({"data": {"password": "Y2hvc2Vu"}})).await.unwrap();
+    follow_up(env, "Refresh").await;
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    follow_up(env, "Repair").await;
+    assert_eq!((password(env).await, migration(env).await), (json!("Y2hvc2Vu"), Value::Null));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_does_not_restore_a_password_that_its_source_has_replaced() {
+    let fixture = installed(&[], "").await;
+    let env = &fixture.env;
+    let arrives = async |encoded: &str| {
+        eventually("the password", async || (password(env).await == encoded).then_some(()).ok_or_else(String::new))
+            .await;
+        env.ready("web").await;
+    };
+    env.send("POST", "api/v1", "secrets", &json!({"metadata": {"name": "vault"}, "data": {"p": "cmV0aXJlZA=="}}))
+        .await
+        .unwrap();
+    let source = json!({"kind": "Secret", "name": "vault", "valuesKey": "p", "targetPath": "password"});
+    env.change("web", json!({"settingsFrom": [source]})).await;
+    arrives("cmV0aXJlZA==").await;
+    let revision = fixture.deployed_revision().await;
+    env.send("PATCH", "api/v1", "secrets/vault", &json!({"data": {"p": "Y3VycmVudA=="}})).await.unwrap();
+    arrives("Y3VycmVudA==").await;
+
+    let refusal = run(env, &format!("rollback web {revision} --wait"), 1).await;
+    assert!(refusal.contains("RollbackUndoesRotation") && refusal.contains("login/password"), "{refusal}");
+    assert_eq!(password(env).await, "Y3VycmVudA==");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hook_can_watch_a_kind_of_its_own_package() {
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: baskets.example.com}, \
+               spec: {group: example.com, scope: Namespaced, names: {kind: Basket, plural: baskets}, \
+               versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
+    let manifest = "permissions: [{apiGroups: [example.com], kinds: [Basket], verbs: [watch]}, \
+                    {apiGroups: [apiextensions.k8s.io], kinds: [CustomResourceDefinition], verbs: [apply], cluster: true}]";
+    let script = r#"import { hook } from "barbless";
+        const baskets = { name: "baskets", apiVersion: "example.com/v1", kind: "Basket" };
+        hook("count", { kubernetes: [baskets] }, (ctx) => ctx.values.set("/internal/count", ctx.snapshot("baskets").length));"#;
+    let files = [("crds/basket.yaml", crd), ("package.yaml", manifest), ("hooks/main.js", script)];
+    let fixture = ReleaseFixture::start(Mode::Operator, &files).await;
+    fixture.env.api.alone().await;
+    fixture.upgrade("--wait", 0).await;
+    assert_eq!(fixture.values().await["internal"]["count"], 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_upgrade_fills_a_hook_secret_again_that_its_policy_has_deleted() {
+    let hooks = r#"{apiVersion: v1, kind: Secret, metadata: {name: scratch,
+  annotations: {helm.sh/hook: pre-upgrade, helm.sh/hook-delete-policy: hook-succeeded}}}
+{{- range $name, $run := dict "dump" "succeed" "migrate" "fail" }}
+---
+{apiVersion: v1, kind: Pod, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}, metadata: {name: {{ $name }},
+  annotations: {helm.sh/hook: pre-upgrade, helm.sh/hook-weight: "1", devcluster.barbless.dev/run: {{ $run }} }}}
+{{- end }}"#;
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/hooks.yaml", hooks)]).await;
+    let dump = async || fixture.env.object("v1", "Pod", "dump").await["metadata"]["uid"].take();
+    fixture.upgrade("", 0).await;
+    fixture.upgrade("--set a=1", 1).await;
+    let first = dump().await;
+    fixture.upgrade("--set a=1", 1).await;
+    assert!(first.is_string());
+    assert_ne!(dump().await, first);
+}
