@@ -44,6 +44,9 @@ pub struct ActionCall {
     /// Whether the user has agreed to the deletion of data.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub allows_data_loss: bool,
+    /// Whether it starts even during an apply or a Helm hook.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_forced: bool,
 }
 
 /// How far a request is.

@@ -72,6 +72,12 @@ pub enum Event {
     /// Internal. News of the apply, rollback or uninstall that is running.
     #[doc(hidden)]
     Attempt(Box<crate::application::AttemptProgress>),
+    /// Internal. This Helm hook runs, although the attempt that started it is over.
+    #[doc(hidden)]
+    HelmHookRunning(Box<crate::identity::ObjectRef>),
+    /// Internal. That hook has ended, or is gone.
+    #[doc(hidden)]
+    HelmHookEnded(Box<crate::identity::ObjectRef>),
     /// Internal. A Helm hook has failed in earlier attempts at what the running render gives.
     #[doc(hidden)]
     EarlierFailures(Box<crate::application::FailedAttempts>),

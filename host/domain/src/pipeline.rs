@@ -170,6 +170,8 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Observed(desired) => app.receive(desired.into(), now, &mut out),
         Event::Input(input) => app.receive(*input, now, &mut out),
         Event::Attempt(progress) => app.attempt_progressed(*progress, now),
+        Event::HelmHookRunning(hook) => _ = app.change.surviving_hooks.insert(*hook),
+        Event::HelmHookEnded(hook) => _ = app.change.surviving_hooks.remove(&hook),
         Event::EarlierFailures(attempts) => app.change.earlier_failures = Some(attempts),
         // The answer that follows shows it, together with the conditions that it belongs to.
         Event::Published(publication) => {

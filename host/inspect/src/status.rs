@@ -301,6 +301,7 @@ pub fn status(application: &Value) -> Status {
         outputs: convert(&status["outputs"]),
         recent_runs: convert(&status["recentRuns"]),
         actions: convert(&status["actions"]),
+        running_helm_hooks: convert(&status["runningHelmHooks"]),
         deletion_step: convert(&status["deletionStep"]),
         suspension_step: convert(&status["suspensionStep"]),
         pending_approval: status["pendingApproval"].clone(),

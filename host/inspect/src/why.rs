@@ -100,8 +100,13 @@ fn diagnose<'a>(
     }
     it.hook(status);
     let path = worst_path(roots);
-    it.objects(&path);
+    it.objects(status, &path);
     it.conditions(status);
+    for hook in status.running_helm_hooks.iter().flatten() {
+        it.notes.push(format!(
+            "the Helm hook {hook} still runs; deleting it kills its migration, and so can a change of the spec or a rollback"
+        ));
+    }
     for action in status.actions.iter().flatten().filter(|it| it.phase == "Running") {
         let state = if action.message.is_empty() { "it is queued or running" } else { &action.message };
         it.causes.push(vec![link("action", format!("{} ({}): {state}", action.name, action.id))]);
@@ -279,7 +284,7 @@ impl Findings {
         }
     }
 
-    fn objects(&mut self, path: &[&Node]) {
+    fn objects(&mut self, status: &Status, path: &[&Node]) {
         let Some(Node { object, uid, container, .. }) = path.last() else { return };
         let links = path.iter().map(|node| {
             let message = match &node.health {
@@ -295,7 +300,7 @@ impl Findings {
         });
         self.causes.push(links.chain(last).collect());
         if uid.is_empty() {
-            return self.suggest(format!("barbless retry {}", self.application), "apply what is missing now");
+            return self.suggest_repair(status);
         }
         let mut name = quoted(&object.name);
         if !object.namespace.is_empty() {
@@ -310,6 +315,15 @@ impl Findings {
         }
         let kind = format!("{}.{}", object.gvk.kind.to_lowercase(), object.gvk.group);
         self.suggest(format!("kubectl describe {} {name}", kind.trim_end_matches('.')), "its spec and Events");
+    }
+
+    fn suggest_repair(&mut self, status: &Status) {
+        let has_reason = |code: Code| status.conditions.iter().flatten().any(|it| it.reason == code);
+        if has_reason(Code::NoResourceReconciliation) {
+            self.suggest(edit_command(status), "remove spec.maintenance, which brings missing objects back");
+        } else if !has_reason(Code::Paused) {
+            self.suggest(format!("barbless retry {}", self.application), "apply what is missing now");
+        }
     }
 
     fn conditions(&mut self, status: &Status) {

@@ -30,6 +30,9 @@ pub struct RunAction {
     /// Let the action delete PVCs, Namespaces and CRDs.
     #[arg(long, requires = "action")]
     pub allow_data_loss: bool,
+    /// Start even while the release is being applied, or a Helm hook such as a migration is running.
+    #[arg(long, requires = "action")]
+    pub force: bool,
     /// Cancel the request with this ID. What it has created stays.
     #[arg(long, value_name = "ID", conflicts_with_all = ["action", "package"])]
     pub cancel: Option<String>,

@@ -49,6 +49,10 @@ pub struct ApplicationStatus {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follow_up: Option<Box<super::FollowUpStatus>>,
+    /// The Jobs and Pods of Helm hooks that still run after the attempt that started them has ended.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub running_helm_hooks: Vec<String>,
     /// The requests for actions that are under way, and the last five that have ended.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -314,6 +314,10 @@ impl Cluster {
         recorder: &ReleaseRecorder,
     ) -> Result<(), RecordError> {
         let journal = recorder.journal().clone();
+        if let Some(attempt) = &self.attempt {
+            let hooks = Vec::from_iter(journal.unfinished().map(|it| it.target.clone()));
+            attempt.progress.send_if_modified(|it| std::mem::replace(&mut it.running_hooks, hooks.clone()) != hooks);
+        }
         let now = Timestamp::now();
         match moment {
             Moment::JournalChanged(written) => {

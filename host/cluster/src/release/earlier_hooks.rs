@@ -7,6 +7,7 @@ use barbless_domain::operation::Propagation;
 use barbless_domain::queue::Time;
 use barbless_domain::release::hook_journal::JournalEntry;
 use barbless_domain::release::{DeletePolicy, HelmHook, HookEvent};
+use futures::StreamExt as _;
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -19,8 +20,6 @@ use super::{Ended, Progress, ReleaseError, Run, foreign_owner};
 use crate::ChangeAttempt;
 use crate::request::metadata;
 
-const POLL_FIRST: Duration = Duration::from_millis(250);
-const POLL_MAX: Duration = Duration::from_secs(4);
 /// How long the Pods of a Job may be refused, as when its ServiceAccount is missing or a quota is used up.
 const REFUSED_MAX: Duration = Duration::from_secs(10);
 
@@ -68,8 +67,11 @@ impl Run<'_> {
                 self.chronicle.journal().set_overtaken(target, false);
             }
         }
+        let mut changes = self.cluster.hook_changes(target);
         while matches!(state, RunState::Running) && Instant::now() < until {
-            tokio::time::sleep_until(until.min(Instant::now() + begun.elapsed().clamp(POLL_FIRST, POLL_MAX))).await;
+            // Only an Event shows that the Pods of a Job are refused. The time between two looks for one doubles.
+            let next_look = Instant::now() + begun.elapsed().max(REFUSED_MAX);
+            let _ = tokio::time::timeout_at(until.min(next_look), changes.next()).await;
             state = resumed(self.state_of(run, begun.elapsed()).await?);
         }
         attempt.progress.send_modify(|it| it.earlier_hook = None);

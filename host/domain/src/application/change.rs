@@ -43,6 +43,8 @@ pub struct AttemptProgress {
     pub cause: RevisionCause,
     /// The Helm hook of an earlier change that it waits for, and the deadline of that change.
     pub earlier_hook: Option<(ObjectRef, Time)>,
+    /// The Jobs and Pods of Helm hooks that are not known to have ended.
+    pub running_hooks: Vec<ObjectRef>,
     /// Whether all objects of the revision are applied. They may not be ready.
     pub has_applied_objects: bool,
 }

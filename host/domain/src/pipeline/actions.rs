@@ -89,7 +89,11 @@ impl App {
             let failure = Code::ActionUnavailable.failure(format!("the action has not run: {why}"));
             ActionState::Ended(Err(failure.hint("`barbless why` shows the state of the application")))
         });
+        let overtakes = request.call.is_forced && self.actions.is_held;
         self.actions.add(Request { state, start: now, ..request.clone() });
+        if overtakes {
+            self.actions.put_last_first();
+        }
     }
 
     /// A run that has begun ends first.
@@ -153,7 +157,7 @@ impl App {
     }
 
     pub(super) fn actions_wake(&self) -> Option<Time> {
-        if self.actions.is_held && !self.is_applying() {
+        if self.actions.is_held && self.hold_of_first_action().is_none() {
             return Some(self.actions.held_until);
         }
         self.idle_actions().filter_map(|it| self.action_deadline(it)).min()

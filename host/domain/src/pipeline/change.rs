@@ -1,5 +1,6 @@
 //! Keeps the stored change in step with the lifecycle: its attempts, what it waits for, and its result.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 use super::answers::failure_of;
 use super::arrival::Arrival;
 use super::rollout::TRANSIENT;
-use super::{App, RollbackAt, RunAt, Task};
+use super::{App, RollbackAt, RunAt, Task, Tracked};
 use crate::application::CommandRequest;
 use crate::application::change::{Transition, format_time};
 use crate::application::{ApplicationInput, AttemptProgress, ChangeLog, FailedAttempts};
@@ -16,6 +17,7 @@ use crate::approval::APPROVAL_REQUIRED;
 use crate::effect::Cause;
 use crate::effect::Effect;
 use crate::event::{Answer, Failure};
+use crate::identity::ObjectRef;
 use crate::limits::APPLY_DEADLINE;
 use crate::queue::Time;
 use crate::reason::Code;
@@ -43,6 +45,8 @@ pub(super) struct ChangeState {
     /// Whether the running step was stopped in order to start again.
     pub(super) is_step_stopped: bool,
     pub(super) attempt: AttemptProgress,
+    /// The Helm hooks that have outlived their attempt, and still run.
+    pub(super) surviving_hooks: Tracked<BTreeSet<ObjectRef>>,
     /// What the running render has found in the records.
     pub(super) earlier_failures: Option<Box<FailedAttempts>>,
 }
@@ -50,7 +54,8 @@ pub(super) struct ChangeState {
 impl ChangeState {
     /// Whether the log or the wait has changed since the last call.
     pub(super) fn take_news(&mut self) -> bool {
-        let has_news = std::mem::take(&mut self.is_wait_new) || self.shown != self.log;
+        let has_hook_news = std::mem::take(&mut self.is_wait_new) | self.surviving_hooks.take_touched();
+        let has_news = has_hook_news || self.shown != self.log;
         if has_news {
             self.shown.clone_from(&self.log);
         }
@@ -288,6 +293,15 @@ impl App {
             (is_idle && self.maintenance(), Code::InMaintenance.as_str()),
         ];
         waits.into_iter().find(|(applies, _)| *applies).map(|(_, code)| code)
+    }
+
+    /// A Helm hook that runs, whether or not its change goes on.
+    pub(super) fn running_helm_hook(&self) -> Option<&ObjectRef> {
+        self.change.attempt.running_hooks.first().or(self.change.surviving_hooks.first())
+    }
+
+    pub(crate) fn surviving_helm_hooks(&self) -> Vec<String> {
+        self.change.surviving_hooks.iter().map(ToString::to_string).collect()
     }
 
     /// The wait for a Helm hook of an earlier change, in words.

@@ -21,6 +21,7 @@ impl App {
         status.change.clone_from(&self.changes().current);
         status.previous_change.clone_from(&self.changes().previous);
         status.follow_up.clone_from(&self.changes().follow_up);
+        status.running_helm_hooks = self.surviving_helm_hooks();
         status.pending_deletion = self.pending_deletion().map(Into::into);
         status.pending_approval = self.pending_permissions().cloned().map(|it| PendingApproval {
             id: it.id,

@@ -67,6 +67,8 @@ pub struct Status {
     pub recent_runs: Option<Vec<RecentRun>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub actions: Option<Vec<RecentAction>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub running_helm_hooks: Option<Vec<String>>,
     pub deletion_step: Option<String>,
     pub suspension_step: Option<String>,
     pub pending_approval: Value,

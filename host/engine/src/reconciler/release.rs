@@ -45,6 +45,7 @@ mod resumption;
 pub(crate) mod revision_hooks;
 pub(crate) mod rollback;
 mod stored;
+pub(crate) mod surviving_hooks;
 pub(crate) mod terminating;
 pub(crate) mod unavailable;
 
@@ -56,6 +57,7 @@ pub(crate) struct Release {
     runner: Arc<HookRunner>,
     health: Arc<HealthMonitor>,
     cache: Mutex<ReleaseCache>,
+    surviving_hooks: surviving_hooks::SurvivingHooks,
     /// The number of objects in the last apply.
     pub(crate) objects: Arc<AtomicUsize>,
 }
@@ -87,6 +89,7 @@ impl Release {
             runner,
             health,
             cache: Mutex::default(),
+            surviving_hooks: Default::default(),
             objects: Arc::default(),
         }
     }

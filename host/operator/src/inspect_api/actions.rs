@@ -71,8 +71,8 @@ async fn authorize(shared: &Shared, user: &User, id: &ApplicationId, request: &A
             input.action.clone()
         }
         ActionRequest::Prepare(input) => {
-            if input.allow_data_loss {
-                // As for the approval of any other deletion.
+            if input.allow_data_loss || input.force {
+                // Both can destroy data, so they take the permission to approve a deletion.
                 require(cluster, user, Access { verb: "patch", subresource: "", ..run_any }).await?;
             }
             input.action.clone()

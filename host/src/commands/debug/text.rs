@@ -223,6 +223,7 @@ pub(super) fn status(it: &Status, style: Style) -> String {
     let facts = facts.into_iter().chain(it.urls.iter().flatten().map(|it| ("url", cell(&it.url))));
     let facts =
         facts.chain(it.outputs.iter().flatten().map(|(name, text)| ("output", cell(&format!("{name}={text}")))));
+    let facts = facts.chain(it.running_helm_hooks.iter().flatten().map(|it| ("still running", cell(it))));
     let conditions = it.conditions.iter().flatten();
     let conditions =
         conditions.map(|it| cells![it.kind, it.status, it.reason, it.message, age(&it.last_transition_time)]);

@@ -82,7 +82,12 @@ fn input(args: &RunAction) -> Result<Option<ActionInput>, Report> {
             return Err(invalid(format!("the parameter '{name}' is given twice")));
         }
     }
-    Ok(args.action.clone().map(|action| ActionInput { action, parameters, allow_data_loss: args.allow_data_loss }))
+    Ok(args.action.clone().map(|action| ActionInput {
+        action,
+        parameters,
+        allow_data_loss: args.allow_data_loss,
+        force: args.force,
+    }))
 }
 
 async fn list(args: &RunAction, endpoint: &impl Endpoint) -> Result<(), Report> {

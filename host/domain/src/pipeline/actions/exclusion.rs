@@ -1,7 +1,8 @@
 //! Actions and applies take turns. Otherwise an apply could write what it has rendered over the result of an action, such as a new
 //! password, and a restore could run during a migration.
 //!
-//! An apply that only waits for its objects holds up no action, because they may need one to become ready.
+//! An apply that only waits for its objects holds up no action, because they may need one to become ready. A Helm hook does,
+//! for as long as it runs.
 
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ fn has_plan(task: &Task) -> bool {
 
 impl App {
     /// Whether an attempt has begun, in this process or an earlier one, and has objects left to apply.
-    pub(super) fn is_applying(&self) -> bool {
+    fn is_applying(&self) -> bool {
         match self.current_operation() {
             Some(head) if head.running.is_some() && head.task.makes_revision() => {
                 !self.change.attempt.has_applied_objects
@@ -57,15 +58,29 @@ impl App {
         self.actions.is_package_given_up = have_timed_out;
     }
 
-    /// Notes whether the requests wait for an apply.
+    /// Why a request that is not forced has to wait.
+    fn action_hold(&self) -> Option<String> {
+        match self.running_helm_hook() {
+            Some(hook) => Some(format!("the Helm hook {hook} is running; a request with --force does not wait for it")),
+            None => self.is_applying().then(|| "the release is being applied".to_owned()),
+        }
+    }
+
+    /// Why the first request has to wait, and so all others.
+    pub(super) fn hold_of_first_action(&self) -> Option<String> {
+        self.active_actions().next().filter(|it| !it.call.is_forced).and_then(|_| self.action_hold())
+    }
+
+    /// Notes whether the requests wait for an apply or a Helm hook.
     pub(super) fn hold_actions(&mut self, now: Time) {
         if self.actions.is_held {
             self.actions.held_until = now;
         }
-        self.actions.is_held = self.active_actions().next().is_some() && self.is_applying();
-        let first = self.idle_actions().next().filter(|_| self.actions.is_held).map(|it| it.call.id.clone());
-        if let Some(id) = first {
-            self.actions.set_state(&id, &ActionState::Waiting("the release is being applied".to_owned()));
+        let hold = self.hold_of_first_action();
+        self.actions.is_held = hold.is_some();
+        let first = self.idle_actions().next().map(|it| it.call.id.clone());
+        if let Some((id, why)) = first.zip(hold) {
+            self.actions.set_state(&id, &ActionState::Waiting(why));
         }
     }
 
@@ -74,7 +89,7 @@ impl App {
         let request = self.active_actions().next()?;
         self.current_operation().filter(|it| it.running.is_none() && has_plan(&it.task))?;
         let is_running = self.task_of(request).is_some_and(|it| it.running.is_some());
-        let can_run = self.is_listening() && !self.is_applying();
+        let can_run = self.is_listening() && self.hold_of_first_action().is_none();
         (is_running || can_run).then_some(request)
     }
 

@@ -21,7 +21,7 @@ pub(in crate::pipeline) struct Requests {
     pub(super) all: Vec<Request>,
     /// When the stored requests were read.
     pub(super) resumed_at: Option<Time>,
-    /// Whether they wait for an apply.
+    /// Whether they wait for an apply or a Helm hook.
     pub(super) is_held: bool,
     /// When they last did.
     pub(super) held_until: Time,
@@ -91,6 +91,13 @@ impl Requests {
         }
         self.has_news |= request.state != ActionState::Prepared;
         self.all.push(request);
+    }
+
+    /// Moves the newest request in front of those that are under way.
+    pub(super) fn put_last_first(&mut self) {
+        if let Some(first) = self.all.iter().position(Request::is_active) {
+            self.all[first..].rotate_right(1);
+        }
     }
 
     pub(super) fn set_state(&mut self, id: &str, state: &ActionState) {

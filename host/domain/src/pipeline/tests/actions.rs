@@ -123,3 +123,41 @@ fn an_action_waits_until_the_objects_are_applied_but_not_until_they_are_ready() 
     world.settle();
     assert_eq!(result(&world, "1"), Ok(()));
 }
+
+fn migration() -> Box<crate::identity::ObjectRef> {
+    let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate", "namespace": "demo"}});
+    Box::new(crate::identity::ObjectRef::of(&job).unwrap())
+}
+
+#[test]
+fn only_a_forced_request_starts_beside_a_helm_hook_that_has_outlived_its_change() {
+    let mut world = installed_with(vec![backup()]);
+    world.send(Event::HelmHookRunning(migration()));
+    request(&mut world, "1");
+    world.now = world.now.after(limits::APPLY_DEADLINE * 2);
+    world.send(Event::Tick);
+    assert!(matches!(world.app.action("1").unwrap().1, ActionState::Waiting(why) if why.contains("migrate")));
+    assert_eq!(world.app.surviving_helm_hooks(), [migration().to_string()]);
+
+    let call = ActionCall { name: "backup".into(), id: "2".into(), is_forced: true, ..ActionCall::default() };
+    world.send(Event::ActionPrepared("h".into(), call.into()));
+    request(&mut world, "2");
+    world.answer();
+    assert_eq!((world.take_log(), result(&world, "2")), (vec!["action h".to_owned()], Ok(())));
+
+    world.send(Event::HelmHookEnded(migration()));
+    world.settle();
+    assert_eq!((world.take_log(), result(&world, "1")), (vec!["action h".to_owned()], Ok(())));
+}
+
+#[test]
+fn a_request_that_waits_for_a_helm_hook_does_not_hold_up_the_change_that_replaces_it() {
+    let mut world = installed_with(vec![backup()]);
+    world.send(Event::HelmHookRunning(migration()));
+    request(&mut world, "1");
+    world.digest = "d2".into();
+    world.observe(input_of("2.0.0"));
+    while world.answer() {}
+    let log = world.take_log();
+    assert!(log.iter().any(|it| it == "Apply") && log.iter().all(|it| it != "action h"), "{log:?}");
+}

@@ -22,6 +22,7 @@ use crate::documents::{ActionInfo, ActionParameter, ActionPhase, ActionRequest, 
 use crate::format::{list, text_of};
 use crate::reconciler::environment::Environment;
 use crate::reconciler::package::unrecorded;
+use crate::reconciler::release::surviving_hooks;
 use crate::run_store::shown;
 
 /// How long a start waits for news before it responds.
@@ -93,7 +94,7 @@ impl Handle {
 
     async fn start_action(
         &self,
-        Parts { env, packages, .. }: &Parts,
+        Parts { env, packages, release, .. }: &Parts,
         before: &App,
         user: &str,
         id: &str,
@@ -104,6 +105,9 @@ impl Handle {
         let (call, known) =
             before.action(id).filter(|(call, _)| call.user == user).ok_or_else(|| outcome_unknown(id))?;
         if let Some(hook) = before.unstarted_action(id) {
+            if !call.is_forced {
+                Box::pin(surviving_hooks::follow_recorded(release)).await?;
+            }
             let message = format!("{user} has requested the action '{}' ({id})", call.name);
             tracing::info!(application = %env.id, user, "{message}");
             if let Some(uid) = &env.instance.uid {
@@ -181,4 +185,14 @@ fn describe(Action { name, hook, binding }: Action) -> ActionInfo {
         default: property["default"].clone(),
     });
     ActionInfo { name, hook, description: binding.description, parameters: parameters.collect() }
+}
+
+/// Hands the stored requests to the loop, after the Helm hooks that they have to wait for.
+pub(super) async fn resume_actions(Parts { env, packages, release, .. }: &Parts) -> Result<(), Failure> {
+    let stored = unrecorded::actions::all(packages);
+    if !stored.is_empty() {
+        surviving_hooks::follow_recorded(release).await?;
+    }
+    let _ = env.events.send(Event::ActionsFound(stored)).await;
+    Ok(())
 }

@@ -18,6 +18,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::Instrument as _;
 
+use super::actions::resume_actions;
 use super::effects::{act, words};
 use super::spans::Spans;
 use super::status::{package_conditions, write_statuses};
@@ -30,7 +31,6 @@ use crate::reconciler::gate::approvals;
 use crate::reconciler::health;
 use crate::reconciler::package::Packages;
 use crate::reconciler::package::requirements::check_requirements;
-use crate::reconciler::package::unrecorded;
 use crate::reconciler::release::repair;
 use crate::state::{Changes, State};
 
@@ -289,9 +289,10 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
     if describes_package {
         let _ = parts.env.events.send(Event::PackageConditions(package_conditions(&parts))).await;
     }
-    if matches!(answer, Answer::Loaded(_)) {
-        let _ = parts.env.events.send(Event::ActionsFound(unrecorded::actions::all(&parts.packages))).await;
-    }
+    let answer = match answer {
+        Answer::Loaded(_) => Box::pin(resume_actions(&parts)).await.map_or_else(Answer::Failed, |()| answer),
+        _ => answer,
+    };
     if prepares && (answer.failure().is_some() || intent.input.spec.paused) && !intent.is_uninstalling() {
         token.run_until_cancelled(Box::pin(health::watch_deployed(&parts.health, &intent))).await;
     }

@@ -222,7 +222,7 @@ pub(super) async fn deploy(
     unrecorded::begin_release(&release.packages).await;
     Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;
     Box::pin(origin::announce(&release.env, plan, content.cause)).await;
-    let (mut attempt, forwarded) = attempt::begin(&release.env, intent, content.work, content.cause, deadline);
+    let (mut attempt, forwarded) = attempt::begin(release, intent, content.work, content.cause, deadline);
     attempt.retry_limit = content.retry_limit;
     attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
     let result =

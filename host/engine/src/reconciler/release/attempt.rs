@@ -9,16 +9,17 @@ use barbless_domain::event::Event;
 use barbless_domain::release::cause::RevisionCause;
 use tokio::sync::watch;
 
-use crate::reconciler::environment::Environment;
+use super::{Release, surviving_hooks};
 
 /// The attempt, and a future that ends when the attempt is dropped and the loop has heard all of its progress.
-pub(super) fn begin(
-    env: &Arc<Environment>,
+pub(super) fn begin<'a>(
+    release: &'a Release,
     intent: &Intent,
     work: String,
     cause: RevisionCause,
     timeout: Duration,
-) -> (ChangeAttempt, impl Future<Output = ()> + use<>) {
+) -> (ChangeAttempt, impl Future<Output = ()> + use<'a>) {
+    let env = &release.env;
     let (progress, mut news) = watch::channel(AttemptProgress { cause, ..AttemptProgress::default() });
     let attempt = ChangeAttempt {
         work,
@@ -37,6 +38,7 @@ pub(super) fn begin(
             let progress = Box::new(news.borrow_and_update().clone());
             let _ = env.events.send(Event::Attempt(progress)).await;
         }
+        news.borrow().running_hooks.clone()
     });
-    (attempt, async { drop(forwarding.await) })
+    (attempt, async { surviving_hooks::follow(release, forwarding.await.unwrap_or_default()).await })
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::{Event, Failure, Rendered};
 use barbless_domain::reason::Code;
 use barbless_domain::release::revision::{self, Standing};
@@ -12,7 +12,7 @@ use barbless_domain::values::Computed;
 use jiff::Timestamp;
 
 use super::planning::{Planned, planned};
-use super::{Release, lasting, rollback};
+use super::{Release, lasting, rollback, surviving_hooks};
 use crate::reconciler::health;
 use crate::reconciler::package::unrecorded;
 
@@ -35,6 +35,11 @@ pub(crate) async fn render(
         if last.as_ref().and_then(Record::identity).is_none_or(|it| !it.permission_warnings.contains(warning)) {
             release.env.warn(Code::PermissionTooWide.failure(warning)).await;
         }
+    }
+    if let Some(last) = last.as_ref().filter(|_| intent.mode == ReconcileMode::Continuous)
+        && !release.env.instance.is_preview()
+    {
+        Box::pin(surviving_hooks::follow(release, surviving_hooks::unfinished(last))).await;
     }
     let rendered = planned.facts();
     let standing = Standing::of(&rendered);

@@ -153,7 +153,7 @@ pub(crate) async fn uninstall(
     release.packages.data().transition = Transition::default();
     release.cache().remaining = if is_deferred { admitted.plan().prune.clone() } else { Vec::new() };
     let (attempt, forwarded) =
-        super::attempt::begin(&release.env, intent, intent.uninstall_work(), RevisionCause::Request, deadline);
+        super::attempt::begin(release, intent, intent.uninstall_work(), RevisionCause::Request, deadline);
     let mut remover = cluster.with_verified_hooks(verified).with_prune_protection(PruneProtection::of(intent));
     // Skipping the hooks is the way out of a deletion that hangs, so it waits for none either.
     if let Some(attempt) = (!skip_hooks).then_some(attempt) {

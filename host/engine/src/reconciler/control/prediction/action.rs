@@ -29,6 +29,7 @@ pub(crate) fn prepared(app: &App, input: &ActionInput, user: &str, id: &str) -> 
         user: user.to_owned(),
         parameters,
         allows_data_loss: input.allow_data_loss,
+        is_forced: input.force,
     };
     Ok(Event::ActionPrepared(action.hook, Arc::new(call)))
 }
