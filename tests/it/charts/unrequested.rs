@@ -9,8 +9,10 @@ use crate::support::{OperatorEnv, condition, eventually};
 const DATABASE: (&str, &str) = (
     "templates/database.yaml",
     r#"{{- $live := lookup "v1" "Secret" .Release.Namespace "login" }}
+{{- if not .Values.external }}
 {apiVersion: v1, kind: Secret, metadata: {name: login}, data: {password:
   {{ if .Values.password }}{{ b64enc .Values.password }}{{ else if $live }}{{ $live.data.password }}{{ else }}{{ randAlphaNum 20 | b64enc }}{{ end }}}}
+{{- end }}
 ---
 {apiVersion: v1, kind: Secret, metadata: {name: plain}, stringData: {user: app}}
 ---
@@ -222,4 +224,16 @@ async fn only_a_forced_action_starts_beside_a_migration_that_has_outlasted_its_t
     run(env, "run web restore --force", 0).await;
     let phases = |it: &Value| json!([it["status"]["actions"][0]["phase"], it["status"]["actions"][1]["phase"]]);
     env.wait_for_application("web", "one result", |it| phases(it) == json!(["Succeeded", "Running"])).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_revert_of_a_setting_that_removed_the_secret_has_its_password_before_the_migration() {
+    let fixture = installed(&[MIGRATION], "").await;
+    let env = &fixture.env;
+    let first = password(env).await;
+    fixture.upgrade("--set external=true --wait", 0).await;
+    assert_eq!(password(env).await, Value::Null);
+
+    env.change("web", json!({"settings": {"external": null, "migration": "hang"}})).await;
+    eventually("the password", async || (password(env).await == first).then_some(()).ok_or_else(String::new)).await;
 }

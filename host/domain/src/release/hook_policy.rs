@@ -132,6 +132,20 @@ mod tests {
     }
 
     #[test]
+    fn a_secret_that_was_removed_is_back_before_the_migration() {
+        let secret = |name| json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}});
+        let metadata = json!({"name": "migrate", "annotations": {"helm.sh/hook": "pre-upgrade"}});
+        let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata});
+        let mut plan = upgrade(&[&secret("new"), &secret("removed"), &job]);
+        crate::release::repair::restore_secrets_first(&mut plan, |it| it.name == "removed");
+
+        let writes = plan.steps.iter().filter(|it| matches!(it.work, Work::Apply { .. } | Work::Hook { .. }));
+        let order = Vec::from_iter(writes.map(|it| (plan.target_of(it).unwrap().name.as_str(), it.after.is_empty())));
+        assert_eq!(order, [("removed", true), ("migrate", false), ("new", false)]);
+        assert!(plan.steps.iter().all(|step| step.after.iter().all(|it| *it < step.id)));
+    }
+
+    #[test]
     fn a_plan_without_hooks_still_writes_their_new_secrets_first() {
         let hook = |api_version, kind, policy| {
             let annotations = json!({"helm.sh/hook": "pre-upgrade", "helm.sh/hook-delete-policy": policy});

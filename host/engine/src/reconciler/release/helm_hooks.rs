@@ -5,16 +5,18 @@ use std::sync::Arc;
 use barbless_cluster::Record;
 use barbless_domain::application::FailedAttempts;
 use barbless_domain::event::Failure;
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Plan;
 use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::{HelmHookPolicy, RepairKind, has_new_data, retain_hooks};
+use barbless_domain::release::repair::restore_secrets_first;
 
 use super::{Release, repair, stored};
 use crate::reconciler::gate::Proposal;
 
-/// Takes the hooks out of a plan that its cause does not run.
+/// Takes the hooks out of a plan that its cause does not run, and gives the others the Secrets that they have had before.
 pub(super) fn select(
     release: &Release,
     proposal: &mut Proposal,
@@ -23,12 +25,26 @@ pub(super) fn select(
     policy: HelmHookPolicy,
 ) {
     let repair = if repair::needs_no_revision(release) { RepairKind::Recreation } else { RepairKind::Upgrade };
-    if policy.runs_hooks(cause, repair) || proposal.plan.running_hooks().next().is_none() {
+    if proposal.plan.running_hooks().next().is_none() {
         return;
+    }
+    if policy.runs_hooks(cause, repair) {
+        return restore_removed_secrets(proposal, history);
     }
     let deployed = || stored::deployed(history).into_iter().flat_map(|it| &it.hooks).map(|it| &it.hook);
     let has_same_objects = matches!(cause, RevisionCause::Repair | RevisionCause::Maintenance);
     retain_hooks(Arc::make_mut(&mut proposal.plan), |hook| !has_same_objects && has_new_data(hook, deployed()));
+}
+
+fn restore_removed_secrets(proposal: &mut Proposal, history: &[Record]) {
+    let Some(deployed) = stored::deployed(history) else { return };
+    let has = |record: &Record, target: &ObjectRef| record.objects.iter().any(|it| it.target == *target);
+    let was_removed = |target: &ObjectRef| {
+        !has(deployed, target) && history.iter().any(|it| it.revision < deployed.revision && has(it, target))
+    };
+    if proposal.plan.objects.iter().any(|it| it.target.gvk.is_core("Secret") && was_removed(&it.target)) {
+        restore_secrets_first(Arc::make_mut(&mut proposal.plan), was_removed);
+    }
 }
 
 /// What the failed hooks of earlier attempts mean for the next one.
