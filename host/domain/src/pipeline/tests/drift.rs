@@ -81,6 +81,18 @@ fn missing_objects_come_back_whatever_a_change_waits_for() {
 }
 
 #[test]
+fn a_retry_looks_for_missing_objects_at_once_although_the_change_waits_again() {
+    let mut world = installed();
+    let mut input = input_of("2.0.0");
+    world.observe(input.clone());
+    world.fail("RepositoryNotFound");
+    input.requests.retry = "now".to_owned();
+    world.observe(input);
+    world.fail("RepositoryNotFound");
+    assert_eq!(world.app.next_drift_check(), Some(world.now.after(std::time::Duration::from_secs(1))));
+}
+
+#[test]
 fn a_hook_that_never_rests_puts_a_check_off_for_half_a_minute() {
     let mut world = installed();
     let (binding, namespace, name) = ("objects".to_owned(), "demo".to_owned(), "a".to_owned());
