@@ -9,7 +9,7 @@ export type Tone = (typeof TONES)[number];
 
 const STATES: Record<Tone, string[]> = {
   bad: ["Failed", "Degraded", "Missing", "BackOff", "Down", "failed"],
-  warn: ["AwaitingApproval", "Frozen", "Suspended", "Unknown"],
+  warn: ["AwaitingApproval", "Frozen", "Paused", "Suspended", "Unknown"],
   busy: ["Pending", "Updating", "Deleting", "Disabling", "Progressing", "Running", "Cancelling", "Waiting"],
   good: ["Ready", "Healthy", "deployed"],
   idle: [],
