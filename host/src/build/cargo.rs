@@ -56,12 +56,17 @@ impl Run<'_> {
     /// Builds the core module and gives its path.
     ///
     /// Cargo decides by timestamps, and takes two crates of one name for the same in a shared target folder. So the folder
-    /// notes the digest of each crate that it has compiled, and a crate with another digest is cleaned first.
+    /// notes the digest of each crate that it has compiled, and a crate with another digest is cleaned first. So is an
+    /// equal crate from another folder, whose source lines have other paths.
     pub(super) fn build(&self, toolchain: &Toolchain, target: Target) -> Result<PathBuf, BuildError> {
         let output = self.target_dir.join(target.triple());
         let note = |name: &str| output.join(format!("{name}.barbless-digest"));
+        let identity = |name: &str, digest: &str| match name == self.name {
+            true => format!("{digest} {}", self.dir.display()),
+            false => digest.to_owned(),
+        };
         for (name, digest) in self.crates {
-            let is_current = fs::read_to_string(note(name)).is_ok_and(|noted| noted == *digest);
+            let is_current = fs::read_to_string(note(name)).is_ok_and(|noted| noted == identity(name, digest));
             if output.is_dir() && (!is_current || self.recompile && name == self.name) {
                 // It fails for a crate that the build does not use; other failures repeat in the build.
                 let _ = self.run(self.command(toolchain, target, &["clean", "--package", name]));
@@ -78,7 +83,7 @@ impl Run<'_> {
         let module = self.run(command);
         for (name, digest) in self.crates {
             // Without its note, a crate is only compiled once more.
-            let _ = fs::write(note(name), digest);
+            let _ = fs::write(note(name), identity(name, digest));
         }
         module
     }

@@ -290,6 +290,18 @@ fn a_crate_becomes_a_component_once() {
 }
 
 #[test]
+fn an_equal_crate_from_another_folder_is_compiled_again_in_a_shared_target() {
+    let target = tempfile::tempdir().expect("a folder");
+    fs::create_dir(target.path().join("wasm32-unknown-unknown")).expect("a folder");
+    for _ in 0..2 {
+        let fixture = Fixture::new(&format!(r#"echo "$1" >> "$(dirname "$0")/commands"{GOOD_CARGO}"#));
+        fixture.write("bin/module.wasm", module());
+        fixture.build(|options| options.target_dir = Some(target.path().into())).expect("built");
+        assert_eq!(fs::read_to_string(fixture.path("bin/commands")).expect("commands"), "clean\nbuild\n");
+    }
+}
+
+#[test]
 fn a_crate_that_does_not_compile_shows_what_the_compiler_said() {
     let fixture = Fixture::new("echo 'error: expected one of' >&2; exit 101");
     match fixture.build(|_| {}).expect_err("it does not compile") {
