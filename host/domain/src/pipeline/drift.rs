@@ -14,7 +14,7 @@ const SETTLE: Duration = Duration::from_secs(1);
 /// Such checks are limited to one per interval after a burst: another controller may be undoing each correction.
 const INTERVAL: Duration = Duration::from_secs(10);
 const BURST: u32 = 10;
-/// A check waits for a moment in which no hook runs, but only for this long.
+/// A check waits for a moment in which no hook runs, but only for this long. That of a module waits without limit, as in Deckhouse.
 const BUSY_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -92,7 +92,9 @@ impl App {
         }
         if self.is_removing() || self.maintenance() || !self.unmet().is_empty() {
             self.drift.next = None;
-        } else if self.hooks_running() && now < self.drift.put_off_since.get_or_insert(now).after(BUSY_MAX) {
+        } else if self.hooks_running()
+            && (self.id.is_module() || now < self.drift.put_off_since.get_or_insert(now).after(BUSY_MAX))
+        {
             self.drift.next = Some(now.after(Duration::from_secs(1)));
         } else {
             (self.drift.next, self.drift.alert_due, self.drift.put_off_since) = (None, None, None);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::App;
+use crate::approval::APPROVAL_REQUIRED;
 use crate::drift::{self, Correction, DriftReport, EditState, OBJECTS_EDITED, ObjectEdit};
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
@@ -69,6 +70,10 @@ impl App {
     /// Whether the check runs in front of a change that waits. The active package and settings are then those of the change.
     fn precedes_change(&self) -> bool {
         self.current_operation().is_some()
+    }
+
+    fn is_change_awaiting_approval(&self) -> bool {
+        self.current_operation().and_then(|it| it.failure.as_ref()).is_some_and(|it| it.reason == APPROVAL_REQUIRED)
     }
 
     /// The check, or the correction that follows it.
@@ -151,8 +156,9 @@ impl App {
         }
     }
 
+    /// A correction would change the plan that somebody is about to approve.
     fn corrects_drift(&self) -> bool {
-        self.input().and_then(|it| it.drift()).is_some_and(|it| it.corrects)
+        self.input().and_then(|it| it.drift()).is_some_and(|it| it.corrects) && !self.is_change_awaiting_approval()
     }
 
     /// Sets the condition `Drifted` from the edits that stay. `failure` is the reason why the correction failed.
