@@ -60,6 +60,10 @@ pub(crate) async fn render(
             let settings = release.packages.documents().settings;
             let has_hooks = release.packages.current()?.all_hooks().next().is_some();
             identity.later_settings = (has_hooks && *settings != last.settings).then(|| (*settings).clone());
+            // Without hooks of either kind, nothing but the name of a cause depends on it. That is not worth a write.
+            if !has_hooks && planned.plan.hooks.values().all(Vec::is_empty) {
+                identity.basis = last.identity().and_then(|it| it.basis);
+            }
         }
         keep_state(release, last, identity.as_ref()).await;
     }
