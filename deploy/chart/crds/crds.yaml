@@ -396,6 +396,11 @@ spec:
                   type: object
                 maxItems: 100
                 type: array
+              paused:
+                description: >-
+                  Stops all hook runs and writes, also a deletion, until it is unset. A running
+                  Job finishes.
+                type: boolean
               release:
                 description: How the Helm release is named and applied.
                 nullable: true
@@ -406,6 +411,21 @@ spec:
                     - Skip
                     - Create
                     - Replace
+                    nullable: true
+                    type: string
+                  helmHookRetries:
+                    description: >-
+                      How often a failed Helm hook is retried without a request. Defaults to what the
+                      package says, or no limit.
+                    format: int32
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  helmHooks:
+                    description: Which revisions run Helm hooks.
+                    enum:
+                    - Automatic
+                    - OnRequest
                     nullable: true
                     type: string
                   historyLimit:
@@ -862,6 +882,45 @@ spec:
                   resumes.
                 nullable: true
                 type: string
+              followUp:
+                description: The newest revision, if the operator has started it without a request.
+                nullable: true
+                properties:
+                  cause:
+                    description: Why it is made.
+                    enum:
+                    - Request
+                    - Resumption
+                    - Rotation
+                    - HookValues
+                    - Repair
+                    - Maintenance
+                    - Refresh
+                    type: string
+                  phase:
+                    description: "`Progressing`, `Retrying` or `Succeeded`."
+                    enum:
+                    - Progressing
+                    - Waiting
+                    - Retrying
+                    - Succeeded
+                    - Refused
+                    - Withdrawn
+                    - Superseded
+                    type: string
+                  reason:
+                    description: The reason code of its failure.
+                    nullable: true
+                    type: string
+                  revision:
+                    description: Its number.
+                    format: int64
+                    type: integer
+                required:
+                - cause
+                - phase
+                - revision
+                type: object
               health:
                 description: "Health of the application's objects, worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown."
                 properties:
@@ -1033,6 +1092,13 @@ spec:
                   - startTime
                   type: object
                 type: array
+              runningHelmHooks:
+                description: >-
+                  The Jobs and Pods of Helm hooks that still run after the attempt that started
+                  them has ended.
+                items:
+                  type: string
+                type: array
               schedules:
                 description: The schedules of hooks. A time that no operator has handled leads to one run.
                 items:
@@ -1075,7 +1141,7 @@ spec:
                     default: ""
                     description: >-
                       One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen,
-                      Suspended, Deleting.
+                      Paused, Suspended, Deleting.
                     type: string
                   tip:
                     default: ""
@@ -2086,6 +2152,45 @@ spec:
                   resumes.
                 nullable: true
                 type: string
+              followUp:
+                description: The newest revision, if the operator has started it without a request.
+                nullable: true
+                properties:
+                  cause:
+                    description: Why it is made.
+                    enum:
+                    - Request
+                    - Resumption
+                    - Rotation
+                    - HookValues
+                    - Repair
+                    - Maintenance
+                    - Refresh
+                    type: string
+                  phase:
+                    description: "`Progressing`, `Retrying` or `Succeeded`."
+                    enum:
+                    - Progressing
+                    - Waiting
+                    - Retrying
+                    - Succeeded
+                    - Refused
+                    - Withdrawn
+                    - Superseded
+                    type: string
+                  reason:
+                    description: The reason code of its failure.
+                    nullable: true
+                    type: string
+                  revision:
+                    description: Its number.
+                    format: int64
+                    type: integer
+                required:
+                - cause
+                - phase
+                - revision
+                type: object
               health:
                 description: "Health of the application's objects, worst first: Healthy, Suspended, Progressing, Missing, Degraded or Unknown."
                 properties:
@@ -2257,6 +2362,13 @@ spec:
                   - startTime
                   type: object
                 type: array
+              runningHelmHooks:
+                description: >-
+                  The Jobs and Pods of Helm hooks that still run after the attempt that started
+                  them has ended.
+                items:
+                  type: string
+                type: array
               schedules:
                 description: The schedules of hooks. A time that no operator has handled leads to one run.
                 items:
@@ -2299,7 +2411,7 @@ spec:
                     default: ""
                     description: >-
                       One of Pending, AwaitingApproval, Failed, Updating, Ready, Degraded, Frozen,
-                      Suspended, Deleting.
+                      Paused, Suspended, Deleting.
                     type: string
                   tip:
                     default: ""

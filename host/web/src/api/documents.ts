@@ -431,11 +431,15 @@ export interface ReviewedPlan {
 }
 
 export interface Revision {
+  /** Why it was made. Absent in revisions of Helm, and of 0.1.4 and earlier. */
+  cause?: string;
   description: string;
   /** Whether it only repairs the revision before it, or has newer values of hooks. */
   followUp?: boolean;
   objects: number;
   package: string;
+  /** Who requested it. */
+  requestedBy?: string;
   revision: number;
   rollbackOf: number | null;
   status: string;
@@ -445,6 +449,8 @@ export interface Revision {
 
 /** A revision with its diff. */
 export interface RevisionChanges {
+  /** Why it was made. Absent in revisions of Helm, and of 0.1.4 and earlier. */
+  cause?: string;
   changes: ObjectChange[];
   comparedWith: number | null;
   description: string;
@@ -452,6 +458,8 @@ export interface RevisionChanges {
   followUp?: boolean;
   objects: number;
   package: string;
+  /** Who requested it. */
+  requestedBy?: string;
   revision: number;
   rollbackOf: number | null;
   status: string;
@@ -672,6 +680,7 @@ export interface Status {
   ready: boolean;
   recentRuns: RecentRun[] | null;
   repository: string | null;
+  runningHelmHooks?: string[];
   skipDeleteHooks: boolean;
   skippedHooks: string[];
   /** The name of a release that was installed without an operator, and so has no Application. */
