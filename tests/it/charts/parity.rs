@@ -255,7 +255,9 @@ async fn each_field_of_the_spec_gives_the_same_objects_in_the_operator_and_in_a_
         "settingsFrom": [{"kind": "ConfigMap", "name": "source"}],
         "release": {
             "name": "shop", "wait": false, "timeout": "1m", "crds": "Skip", "skipSchemaValidation": true, "historyLimit": 2,
+            "helmHooks": "OnRequest", "helmHookRetries": 0,
         },
+        "paused": false,
         "patches": [patch("note")],
         "hooks": [{"name": "mark", "script": SCRIPT}],
         "extensions": [{"packageName": "image-mirror", "packageVersion": "1.0.0", "settings": mirror}],

@@ -210,23 +210,6 @@ async fn a_repeated_upgrade_fills_a_hook_secret_again_that_its_policy_has_delete
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_forced_action_starts_beside_a_migration_that_has_outlasted_its_timeout() {
-    let script = r#"import { hook } from "barbless";
-        hook("restore", { actions: [{ name: "restore", description: "Restores" }] }, () => {});"#;
-    let fixture = installed(&[MIGRATION, ("hooks/main.js", script)], "").await;
-    let env = &fixture.env;
-    env.change("web", json!({"settings": {"migration": "hang"}, "release": {"timeout": "2s"}})).await;
-    let runs = |it: &Value| it["status"]["runningHelmHooks"][0].as_str().is_some_and(|it| it.contains("migrate"));
-    env.wait_for_application("web", "the migration", runs).await;
-
-    let wait = run(env, "run web restore --timeout 3s", 4).await;
-    assert!(wait.contains("migrate is running"), "{wait}");
-    run(env, "run web restore --force", 0).await;
-    let phases = |it: &Value| json!([it["status"]["actions"][0]["phase"], it["status"]["actions"][1]["phase"]]);
-    env.wait_for_application("web", "one result", |it| phases(it) == json!(["Succeeded", "Running"])).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn the_revert_of_a_setting_that_removed_the_secret_has_its_password_before_the_migration() {
     let fixture = installed(&[MIGRATION], "").await;
     let env = &fixture.env;

@@ -95,6 +95,8 @@ async fn an_installation_and_an_upgrade_read_each_thing_once() {
             ("list services", 1),
             // For the load, and for the plan. No precondition covers it.
             ("get secrets/sh.helm.release.v1.web.suspended", 2),
+            // Its field managers tell who has made the request.
+            ("get applications/web", 1),
             // Ownership.
             ("get configmaps/web-config", 1),
             ("get deployments/web", 1),
@@ -117,9 +119,11 @@ async fn an_installation_and_an_upgrade_read_each_thing_once() {
             // Health.
             ("list deployments", 1),
             ("list services", 1),
-            ("get configmaps/web-config", 1),
-            ("get deployments/web", 1),
-            ("get services/web", 1),
+            ("get applications/web", 1),
+            // For the dry run, and for the apply.
+            ("get configmaps/web-config", 2),
+            ("get deployments/web", 2),
+            ("get services/web", 2),
         ],
     );
 }

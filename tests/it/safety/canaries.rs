@@ -96,7 +96,8 @@ async fn no_output_has_a_canary(log_format: &str) {
     env.publish(&leaky());
     plant(env, "found").await;
     plant(env, "sourced").await;
-    env.install("web", "leaky", json!({"password": "Canary-named", "marked": "Canary-marked"})).await;
+    // No dry run precedes an installation, so its refusal gets into the history.
+    env.install("web", "leaky", json!({"word": "label", "password": "Canary-named", "marked": "Canary-marked"})).await;
     let source = json!({"kind": "Secret", "name": "sourced", "valuesKey": "k", "targetPath": "sourced"});
     env.change("web", json!({"settingsFrom": [source]})).await;
     let (url, spans) = collector().await;
@@ -109,6 +110,8 @@ async fn no_output_has_a_canary(log_format: &str) {
         ("NO_PROXY", "127.0.0.1"),
     ]);
     let _operator = program.stderr(operator_log(env.path("log"))).spawn().unwrap();
+    env.wait_for_application("web", "the refusal", |it| it["status"].to_string().contains("spilled-by-server")).await;
+    env.change("web", json!({"settings": {"word": "hello"}})).await;
     env.ready("web").await;
     let made = env.object("v1", "Secret", "made").await;
     let generated = String::from_utf8(STANDARD.decode(made["data"]["generated"].as_str().unwrap()).unwrap()).unwrap();

@@ -1,10 +1,23 @@
 //! A rollback that the API server refuses again and again.
 
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn};
+use axum::response::{IntoResponse as _, Response};
 use barbless_domain::request::ROLLBACK_TO;
 use serde_json::json;
 
 use crate::support::chart::deployment;
 use crate::support::{OperatorEnv, eventually, plain};
+
+/// Accepts each dry run of the StatefulSet, so that only the rollback itself is refused.
+async fn accept_dry_runs(request: Request, next: Next) -> Response {
+    let uri = request.uri();
+    if !uri.path().ends_with("/statefulsets/db") || !uri.query().is_some_and(|it| it.contains("dryRun")) {
+        return next.run(request).await;
+    }
+    let object = axum::body::to_bytes(request.into_body(), usize::MAX).await.unwrap();
+    ([("content-type", "application/json")], object).into_response()
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_rollback_keeps_the_good_revisions_and_says_how_to_withdraw_it() {
@@ -15,7 +28,7 @@ async fn a_failing_rollback_keeps_the_good_revisions_and_says_how_to_withdraw_it
     set["spec"]["serviceName"] = "{{ .Values.word }}".into();
     set["spec"]["replicas"] = 0.into();
     env.publish(&plain("shop", "1.0.0", "").with("templates/db.yaml", &set.to_string()));
-    let _operator = env.operator(&["--retry-max=1s"]).await;
+    let _operator = env.operator_on(env.api.router().layer(from_fn(accept_dry_runs)), &["--retry-max=1s"]).await;
     env.install("web", "shop", json!({})).await;
     env.ready("web").await;
     let id = env.id("web");

@@ -61,3 +61,28 @@ async fn a_repeated_request_runs_once_even_after_a_restart() {
     assert_eq!(send(&operator, &start).await.unwrap()["phase"], "Succeeded");
     assert_eq!(marks(&cli.env).await, ["once 2"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_forced_action_starts_beside_a_migration_that_has_outlasted_its_timeout() {
+    let (cli, operator) = installed().await;
+    let migration = "{apiVersion: v1, kind: Pod, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}, \
+        metadata: {name: migrate, annotations: {helm.sh/hook: pre-upgrade, devcluster.barbless.dev/run: hang}}}";
+    cli.env.publish(&plain("shop", "2.0.0", "").with("templates/migration.yaml", migration));
+    cli.env.change("web", json!({"packageVersion": "2.0.0", "release": {"timeout": "2s"}})).await;
+    let runs = |it: &Value| it["status"]["runningHelmHooks"][0].as_str().is_some_and(|it| it.contains("migrate"));
+    cli.env.wait_for_application("web", "the migration", runs).await;
+    cli.shows("why web", &["migrate still runs"]).await;
+
+    let (code, shown) = cli.run("run web note --param text=waited --timeout 5s").await;
+    assert!(code == 4 && shown.contains("migrate is running"), "{shown}");
+    cli.json("run web note --param text=forced --force", &["Succeeded"]).await;
+    operator.stop().await;
+    let _operator = cli.operator().await;
+    tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+    assert_eq!(marks(&cli.env).await, ["forced 2"]);
+
+    cli.env.change("web", json!({"packageVersion": "1.0.0", "release": {"timeout": "5m"}})).await;
+    cli.env.send("DELETE", "api/v1", "pods/migrate", &json!({})).await.unwrap();
+    let have_succeeded = |it: &Value| (0..2).all(|index| it["status"]["actions"][index]["phase"] == "Succeeded");
+    cli.env.wait_for_application("web", "both results", have_succeeded).await;
+}

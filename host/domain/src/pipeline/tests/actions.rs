@@ -142,8 +142,9 @@ fn only_a_forced_request_starts_beside_a_helm_hook_that_has_outlived_its_change(
     let call = ActionCall { name: "backup".into(), id: "2".into(), is_forced: true, ..ActionCall::default() };
     world.send(Event::ActionPrepared("h".into(), call.into()));
     request(&mut world, "2");
-    world.answer();
-    assert_eq!((world.take_log(), result(&world, "2")), (vec!["action h".to_owned()], Ok(())));
+    while world.answer() {}
+    assert_eq!(world.take_log(), ["CheckDrift", "action h"]);
+    assert_eq!(result(&world, "2"), Ok(()));
 
     world.send(Event::HelmHookEnded(migration()));
     world.settle();
