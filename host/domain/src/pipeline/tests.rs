@@ -18,6 +18,7 @@ use crate::status::Status;
 mod actions;
 mod arrival;
 mod budget;
+mod commands;
 mod depends_on;
 mod drift;
 mod hooks;

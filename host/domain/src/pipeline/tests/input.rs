@@ -240,3 +240,19 @@ fn a_request_that_is_made_again_just_after_its_removal_is_removed_again() {
     world.settle();
     assert_eq!(world.take_log().last().unwrap(), "ClearApproval");
 }
+
+#[test]
+fn a_settled_release_is_protected_regularly_only_if_it_is_tracked() {
+    for (label, expected) in [(Some("web"), 2), (None, 0)] {
+        let mut world = World::new();
+        world.send(input(input_of("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
+        world.settle();
+        world.protections = 0;
+        for _ in 0..2 {
+            world.now = world.now.after(world.app.intervals.restoration);
+            world.send(Event::Tick);
+            world.settle();
+        }
+        assert_eq!(world.protections, expected);
+    }
+}
