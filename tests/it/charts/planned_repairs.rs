@@ -40,7 +40,8 @@ async fn a_plan_has_a_revision_for_a_missing_object_only_if_the_operator_makes_o
 
         env.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
         eventually("the repair", async || {
-            env.config_map("web-config").await.is_object().then_some(()).ok_or_else(String::new)
+            let has_run_hook = !is_upgrade || env.config_map("migration").await.is_object();
+            (has_run_hook && env.config_map("web-config").await.is_object()).then_some(()).ok_or_else(String::new)
         })
         .await;
         assert_eq!(env.config_map("migration").await.is_object(), is_upgrade);
