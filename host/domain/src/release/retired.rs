@@ -32,11 +32,12 @@ pub fn check(secret_settings: &BTreeSet<String>, target: Contents<'_>, deployed:
     let contains = |data: &[u8], text: &str| String::from_utf8_lossy(data).contains(text);
     let mut keys = Vec::new();
     for secret in target.objects.iter().filter(|it| it.target.gvk.is_core("Secret")) {
-        let Some(current) = deployed.objects.iter().find(|it| it.target == secret.target) else { continue };
-        let current = secret_data(&current.object);
+        let current = deployed.objects.iter().find(|it| it.target == secret.target);
+        let current = current.map(|it| secret_data(&it.object)).unwrap_or_default();
         for (key, restored) in secret_data(&secret.object) {
-            let Some(current) = current.get(key).filter(|it| **it != restored) else { continue };
-            if replaced.iter().any(|(old, new)| contains(&restored, old) && contains(current, new)) {
+            // A mistyped setting may have removed the key since the replacement.
+            let had_new = |new| current.get(key).is_none_or(|it| *it != restored && contains(it, new));
+            if replaced.iter().any(|(old, new)| contains(&restored, old) && had_new(new)) {
                 keys.push(format!("{}/{key}", secret.target.name));
             }
         }
@@ -83,5 +84,8 @@ mod tests {
         };
         assert_eq!(verdict(revision("retired", "second")), Ok(()));
         assert!(verdict(revision("current", "first")).unwrap_err().ends_with("since: db/url"));
+        let without_secret = Contents { settings: &revision("current", "first").0, objects: &[] };
+        let target = Contents { settings: &target.0, objects: &target.1 };
+        assert!(check(&["/auth".to_owned()].into(), target, without_secret).is_err());
     }
 }
