@@ -8,8 +8,8 @@ use crate::support::{OperatorEnv, condition, eventually};
 
 const DATABASE: (&str, &str) = (
     "templates/database.yaml",
-    r#"{{- $live := lookup "v1" "Secret" .Release.Namespace "login" }}
-{{- if not .Values.external }}
+    r#"{{- if not .Values.external }}
+{{- $live := lookup "v1" "Secret" .Release.Namespace "login" }}
 {apiVersion: v1, kind: Secret, metadata: {name: login}, data: {password:
   {{ if .Values.password }}{{ b64enc .Values.password }}{{ else if $live }}{{ $live.data.password }}{{ else }}{{ randAlphaNum 20 | b64enc }}{{ end }}}}
 {{- end }}
@@ -219,4 +219,43 @@ async fn the_revert_of_a_setting_that_removed_the_secret_has_its_password_before
 
     env.change("web", json!({"settings": {"external": null, "migration": "hang"}})).await;
     eventually("the password", async || (password(env).await == first).then_some(()).ok_or_else(String::new)).await;
+}
+
+const CLAIM: (&str, &str) = (
+    "templates/data.yaml",
+    "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}",
+);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_was_edited_just_before_a_setting_removed_its_secret_comes_back() {
+    for mode in [Mode::Operator, Mode::Standalone] {
+        let fixture = ReleaseFixture::start(mode, &[DATABASE, CLAIM, ("package.yaml", SECRETS)]).await;
+        let env = &fixture.env;
+        fixture.upgrade("", 0).await;
+        env.send("PATCH", "api/v1", "secrets/login", &json!({"data": {"password": "Y2hvc2Vu"}})).await.unwrap();
+        fixture.upgrade("--set external=true", 0).await;
+        assert_eq!(password(env).await, Value::Null);
+        fixture.upgrade("--set external=false", 0).await;
+        assert_eq!(password(env).await, "Y2hvc2Vu");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_is_edited_while_a_change_waits_survives_the_deletion_of_its_secret() {
+    let fixture = installed(&[], "").await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"a": 1}, "dependsOn": [{"name": "absent"}]})).await;
+    env.wait_for_application("web", "waiting", |it| it["status"]["change"]["phase"] == "Waiting").await;
+    env.send("PATCH", "api/v1", "secrets/login", &json!({"data": {"password": "Y2hvc2Vu"}})).await.unwrap();
+    // The return of the first Secret shows that a check has seen the edit.
+    for name in ["plain", "login"] {
+        env.send("DELETE", "api/v1", &format!("secrets/{name}"), &json!({})).await.unwrap();
+        run(env, "retry web", 0).await;
+        eventually(name, async || {
+            env.object("v1", "Secret", name).await.is_object().then_some(()).ok_or_else(String::new)
+        })
+        .await;
+    }
+    assert_eq!(password(env).await, "Y2hvc2Vu");
 }

@@ -80,6 +80,20 @@ pub fn overwritten_keys<'a>(manifest: &'a Value, live: &Value) -> BTreeSet<&'a s
     secret_data(manifest).into_iter().filter(|(key, wanted)| differs(key, wanted)).map(|(key, _)| key).collect()
 }
 
+/// Internal. A Secret with the live values of the keys that it would overwrite.
+#[doc(hidden)]
+#[must_use]
+pub fn with_edited_data(manifest: &Value, live: &Value) -> Value {
+    let mut edited = manifest.clone();
+    for key in overwritten_keys(manifest, live) {
+        if let Some(Value::Object(plain)) = edited.get_mut("stringData") {
+            plain.remove(key);
+        }
+        edited["data"][key] = live["data"][key].clone();
+    }
+    edited
+}
+
 /// Internal. Gives the `SECRET/KEY` entry of `manifests` the value that it has in the first of `newer` that has it. Returns
 /// whether there is one.
 #[doc(hidden)]

@@ -28,6 +28,7 @@ pub(crate) mod comparison;
 pub(crate) mod crds;
 mod delete_hooks;
 pub(crate) mod drift;
+mod edited_secrets;
 mod executor;
 mod generated;
 mod helm_hooks;
@@ -74,8 +75,7 @@ pub(crate) struct ReleaseCache {
     expects_first_revision: bool,
     /// When a generated certificate is due for renewal.
     next_renewal: Option<Time>,
-    /// The resource versions of the edited Secrets that a drift check has seen.
-    edited_secrets: Vec<serde_json::Value>,
+    edited_secrets: edited_secrets::EditedSecrets,
     /// The objects that an uninstall has deleted without waiting. A new process does not wait for them.
     remaining: Vec<barbless_domain::identity::ObjectRef>,
 }

@@ -217,6 +217,19 @@ impl GeneratedValues {
         self.entries.extend(earlier.entries.into_iter().filter(is_trigger));
     }
 
+    /// Internal. Takes the edits of a live Secret that the templates no longer render, and so may not have read.
+    #[doc(hidden)]
+    pub fn follow_edits_of(&mut self, secret: &serde_json::Value, namespace: &str) {
+        let live = super::fields::Fields::of([secret], namespace);
+        let mut edited = Vec::new();
+        for entry in self.entries.iter_mut().filter(|it| it.dormant) {
+            let before = entry.clone();
+            entry.follow_edit(|field| live.0.get(field).cloned());
+            edited.extend((*entry != before).then_some(before));
+        }
+        self.count_rotations(&edited);
+    }
+
     pub(super) fn count_rotations<'a>(&mut self, entries: impl IntoIterator<Item = &'a Entry>) {
         let keys = entries.into_iter().flat_map(Entry::field_names).filter_map(Field::secret_key);
         for (secret, key) in BTreeSet::from_iter(keys) {

@@ -233,6 +233,7 @@ pub(super) async fn deploy(
         return Err(scope::overtaken().into());
     }
     let applied = result.map_err(deploy_failure)?;
+    release.cache().edited_secrets.clear();
     release.env.set_release_access(ReleaseAccess::Own);
     Box::pin(unrecorded::note_recorded(&release.packages, content.patches)).await;
     release.cache().lasting = Some(lasting(plan.inventory()));

@@ -10,10 +10,9 @@ use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::Plan;
 use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::rendering::overwritten_keys;
 
 use super::planning::{Planned, planned};
-use super::{Release, executor, lasting};
+use super::{Release, edited_secrets, executor, lasting};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::health;
 
@@ -42,19 +41,9 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
 /// Whether a Secret of a release with generated values was edited since the last check. A render then records the chosen
 /// password, which a repair would otherwise replace with the old one. A correction renders by itself.
 async fn has_edited_secret(release: &Release, intent: &Intent) -> Result<bool, Failure> {
-    let is_corrected = intent.input.drift().is_some_and(|it| it.corrects);
-    let planned =
-        release.cache().planned.clone().filter(|it| it.has_generated_values && !it.is_held_back() && !is_corrected);
+    let planned = release.cache().planned.clone().filter(|it| it.has_generated_values && !it.is_held_back());
     let Some(planned) = planned else { return Ok(false) };
-    let mut edited = Vec::new();
-    for secret in planned.plan.objects.iter().filter(|it| it.target.gvk.is_core("Secret")) {
-        let live = release.env.cluster.get(&secret.target).await.map_err(cluster_failure)?.unwrap_or_default();
-        if !overwritten_keys(&secret.object, &live).is_empty() {
-            edited.push(live["metadata"]["resourceVersion"].clone());
-        }
-    }
-    let known = std::mem::replace(&mut release.cache().edited_secrets, edited.clone());
-    Ok(edited.iter().any(|it| !known.contains(it)))
+    edited_secrets::look_for(release, intent, &planned.plan.objects).await
 }
 
 /// The objects of a deployed plan that were edited.

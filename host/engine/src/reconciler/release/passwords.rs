@@ -29,8 +29,21 @@ pub(super) struct Earlier<'a> {
     values: GeneratedValues,
     /// Those of the revision in use, or what an uninstall has saved.
     manifests: Vec<&'a Value>,
-    /// Those of older revisions, newest first.
-    superseded: Vec<&'a Value>,
+    /// Older revisions, newest first.
+    superseded: Vec<&'a Record>,
+}
+
+fn manifests_of(record: &Record) -> impl Iterator<Item = &Value> {
+    record.objects.iter().map(|it| &it.object).chain(record.hooks.iter().map(|it| &it.hook.object))
+}
+
+fn values_of(record: &Record) -> GeneratedValues {
+    record.identity().and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok()).unwrap_or_default()
+}
+
+fn content_in<'a>(manifests: impl Iterator<Item = &'a Value>, secret: &str, key: &str) -> Option<Vec<u8>> {
+    let mut secrets = manifests.filter(|it| it["kind"] == "Secret" && it["metadata"]["name"] == secret);
+    secrets.find_map(|it| secret_data(it).remove(key))
 }
 
 impl<'a> Earlier<'a> {
@@ -43,18 +56,10 @@ impl<'a> Earlier<'a> {
                 superseded: Vec::new(),
             });
         };
-        let manifests =
-            |it: &'a Record| it.objects.iter().map(|it| &it.object).chain(it.hooks.iter().map(|it| &it.hook.object));
-        let values = in_use.identity().and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok());
         Some(Self {
-            values: values.unwrap_or_default(),
-            manifests: manifests(in_use).collect(),
-            superseded: history
-                .iter()
-                .rev()
-                .filter(|it| it.status == ReleaseStatus::Superseded)
-                .flat_map(manifests)
-                .collect(),
+            values: values_of(in_use),
+            manifests: manifests_of(in_use).collect(),
+            superseded: history.iter().rev().filter(|it| it.status == ReleaseStatus::Superseded).collect(),
         })
     }
 
@@ -68,10 +73,15 @@ impl<'a> Earlier<'a> {
         old.iter().any(|it| password.replaces(it.as_bytes()) && !new.contains(it))
     }
 
-    fn content(&self, secret: &str, key: &str) -> Option<Vec<u8>> {
-        let all = self.manifests.iter().chain(&self.superseded);
-        all.filter(|it| it["kind"] == "Secret" && it["metadata"]["name"] == secret)
-            .find_map(|it| secret_data(it).remove(key))
+    /// What the key of a password last had. If the Secret was edited and then removed, no revision has that, but the password does.
+    fn content(&self, password: &Password<'_>) -> Option<Vec<u8>> {
+        let Password { object, key, .. } = *password;
+        content_in(self.manifests.iter().copied(), object, key).or_else(|| {
+            let (record, content) =
+                self.superseded.iter().find_map(|it| Some((it, content_in(manifests_of(it), object, key)?)))?;
+            let was_edited = self.values.rotated_since(&values_of(record)).any(|it| it == format!("{object}/{key}"));
+            (password.is_new || !was_edited).then_some(content)
+        })
     }
 }
 
@@ -107,7 +117,7 @@ pub(super) async fn replaced(
         }
         let content = |secret: &Value| secret_data(secret).remove(password.key);
         let is_replaced = |old: &Vec<u8>| password.replaces(old) && content(manifest).as_ref() != Some(old);
-        let old = earlier.content(password.object, password.key);
+        let old = earlier.content(password);
         if !old.as_ref().map_or(password.is_new, is_replaced) {
             continue;
         }

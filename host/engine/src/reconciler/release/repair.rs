@@ -13,9 +13,11 @@ use barbless_domain::outage::is_outage;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::repair::obstructs;
 use barbless_domain::release::{Directives, HookEvent, Plan, ReleaseObject, ResourcePolicy};
+use barbless_template::GeneratedValues;
+use serde::Deserialize as _;
 
 use super::planning::Planned;
-use super::{Release, drift, executor, lasting, rollback, stored};
+use super::{Release, drift, edited_secrets, executor, lasting, rollback, stored};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal};
 use crate::reconciler::{health, records};
@@ -63,6 +65,11 @@ impl DeployedRevision {
         stored::deployed(&self.history).map_or(&[], |it| &it.objects)
     }
 
+    fn has_generated_values(&self) -> bool {
+        let values = stored::deployed(&self.history).and_then(|it| it.identity()?.generated_values);
+        values.and_then(|it| GeneratedValues::deserialize(it).ok()).is_some_and(|it| !it.is_empty())
+    }
+
     /// Leaves out what was deleted for the sake of a change, whose plan may be unknown.
     fn spare_for(&mut self, release: &Release, change: Option<&Plan>) {
         let mut missing = std::mem::take(&mut self.missing);
@@ -92,7 +99,8 @@ impl DeployedRevision {
     }
 
     async fn admit(&self, release: &Release, intent: &Intent) -> Result<AdmittedPlan, Answer> {
-        let (intent, proposal) = (&intent.for_repair(), self.proposal(release, intent).await?);
+        let (intent, mut proposal) = (&intent.for_repair(), self.proposal(release, intent).await?);
+        edited_secrets::restore(release, &mut proposal.plan, &self.missing);
         let data = if self.missing.is_empty() {
             // The executor skips an edit whose correction would scale PVCs away.
             (DeletionRule::NeedsApproval(intent.input.observed.generation), DataAtRisk::default())
@@ -113,6 +121,9 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     let mut report = DriftReport { is_repairable: true, ..DriftReport::default() };
     let Some(deployed) = DeployedRevision::on(Occasion::Change, release, intent).await? else { return Ok(report) };
     report.missing = u32::try_from(deployed.missing.len()).unwrap_or(u32::MAX);
+    if deployed.has_generated_values() {
+        edited_secrets::look_for(release, intent, deployed.objects()).await?;
+    }
     if intent.input.detects_drift() && !deployed.is_being_replaced {
         report.edits = drift::edits(release, intent, &deployed.proposal(release, intent).await?.plan).await?;
         report.edits.retain(|it| !is_written_by_hook(release, &it.target));

@@ -35,7 +35,9 @@ use crate::reconciler::package::{ChartValues, LoadedPackage, hold};
 use crate::reconciler::release::helm_hooks::Retries;
 use crate::reconciler::release::manifests::{Manifests, ReleaseRenderer};
 use crate::reconciler::release::stored::{self, StoredRelease};
-use crate::reconciler::release::{Release, adoption, generated, helm_hooks, lasting, passwords, rename, resumption};
+use crate::reconciler::release::{
+    Release, adoption, edited_secrets, generated, helm_hooks, lasting, passwords, rename, resumption,
+};
 
 pub(super) struct Planner<'a> {
     pub(super) release: &'a Release,
@@ -118,6 +120,9 @@ impl Planner<'_> {
             }
             None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
         };
+        if let Some(deployed) = stored::deployed(&history) {
+            Box::pin(edited_secrets::keep_dropped(release, deployed, &mut made)).await?;
+        }
         for warning in &made.warnings {
             env.progress(format!("templates: {warning}"));
         }
