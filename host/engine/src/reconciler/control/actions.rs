@@ -61,6 +61,10 @@ impl Handle {
                         .await?
                 )
             }
+            // A request that starts is stored, and a pause writes nothing.
+            ActionRequest::Prepare(_) if app.intent().input.spec.paused => {
+                return Err(Code::Paused.failure("the application is paused").hint("remove spec.paused first"));
+            }
             ActionRequest::Prepare(input) => {
                 let random = getrandom::u64().map_err(|error| Code::NoRandomness.failure(error.to_string()))?;
                 let id = format!("{:012x}", random >> 16);
