@@ -9,13 +9,16 @@ use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::rendering::{overwritten_keys, with_edited_data};
 use barbless_domain::release::{Plan, ReleaseObject};
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 
 use super::Release;
 use super::manifests::Manifests;
 use crate::reconciler::environment::cluster_failure;
 
-/// The edited Secrets of the deployed revision, as a drift check has last seen them.
+/// The edited data that one check keeps.
+const EDITS_BYTES_MAX: usize = 64 << 10;
+
+/// The edited keys of the deployed Secrets, as a drift check has last seen them.
 pub(super) type EditedSecrets = BTreeMap<ObjectRef, Value>;
 
 fn secrets(objects: &[ReleaseObject]) -> impl Iterator<Item = &ReleaseObject> {
@@ -28,15 +31,24 @@ pub(super) async fn look_for(release: &Release, intent: &Intent, objects: &[Rele
         release.cache().edited_secrets.clear();
         return Ok(false);
     }
-    let mut has_new_edit = false;
+    let (mut has_new_edit, mut room) = (false, EDITS_BYTES_MAX);
     for ReleaseObject { target, object, .. } in secrets(objects) {
         let Some(live) = release.env.cluster.get(target).await.map_err(cluster_failure)? else { continue };
         let known = &mut release.cache().edited_secrets;
         let earlier = known.remove(target);
-        if !overwritten_keys(object, &live).is_empty() {
-            has_new_edit |= earlier.is_none_or(|it| it["data"] != live["data"]);
-            known.insert(target.clone(), live);
+        let keys = overwritten_keys(object, &live);
+        if keys.is_empty() {
+            continue;
         }
+        let mut data = Map::from_iter(keys.into_iter().map(|key| (key.to_owned(), live["data"][key].clone())));
+        let bytes = data.values().filter_map(Value::as_str).map(str::len).sum();
+        match room.checked_sub(bytes) {
+            Some(left) => room = left,
+            None => data.clear(),
+        }
+        let version = &live["metadata"]["resourceVersion"];
+        has_new_edit |= earlier.is_none_or(|it| it["version"] != *version);
+        known.insert(target.clone(), json!({"version": version, "data": data}));
     }
     Ok(has_new_edit)
 }
