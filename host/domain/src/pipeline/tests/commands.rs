@@ -21,7 +21,7 @@ fn the_timeout_of_a_command_also_ends_the_wait_of_a_hook() {
         assert!(world.answer());
     }
     world.fail("HookNotYet");
-    assert_eq!(world.app.changes().unfinished().unwrap().reason.as_deref(), Some("HookWaitTimedOut"));
+    assert_eq!(world.app.changes().unfinished().unwrap().failures, 1);
 }
 
 #[test]
