@@ -297,6 +297,7 @@ async fn an_action_needs_a_permission_of_its_own() {
         ("applications/actions", "create", "", permitted),
         ("applications/actions", "create", "--dry-run", (6, "cannot get applications/inspect")),
         ("applications/actions", "create", "--allow-data-loss", (6, "cannot patch applications")),
+        ("applications/actions", "create", "--force", (6, "cannot patch applications")),
     ] {
         let role = json!({
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": "support"},

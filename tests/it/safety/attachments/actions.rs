@@ -65,6 +65,10 @@ async fn a_repeated_request_runs_once_even_after_a_restart() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_forced_action_starts_beside_a_migration_that_has_outlasted_its_timeout() {
     let (cli, operator) = installed().await;
+    let rule = json!({"apiGroups": ["deckhouse.io"], "resources": ["applications"], "verbs": ["patch"]});
+    let mut role = cli.env.object("rbac.authorization.k8s.io/v1", "Role", "user").await;
+    role["rules"].as_array_mut().unwrap().push(rule);
+    cli.env.send("PUT", "apis/rbac.authorization.k8s.io/v1", "roles/user", &role).await.unwrap();
     let migration = "{apiVersion: v1, kind: Pod, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}, \
         metadata: {name: migrate, annotations: {helm.sh/hook: pre-upgrade, devcluster.barbless.dev/run: hang}}}";
     cli.env.publish(&plain("shop", "2.0.0", "").with("templates/migration.yaml", migration));
@@ -73,7 +77,7 @@ async fn only_a_forced_action_starts_beside_a_migration_that_has_outlasted_its_t
     cli.env.wait_for_application("web", "the migration", runs).await;
     cli.shows("why web", &["migrate still runs"]).await;
 
-    let (code, shown) = cli.run("run web note --param text=waited --timeout 5s").await;
+    let (code, shown) = cli.run("run web note --param text=waited --timeout 10s").await;
     assert!(code == 4 && shown.contains("migrate is running"), "{shown}");
     cli.json("run web note --param text=forced --force", &["Succeeded"]).await;
     operator.stop().await;
@@ -82,6 +86,7 @@ async fn only_a_forced_action_starts_beside_a_migration_that_has_outlasted_its_t
     assert_eq!(marks(&cli.env).await, ["forced 2"]);
 
     cli.env.change("web", json!({"packageVersion": "1.0.0", "release": {"timeout": "5m"}})).await;
+    cli.env.wait_for_application("web", "the revert", |it| it["status"]["change"]["generation"] == 3).await;
     cli.env.send("DELETE", "api/v1", "pods/migrate", &json!({})).await.unwrap();
     let have_succeeded = |it: &Value| (0..2).all(|index| it["status"]["actions"][index]["phase"] == "Succeeded");
     cli.env.wait_for_application("web", "both results", have_succeeded).await;
