@@ -20,7 +20,7 @@ use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Plan, ReleaseObject, ResourcePolicy, check_definition, defined_by,
-    is_kept, is_permanent, maintenance, stale, why_kept,
+    is_kept, is_permanent, maintenance, stale, why_kept, without_foreign_conversion,
 };
 use futures::future::BoxFuture;
 use futures::lock::Mutex;
@@ -249,18 +249,19 @@ impl Look<'_> {
                 return Ok(seen);
             }
         }
+        let is_definition = seen.role == Role::Definition || is_permanent(self.application, target);
         if let Some(live) = live {
-            if (seen.role == Role::Definition || is_permanent(self.application, target))
-                && let Err(error) = check_definition(&live, object)
-            {
+            if is_definition && let Err(error) = check_definition(&live, object) {
                 let message = format!("{target} is not upgraded: {error}");
                 seen.outlook = PlannedChange::Refused { reason: Code::UnsafeDefinition.as_str().to_owned(), message };
                 return Ok(seen);
             }
             seen.before = Some(live);
         }
+        let of_module = seen.before.as_ref().filter(|_| is_definition && self.application.is_module());
+        let reduced = of_module.and_then(|live| without_foreign_conversion(live, object, MANAGER));
         let labelled;
-        let mut object = object;
+        let mut object = reduced.as_ref().unwrap_or(object);
         if seen.role == Role::Object && maintenance::only_labels(&self.rules, target) {
             let Some(live) = &seen.before else {
                 return Ok(Foreseen { outlook: PlannedChange::Left(maintenance::STAYS_DELETED.to_owned()), ..seen });
