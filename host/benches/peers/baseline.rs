@@ -10,7 +10,8 @@ use crate::events::{add_labeller, measure};
 use crate::plane::{Plane, print_table};
 use crate::process::{guest, operator_command, program};
 
-const FIGURES: [&str; 3] = ["CPU time of a run, µs", "CPU time per event, ms", "p50, ms"];
+const FIGURES: [&str; 4] =
+    ["Duration of a run, µs", "CPU time charged to a run, µs", "CPU time per event, ms", "p50, ms"];
 /// Does what the hook `change` of `tests/guests/labeller` does.
 const SCRIPT: &str = r#"import { hook } from "barbless";
 const kind = { apiVersion: "v1", kind: "ConfigMap" };
@@ -46,7 +47,7 @@ pub(crate) async fn compare(arguments: &Arguments) {
     }
 }
 
-async fn figures(program: &Path, file: &str, hooks: &[u8], both: &Barrier) -> [f64; 3] {
+async fn figures(program: &Path, file: &str, hooks: &[u8], both: &Barrier) -> [f64; 4] {
     let plane = Plane::start().await;
     add_labeller(&plane, file, hooks).await;
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
@@ -54,20 +55,21 @@ async fn figures(program: &Path, file: &str, hooks: &[u8], both: &Barrier) -> [f
     let operator = operator_command(program, &plane.path(""), &flags).spawn().unwrap();
     plane.until_ready("deckhouse.io/v1alpha1", "Application", 1).await;
     both.wait().await;
-    let [seconds_before, runs_before] = hook_usage(address).await;
+    let before = hook_usage(address).await;
     let [cpu, p50, ..] = measure(&plane, &operator, "change").await;
-    let [seconds, runs] = hook_usage(address).await;
+    let after = hook_usage(address).await;
     both.wait().await;
-    [(seconds - seconds_before) * 1e6 / (runs - runs_before), cpu, p50]
+    let [duration, charged, runs] = std::array::from_fn(|index| after[index] - before[index]);
+    [duration * 1e6 / runs, charged * 1e6 / runs, cpu, p50]
 }
 
-/// The CPU time and the number of all runs, from the operator's metrics.
-async fn hook_usage(address: SocketAddr) -> [f64; 2] {
+/// The duration, the CPU time and the number of all runs, from the operator's metrics.
+async fn hook_usage(address: SocketAddr) -> [f64; 3] {
     let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").await.unwrap();
     let mut text = String::new();
     stream.read_to_string(&mut text).await.unwrap();
-    ["barbless_hook_cpu_seconds_total", "barbless_hook_runs_total"].map(|name| {
+    ["barbless_hook_run_seconds_sum", "barbless_hook_cpu_seconds_total", "barbless_hook_runs_total"].map(|name| {
         let samples = text.lines().filter(|line| line.starts_with(name));
         samples.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
     })
