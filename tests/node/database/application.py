@@ -10,6 +10,8 @@ from .commands import get, kubectl
 NAME = "reader"
 PREFIX = f"d8a-{NAME}"
 JOURNAL = f"{node.VOLUMES}/journal"
+# How long the operator has to leave something alone. It would repair twice in this time, or retry.
+QUIET_SECONDS = 50
 
 
 def status() -> Any:

@@ -33,12 +33,15 @@ def delete_row(_: History) -> None:
 
 
 def verify_migrations(history: History) -> str:
-    expected = [f"{stage} {version}" for version in history.migrations for stage in ("started", "finished")]
+    expected = []
+    for version in history.migrations:
+        starts = 2 if version in history.failed_migrations else 1
+        expected += [f"started {version}"] * starts + [f"finished {version}"]
     journal = application.journal("migrations")
-    expect(journal == expected, f"the migrations have not each run once: {journal}")
+    expect(journal == expected, f"the migrations have not run once for each request: {journal}")
     tables = set(sql("SELECT tablename FROM pg_tables WHERE tablename LIKE 'migration %'"))
     expect(tables == {f"migration {version}" for version in history.migrations}, f"the database has {tables}")
-    return f"each of {len(tables)} has run once"
+    return f"each of {len(tables)} has succeeded once"
 
 
 def repeat_migration(history: History) -> None:

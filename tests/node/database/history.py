@@ -21,5 +21,7 @@ class History:
     revisions: list[Revision] = field(default_factory=list)
     # The Pod spec of each version's migration.
     migrations: dict[str, Any] = field(default_factory=dict)
+    # The versions whose migration has failed once.
+    failed_migrations: set[str] = field(default_factory=set)
     # The rows that were acknowledged before the last backup was requested.
     backed_up_rows: set[str] = field(default_factory=set)

@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import time
 from collections.abc import Iterator
 
 from . import application, node, replicas
@@ -41,6 +42,23 @@ def crash(history: History, version: str) -> Iterator[None]:
 
     wait_for(f"a crash of {version}", has_crashed)
     yield
+
+
+def fail_migration(history: History, version: str) -> Iterator[None]:
+    """Yields when the migration has failed. It must run again only after `barbless retry`."""
+    node.shell(f"touch {JOURNAL}/fail")
+    for _ in upgrade(history, version):
+        pass
+    history.failed_migrations.add(version)
+    wait_for("the failure of the migration", lambda: get("job", f"{PREFIX}-migrate")["status"].get("failed"))
+    node.shell(f"rm {JOURNAL}/fail")
+    yield
+    wait_for("the end of the retries", lambda: "RetriesExceeded" in str(application.status()))
+    wait_for("a leader", replicas.leader)
+    time.sleep(application.QUIET_SECONDS)
+    starts = application.journal("migrations").count(f"started {version}")
+    expect(starts == 1, f"the failed migration has started {starts} times")
+    wait_for("the request of a retry", lambda: barbless("retry", NAME) or True)
 
 
 def roll_back(history: History) -> Iterator[None]:

@@ -12,6 +12,9 @@ PREVIOUS_VERSIONS = (FIRST_VERSION, "1.1.0")
 class Event(Enum):
     UPGRADE = "upgrade"
     CRASH = "crashing version"
+    FAILED_MIGRATION = "failed migration"
+    MAINTENANCE = "maintenance"
+    PAUSE = "pause"
     ROLLBACK = "rollback"
     ROTATION = "rotation"
     BACKUP = "backup"
@@ -29,7 +32,7 @@ class Step:
     event: Event
     # These start after `event` has started, and before anything waits for its result.
     meanwhile: list[Event] = field(default_factory=list)
-    # The new version, for an upgrade or a crashing version.
+    # The new version, for an event that installs one.
     version: str = ""
 
     def __str__(self) -> str:
@@ -43,7 +46,7 @@ def draw(seed: int) -> list[Step]:
     earlier = [Step(Event.UPGRADE, [Event.TYPO]), Step(Event.DELETE_CREDENTIALS), Step(Event.RESTART)]
     generator.shuffle(earlier)
     steps = [*earlier, Step(Event.OPERATOR_UPGRADE, [Event.TYPO]), *draw_for_new_operator(generator)]
-    upgrades = [step for step in steps if step.event in (Event.UPGRADE, Event.CRASH)]
+    upgrades = [step for step in steps if step.event in (Event.UPGRADE, Event.CRASH, Event.FAILED_MIGRATION)]
     for number, step in enumerate(upgrades, start=1):
         step.version = f"1.{number}.0"
     return steps
@@ -66,7 +69,11 @@ def draw_for_new_operator(generator: random.Random) -> list[Step]:
     for action in (Event.BACKUP, Event.ROTATION):
         generator.choice(later).meanwhile.insert(0, action)
 
-    steps = [*later, *others, Step(Event.CRASH, [Event.ROLLBACK]), Step(Event.DELETE_ENV)]
+    # Nothing comes back and no action runs during a pause, so it meets only a migration.
+    paused = Step(Event.UPGRADE, [Event.PAUSE])
+    failed = Step(Event.FAILED_MIGRATION, [generator.choice([Event.KILL, Event.RESTART])])
+    alone = [Step(Event.DELETE_ENV), Step(Event.MAINTENANCE)]
+    steps = [*later, *others, paused, failed, Step(Event.CRASH, [Event.ROLLBACK]), *alone]
     while True:
         generator.shuffle(steps)
         # So that the rollback does not return to a version without actions.

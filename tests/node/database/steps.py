@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from . import accidents, application, operations
+from . import accidents, application, modes, operations
 from .commands import expect, say, wait_for
 from .history import History, Revision
 from .plan import Event, Step
@@ -33,6 +33,12 @@ def prepare(event: Event, version: str, history: History) -> Iterator[None]:
             return operations.upgrade(history, version)
         case Event.CRASH:
             return operations.crash(history, version)
+        case Event.FAILED_MIGRATION:
+            return operations.fail_migration(history, version)
+        case Event.MAINTENANCE:
+            return modes.maintain()
+        case Event.PAUSE:
+            return modes.pause(version)
         case Event.ROLLBACK:
             return operations.roll_back(history)
         case Event.ROTATION:
