@@ -158,8 +158,8 @@ impl HookJournal {
     pub fn count_failure(&mut self, limit: &RetryLimit, target: &ObjectRef, uid: &str, time: Time) {
         if self.failures.as_ref().is_none_or(|it| it.uid != uid) {
             let count = limit.failures(self).map_or(0, |it| it.count).saturating_add(1);
-            let (request, target, uid) = (limit.request.clone(), target.clone(), uid.to_owned());
-            self.failures = Some(HookFailures { request, count, target, uid, time });
+            let request = limit.request.clone();
+            self.failures = Some(HookFailures { request, count, target: target.clone(), uid: uid.to_owned(), time });
         }
     }
 
@@ -295,7 +295,8 @@ mod tests {
         volume.target =
             ObjectRef::of(&json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "a"}}))
                 .unwrap();
-        let (event, hooks) = (HookEvent::PreUpgrade, [job("check"), volume, job("dump"), job("load")]);
+        let event = HookEvent::PreUpgrade;
+        let hooks = [job("check"), volume, job("dump"), job("load")];
         let after = |names: &[&str]| {
             let run = |name: &&str| JournalEntry {
                 has_succeeded: true,

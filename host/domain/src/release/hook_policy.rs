@@ -151,7 +151,8 @@ mod tests {
             let annotations = json!({"helm.sh/hook": "pre-upgrade", "helm.sh/hook-delete-policy": policy});
             json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": "a", "annotations": annotations}})
         };
-        let (secret, job) = (hook("v1", "Secret", "before-hook-creation"), hook("batch/v1", "Job", "hook-succeeded"));
+        let secret = hook("v1", "Secret", "before-hook-creation");
+        let job = hook("batch/v1", "Job", "hook-succeeded");
         let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "b"}});
         let whole = upgrade(&[&secret, &job, &config]);
         let steps_after = |deployed: &[&HelmHook]| {

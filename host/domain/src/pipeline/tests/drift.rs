@@ -5,7 +5,8 @@ use super::*;
 /// Reports a change, runs the check, and returns how many seconds it waited.
 fn touch(world: &mut World) -> u64 {
     world.send(Event::ObjectsTouched);
-    let (before, due) = (world.now, world.app.wake().unwrap());
+    let before = world.now;
+    let due = world.app.wake().unwrap();
     world.now = due;
     world.send(Event::Tick);
     world.settle();
@@ -95,7 +96,9 @@ fn a_retry_looks_for_missing_objects_at_once_although_the_change_waits_again() {
 #[test]
 fn a_hook_that_never_rests_puts_a_check_off_for_half_a_minute() {
     let mut world = installed();
-    let (binding, namespace, name) = ("objects".to_owned(), "demo".to_owned(), "a".to_owned());
+    let binding = "objects".to_owned();
+    let namespace = "demo".to_owned();
+    let name = "a".to_owned();
     let change = Change { binding, event: WatchEventType::Modified, namespace, name, last: None };
     world.send(Event::ObjectsChanged { hook: "a".to_owned(), changes: vec![change] });
     let due = world.app.next_drift_check().unwrap();

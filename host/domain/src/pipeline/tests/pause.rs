@@ -11,7 +11,9 @@ fn paused(input: ApplicationInput) -> ApplicationInput {
 
 /// Lets a day pass, with an event for a hook and a touched object.
 fn idle_day(world: &mut World) -> Vec<String> {
-    let (binding, namespace, name) = ("objects".to_owned(), "demo".to_owned(), "a".to_owned());
+    let binding = "objects".to_owned();
+    let namespace = "demo".to_owned();
+    let name = "a".to_owned();
     let change = Change { binding, event: WatchEventType::Modified, namespace, name, last: None };
     world.send(Event::ObjectsChanged { hook: "a".to_owned(), changes: vec![change] });
     world.send(Event::ObjectsTouched);

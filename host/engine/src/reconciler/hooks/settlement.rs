@@ -135,10 +135,12 @@ impl<'a> Settlement<'a> {
     }
 
     fn denied(&self, index: usize, failure: Failure) -> Unsettled {
-        let (hook, number) = (self.run.hook, index + 1);
+        let hook = self.run.hook;
+        let number = index + 1;
         let result = OperationResult::Failed { reason: failure.reason.clone(), message: failure.message.clone() };
         if self.effects.failure.is_some() {
-            let (application, reason) = (&self.runner.env.id, &failure.reason);
+            let application = &self.runner.env.id;
+            let reason = &failure.reason;
             tracing::warn!(%application, hook, reason, operation = number, "an operation of a failed run is refused");
         }
         let message = format!("hook '{hook}': operation {number}: {}", failure.message);
@@ -244,7 +246,8 @@ impl<'a> Settlement<'a> {
     }
 
     async fn commit(&self, stored: &Stored<'_>, results: &Results) -> Result<bool, Refusal> {
-        let (packages, hook) = (&self.runner.packages, self.run.hook);
+        let packages = &self.runner.packages;
+        let hook = self.run.hook;
         let refused = results.iter().find_map(|(operation, result)| match result {
             OperationResult::Failed { reason, message } => {
                 let place = format!("{operation}: ");
@@ -274,7 +277,8 @@ impl<'a> Settlement<'a> {
     }
 
     fn end_stored_run(&self, stored: &Stored<'_>, refusal: Option<&Refusal>, results: &[(Operation, OperationResult)]) {
-        let (packages, hook) = (&self.runner.packages, self.run.hook);
+        let packages = &self.runner.packages;
+        let hook = self.run.hook;
         if stored.values != StoredValues::Ahead {
             return;
         }
