@@ -76,6 +76,7 @@ impl App {
                 {
                     self.begin_attempt(now);
                 }
+                self.note_counted_retry(&task);
                 if let Effect::RunHook { hook, .. } = effect.as_ref() {
                     self.runs.in_lifecycle = Some(hook.clone());
                 }

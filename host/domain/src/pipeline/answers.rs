@@ -349,7 +349,7 @@ impl App {
         };
         self.become_task(restart);
         self.lifecycle.fail(failure, now);
-        self.stop_retrying_if_exceeded();
+        self.stop_retrying_if_exceeded(now);
         if self.change.is_step_outdated {
             self.lifecycle.hurry();
         }

@@ -45,6 +45,8 @@ pub(super) struct ChangeState {
     /// Whether the running step was stopped in order to start again.
     pub(super) is_step_stopped: bool,
     pub(super) attempt: AttemptProgress,
+    /// The request of `barbless retry` that the running attempt counts its retries for.
+    pub(super) counted_retry: String,
     /// The Helm hooks that have outlived their attempt, and still run.
     pub(super) surviving_hooks: Tracked<BTreeSet<ObjectRef>>,
     /// What the running render has found in the records.

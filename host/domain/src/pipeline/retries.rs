@@ -22,11 +22,23 @@ impl App {
         true
     }
 
-    /// Only a user ends the wait after the last retry.
-    pub(super) fn stop_retrying_if_exceeded(&mut self) {
+    fn requested_retry(&self) -> &str {
+        self.input().map_or("", |it| &it.requests.retry)
+    }
+
+    /// A task is about to act. These steps compare the failures with their limit.
+    pub(super) fn note_counted_retry(&mut self, task: &Task) {
+        if matches!(task, Task::Run { at: RunAt::Render | RunAt::Restore(_), .. } | Task::Rollback(_)) {
+            self.change.counted_retry = self.requested_retry().to_owned();
+        }
+    }
+
+    /// Only a user ends the wait after the last retry, and may have done so while the attempt ran.
+    pub(super) fn stop_retrying_if_exceeded(&mut self, now: Time) {
+        let is_retried = self.change.counted_retry != self.requested_retry();
         let head = self.lifecycle.head_mut();
         if let Some(head) = head.filter(|it| it.failure.as_ref().is_some_and(|it| it.reason == Code::RetriesExceeded)) {
-            head.not_before = Time::NEVER;
+            head.not_before = if is_retried { now } else { Time::NEVER };
         }
     }
 }

@@ -33,12 +33,29 @@ fn after_the_last_retry_only_a_user_starts_another_attempt() {
 }
 
 #[test]
+fn a_retry_during_the_attempt_that_finds_the_retries_used_up_is_not_lost() {
+    for arrives_during in ["Render", "Apply"] {
+        let mut world = installed();
+        world.digest = "d2".into();
+        world.observe(input_of("2.0.0"));
+        run_until(&mut world, arrives_during);
+        world.observe(input_of("2.0.0").with_retry("1"));
+        run_until(&mut world, "Apply");
+        world.fail("RetriesExceeded");
+        run_until(&mut world, "Apply");
+        world.fail("RetriesExceeded");
+        assert_eq!(world.app.lifecycle().head().unwrap().not_before, Time::NEVER);
+    }
+}
+
+#[test]
 fn a_new_process_continues_the_backoff() {
     for (seconds_ago, seconds_left) in [(0, 60), (45, 15), (60, 0)] {
         let mut world = World { released: installed().released, digest: "d2".into(), ..World::new() };
         world.observe(input_of("1.0.0"));
         run_until(&mut world, "Render");
-        let (start, failure) = (world.now, Failure::new("HelmHookFailed", "it broke"));
+        let start = world.now;
+        let failure = Failure::new("HelmHookFailed", "it broke");
         let attempts = FailedAttempts { count: 3, last_time: Time(start.0 - seconds_ago * 1000), failure };
         world.send(Event::EarlierFailures(Box::new(attempts)));
         world.answer();
