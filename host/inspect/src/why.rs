@@ -95,7 +95,7 @@ fn diagnose<'a>(
         it.causes.push(vec![link("approval", deletion_message(status, pending))]);
         it.suggest(
             format!("barbless approve {application} --id {}", quoted(&pending.id)),
-            "delete these objects and their data",
+            "accept the loss of this data",
         );
     }
     it.hook(status);
