@@ -40,6 +40,7 @@ mod listing;
 mod managers;
 mod manifest;
 mod rename;
+mod secret_edits;
 mod signature;
 mod signed_secret;
 mod snapshot;
@@ -605,6 +606,7 @@ impl Cluster {
         }
         if let Some((attempt, last)) = self.attempt.as_ref().zip(stored.last().and_then(|it| it.record.as_ref())) {
             record.set_hook_journal(&last.journal_for(attempt, new.plan));
+            record.set_secret_edits(&last.secret_edits());
         }
         let payload = record.fitting()?;
         if payload.len() > RECORD_BYTES {

@@ -193,6 +193,10 @@ pub enum Effect {
         /// The ID of the approval.
         id: String,
     },
+    /// Internal. Have the running apply recreate the missing Secrets of the deployed revision, which its Helm hook may wait for.
+    /// Not answered.
+    #[doc(hidden)]
+    RepairDuringHook,
     /// Internal. Log a warning and write an Event. Not answered.
     #[doc(hidden)]
     Warn(Failure),
@@ -327,9 +331,12 @@ impl Effect {
             | Self::CreateCrds { ticket }
             | Self::SetWebhooks { ticket, .. }
             | Self::RemoveFinalizer { ticket } => Some(*ticket),
-            Self::Signal(_) | Self::Warn(_) | Self::ProtectObjects(_) | Self::Cancel { .. } | Self::WriteStatus(_) => {
-                None
-            }
+            Self::Signal(_)
+            | Self::RepairDuringHook
+            | Self::Warn(_)
+            | Self::ProtectObjects(_)
+            | Self::Cancel { .. }
+            | Self::WriteStatus(_) => None,
         }
     }
 }

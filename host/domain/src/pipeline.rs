@@ -237,7 +237,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Unsettled(why) if !app.id.is_global() => app.facts.frozen = why,
         Event::Unsettled(why) => app.facts.converged(Code::GlobalValuesUnsettled.as_str(), why.as_ref()),
         Event::Tick => {
-            app.tick(now);
+            app.tick(now, &mut out);
             app.retry_postponed_hook(now);
         }
     }

@@ -87,6 +87,8 @@ pub mod schema_fields;
 #[doc(hidden)]
 pub mod scope;
 #[doc(hidden)]
+pub mod secret_edits;
+#[doc(hidden)]
 pub mod spec;
 pub mod stale;
 mod status;

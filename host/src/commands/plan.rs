@@ -117,6 +117,7 @@ pub(crate) async fn predict(
     local: LocalPlatform,
     settings: &PlanSettings,
 ) -> Result<Prediction, Report> {
+    let notes = local.notes.into_iter().chain(PlanSubject::pause_note(&input)).collect();
     let mut input = input.for_preview();
     let cluster = cluster.with_record_source(input.requests.take_over_from.as_deref());
     let sources = input.spec.settings_sources();
@@ -124,7 +125,7 @@ pub(crate) async fn predict(
         Some(Box::pin(reconciler::resolve_settings(&cluster, &instance, &sources, input.settings())).await?);
     let subject = PlanSubject {
         rules: settings.rules.clone(),
-        notes: local.notes,
+        notes,
         show_secrets: settings.show_secrets,
         ..PlanSubject::new(&instance.id, &input, settings.cluster.clone())
     };

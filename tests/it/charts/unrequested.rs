@@ -1,12 +1,16 @@
 //! What the operator does to a database without a request, and what it leaves alone.
 
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::middleware::Next;
+use axum::response::IntoResponse as _;
 use serde_json::{Value, json};
 
 use super::standalone::run;
 use super::upgrade::{Mode, ReleaseFixture};
 use crate::support::{OperatorEnv, condition, eventually};
 
-const DATABASE: (&str, &str) = (
+pub(super) const DATABASE: (&str, &str) = (
     "templates/database.yaml",
     r#"{{- if not .Values.external }}
 {{- $live := lookup "v1" "Secret" .Release.Namespace "login" }}
@@ -19,14 +23,14 @@ const DATABASE: (&str, &str) = (
 {apiVersion: apps/v1, kind: Deployment, metadata: {name: db}, spec: {replicas: 1, selector: {matchLabels: {a: {{ .Values.label | default "b" }}}},
   template: {metadata: {labels: {a: {{ .Values.label | default "b" }}}}, spec: {containers: [{name: c, image: example.com/c}]}}}}"#,
 );
-const MIGRATION: (&str, &str) = (
+pub(super) const MIGRATION: (&str, &str) = (
     "templates/migration.yaml",
     "{apiVersion: v1, kind: Pod, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}, metadata: {name: migrate, \
      annotations: {helm.sh/hook: pre-upgrade, devcluster.barbless.dev/run: {{ .Values.migration | default \"succeed\" }} }}}",
 );
-const SECRETS: &str = "permissions: [{apiGroups: [''], kinds: [Secret], verbs: [watch]}]";
+pub(super) const SECRETS: &str = "permissions: [{apiGroups: [''], kinds: [Secret], verbs: [watch]}]";
 
-async fn installed(files: &[(&str, &str)], manifest: &str) -> ReleaseFixture {
+pub(super) async fn installed(files: &[(&str, &str)], manifest: &str) -> ReleaseFixture {
     let manifest = format!("{SECRETS}\n{manifest}");
     let files = [files, &[DATABASE, ("package.yaml", &manifest)]].concat();
     let fixture = ReleaseFixture::start(Mode::Operator, &files).await;
@@ -34,12 +38,25 @@ async fn installed(files: &[(&str, &str)], manifest: &str) -> ReleaseFixture {
     fixture
 }
 
-async fn migration(env: &OperatorEnv) -> Value {
+pub(super) async fn migration(env: &OperatorEnv) -> Value {
     env.object("v1", "Pod", "migrate").await["metadata"]["uid"].take()
 }
 
-async fn password(env: &OperatorEnv) -> Value {
+pub(super) async fn password(env: &OperatorEnv) -> Value {
     env.object("v1", "Secret", "login").await["data"]["password"].take()
+}
+
+pub(super) async fn running_migration(env: &OperatorEnv) -> Value {
+    eventually("the migration", async || Some(migration(env).await).filter(Value::is_string).ok_or_else(String::new))
+        .await
+}
+
+pub(super) async fn password_becomes(env: &OperatorEnv, expected: &Value) {
+    eventually("the password", async || {
+        let found = password(env).await;
+        (found == *expected).then_some(()).ok_or_else(|| found.to_string())
+    })
+    .await;
 }
 
 async fn follow_up(env: &OperatorEnv, cause: &str) {
@@ -221,41 +238,58 @@ async fn the_revert_of_a_setting_that_removed_the_secret_has_its_password_before
     eventually("the password", async || (password(env).await == first).then_some(()).ok_or_else(String::new)).await;
 }
 
-const CLAIM: (&str, &str) = (
-    "templates/data.yaml",
-    "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
-     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}",
-);
-
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_that_was_edited_just_before_a_setting_removed_its_secret_comes_back() {
-    for mode in [Mode::Operator, Mode::Standalone] {
-        let fixture = ReleaseFixture::start(mode, &[DATABASE, CLAIM, ("package.yaml", SECRETS)]).await;
-        let env = &fixture.env;
-        fixture.upgrade("", 0).await;
-        env.send("PATCH", "api/v1", "secrets/login", &json!({"data": {"password": "Y2hvc2Vu"}})).await.unwrap();
-        fixture.upgrade("--set external=true", 0).await;
-        assert_eq!(password(env).await, Value::Null);
-        fixture.upgrade("--set external=false", 0).await;
-        assert_eq!(password(env).await, "Y2hvc2Vu");
-    }
+async fn a_secret_comes_back_while_the_migration_runs_and_the_plan_says_so() {
+    let files = [DATABASE, MIGRATION, ("package.yaml", SECRETS)];
+    let fixture = ReleaseFixture::with_inspect_api(Mode::Operator, &files).await;
+    fixture.upgrade("--wait", 0).await;
+    let env = &fixture.env;
+    let first = password(env).await;
+    env.change("web", json!({"paused": true})).await;
+    env.wait_for_application("web", "paused", |it| it["status"]["summary"]["state"] == "Paused").await;
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    let plan = fixture.plan_manifest(|it| it["spec"]["settings"] = json!({"migration": "hang"}), 3).await;
+    assert!(plan.contains("is paused") && plan.contains("login is missing, and is recreated"), "{plan}");
+
+    env.change("web", json!({"paused": null, "settings": {"migration": "hang"}})).await;
+    let running = running_migration(env).await;
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    run(env, "retry web", 0).await;
+    password_becomes(env, &first).await;
+    assert_eq!(migration(env).await, running);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_that_is_edited_while_a_change_waits_survives_the_deletion_of_its_secret() {
-    let fixture = installed(&[], "").await;
+async fn a_secret_comes_back_while_the_application_is_frozen() {
+    let fixture = installed(&[MIGRATION], "").await;
     let env = &fixture.env;
-    env.change("web", json!({"settings": {"a": 1}, "dependsOn": [{"name": "absent"}]})).await;
-    env.wait_for_application("web", "waiting", |it| it["status"]["change"]["phase"] == "Waiting").await;
-    env.send("PATCH", "api/v1", "secrets/login", &json!({"data": {"password": "Y2hvc2Vu"}})).await.unwrap();
-    // The return of the first Secret shows that a check has seen the edit.
-    for name in ["plain", "login"] {
-        env.send("DELETE", "api/v1", &format!("secrets/{name}"), &json!({})).await.unwrap();
-        run(env, "retry web", 0).await;
-        eventually(name, async || {
-            env.object("v1", "Secret", name).await.is_object().then_some(()).ok_or_else(String::new)
-        })
-        .await;
-    }
-    assert_eq!(password(env).await, "Y2hvc2Vu");
+    let first = password(env).await;
+    env.change("web", json!({"settingsFrom": [{"kind": "Secret", "name": "absent"}]})).await;
+    env.wait_for_application("web", "frozen", |it| it["status"]["summary"]["state"] == "Frozen").await;
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    run(env, "retry web", 0).await;
+    password_becomes(env, &first).await;
+    assert_eq!(migration(env).await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_error_for_one_object_counts_for_the_automatic_rollback() {
+    let env = OperatorEnv::new().await;
+    let rejected = "{{ if .Values.extra }}{apiVersion: v1, kind: ConfigMap, metadata: {name: rejected}}{{ end }}";
+    super::chart(&env.path("packages"), "web", &[("templates/extra.yaml", rejected)]);
+    let failing_webhook = axum::middleware::from_fn(async |request: Request, next: Next| {
+        if request.method() != "PATCH" || !request.uri().path().ends_with("/configmaps/rejected") {
+            return next.run(request).await;
+        }
+        let status =
+            json!({"kind": "Status", "status": "Failure", "code": 500, "reason": "InternalError", "message": "no"});
+        (StatusCode::INTERNAL_SERVER_ERROR, axum::Json(status)).into_response()
+    });
+    let _operator = env.operator_on(env.api.router().layer(failing_webhook), &[]).await;
+    env.install("web", "web", json!({})).await;
+    env.change("web", json!({"autoRollback": {"enabled": true, "includeSettings": true}})).await;
+    env.wait_for_application("web", "observed", |it| it["status"]["update"]["healthy"].is_object()).await;
+    env.change("web", json!({"settings": {"extra": true}})).await;
+    let status = env.rolled_back("web").await["status"].to_string();
+    assert!(status.contains("ObjectRejected"), "{status}");
 }

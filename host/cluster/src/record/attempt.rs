@@ -28,6 +28,8 @@ pub struct ChangeAttempt {
     pub is_first_try: bool,
     /// Whether failing containers end the wait for a workload that has no annotation about it.
     pub fails_early: bool,
+    /// Whether its release has generated values, so that the edit of a Secret may be a chosen password.
+    pub has_generated_values: bool,
     /// What the failures of its hooks count against.
     pub retry_limit: RetryLimit,
     /// When it times out.

@@ -8,6 +8,7 @@ use barbless_domain::release::hook_journal::HookJournal;
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus, history};
 use jiff::Timestamp;
+use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 
 use super::executor::{Applied, Prepared, Removed};
@@ -28,6 +29,8 @@ pub(super) enum Moment {
     JournalChanged(oneshot::Sender<()>),
     /// The first object is about to be removed: the hooks before have allowed it.
     RemovalBegins(oneshot::Sender<()>),
+    /// A Secret that the release no longer has is about to be deleted. This is its last state.
+    SecretGoes(ObjectRef, Box<Value>, oneshot::Sender<()>),
 }
 
 /// Tells the record; a plan that is carried out without one tells nobody.
@@ -176,6 +179,7 @@ impl Cluster {
         let result = self.keep(kept, plan, prepared, options).await?;
         if let Ok(applied) = &result {
             record.set_hook_journal(&record.hook_journal().after_success());
+            record.set_secret_edits(&record.secret_edits().after_success(plan));
             record.out_of_reach.retain(|it| !applied.pruned.contains(it));
         }
         let (status, description) = match &result {
@@ -333,6 +337,10 @@ impl Cluster {
                 let _ = written.send(());
             }
             Moment::HookEnds(hook, phase) => record.hook_ended(&hook, phase, now),
+            Moment::SecretGoes(target, live, written) => {
+                Box::pin(self.keep_last_edit(record, &target, &live)).await?;
+                let _ = written.send(());
+            }
             Moment::RemovalBegins(written) => {
                 self.mark_uninstalling(record, owner, now).await?;
                 let _ = written.send(());

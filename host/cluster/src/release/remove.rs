@@ -6,6 +6,7 @@ use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{Directives, Outcome, StepId, is_kept, is_permanent, why_kept};
 use serde_json::Value;
 
+use super::deploy::Moment;
 use super::ownership::{foreign_owner, other_release, owner_before_deletion};
 use super::waiter::Goal;
 use super::{Ended, Foreign, Progress, ReleaseError, Run};
@@ -60,6 +61,19 @@ impl Run<'_> {
         }
     }
 
+    /// Lets the record keep a password that somebody has put into a Secret which is pruned.
+    async fn record_last_state(&self, target: &ObjectRef, live: Value) -> Result<(), ReleaseError> {
+        let may_have_password = self.cluster.attempt.as_ref().is_some_and(|it| it.has_generated_values);
+        if may_have_password && target.gvk.is_core("Secret") && self.plan.prune.contains(target) {
+            self.chronicle.write(|written| Moment::SecretGoes(target.clone(), Box::new(live), written)).await;
+            // A record that cannot be written cancels the operation.
+            if self.options.cancel.is_cancelled() {
+                return Err(ReleaseError::Cancelled);
+            }
+        }
+        Ok(())
+    }
+
     /// Deletes an object unless `left` says why it is left.
     async fn delete_if(
         &self,
@@ -96,6 +110,7 @@ impl Run<'_> {
                 return Ok(Ended::left(why));
             }
             let uid = metadata(&live, "uid").unwrap_or_default().to_owned();
+            Box::pin(self.record_last_state(target, live)).await?;
             Box::pin(self.protect_claims_of(target)).await?;
             match self.cluster.delete_with_result(&at, propagation, Some(&uid)).await {
                 Ok(Deletion::Finished) => return Ok(Ended::of(Outcome::Deleted)),

@@ -185,8 +185,7 @@ impl Intent {
         )
     }
 
-    /// The conflict rules of an apply, in order of precedence. `of_maintenance` are those of that mode. `only_recreates` says that the
-    /// plan equals the deployed revision.
+    /// The conflict rules of an apply, in order of precedence. `of_maintenance` are those of that mode.
     ///
     /// # Errors
     /// If the user's rules cannot be read.
@@ -194,7 +193,7 @@ impl Intent {
         &self,
         plan: &Plan,
         of_maintenance: &[Rule],
-        only_recreates: bool,
+        purpose: conflict::ApplyPurpose,
     ) -> Result<Vec<Rule>, Failure> {
         let mut rules = conflict::read(&self.input.requests.field_conflicts)?;
         let drift = self.input.drift();
@@ -207,7 +206,9 @@ impl Intent {
         if self.input.release().crds == Some(CrdPolicy::Replace) {
             rules.extend(conflict::take_all(&plan.definitions));
         }
-        rules.extend(drift.iter().filter(|_| only_recreates).flat_map(|it| it.recreation_rules(&plan.objects)));
+        if purpose == conflict::ApplyPurpose::Recreation {
+            rules.extend(drift.iter().flat_map(|it| it.recreation_rules(&plan.objects)));
+        }
         Ok(rules)
     }
 

@@ -29,6 +29,15 @@ pub(super) struct DriftChecks {
     pub(super) corrections: Corrections,
 }
 
+impl DriftChecks {
+    fn begin(&mut self) {
+        self.next = None;
+        self.alert_due = None;
+        self.put_off_since = None;
+        self.corrections.begin_check();
+    }
+}
+
 impl App {
     pub(super) fn objects_touched(&mut self, now: Time, out: &mut Vec<Effect>) {
         let DriftChecks { alert_due, refilled, .. } = &mut self.drift;
@@ -72,33 +81,51 @@ impl App {
             && ((!self.id.is_module() && has_failed())
                 || self.is_held_by_dependencies()
                 || self.waiting_hook().is_some()
-                || self.waits_for_action())
+                || self.waits_for_action()
+                || self.is_frozen_application())
+    }
+
+    /// A frozen module may be one that is meant to go, so it is left alone.
+    pub(super) fn is_frozen_application(&self) -> bool {
+        !self.id.is_module() && self.frozen().is_some()
+    }
+
+    /// Whether an attempt at a change of an installed release waits for a Helm hook.
+    pub(super) fn awaits_helm_hook(&self) -> bool {
+        let is_applying = self.lifecycle.head().is_some_and(|it| it.task.makes_revision() && !it.cancelled);
+        is_applying
+            && self.release
+            && self.mode == ReconcileMode::Continuous
+            && !self.change.attempt.running_hooks.is_empty()
     }
 
     /// The deployed revision keeps its objects for as long as a change waits.
     pub(super) fn repair_while_waiting(&mut self, now: Time) {
-        if self.drift.next.is_none() && self.unmet().is_empty() && self.is_change_waiting() {
+        if self.drift.next.is_none() && self.unmet().is_empty() && (self.is_change_waiting() || self.awaits_helm_hook())
+        {
             self.plan_drift_check(now);
         }
     }
 
     pub(super) fn may_check_drift(&self) -> bool {
-        !self.is_paused() && (self.lifecycle.is_empty() || self.is_change_waiting())
+        !self.is_paused() && (self.lifecycle.is_empty() || self.is_change_waiting() || self.awaits_helm_hook())
     }
 
-    pub(super) fn tick(&mut self, now: Time) {
+    pub(super) fn tick(&mut self, now: Time, out: &mut Vec<Effect>) {
         if self.drift.next.is_none_or(|at| at > now) || !self.may_check_drift() {
             return;
         }
         if self.is_removing() || self.maintenance() || !self.unmet().is_empty() {
             self.drift.next = None;
+        } else if self.awaits_helm_hook() {
+            self.drift.begin();
+            out.push(Effect::RepairDuringHook);
         } else if self.hooks_running()
             && (self.id.is_module() || now < self.drift.put_off_since.get_or_insert(now).after(BUSY_MAX))
         {
             self.drift.next = Some(now.after(Duration::from_secs(1)));
         } else {
-            (self.drift.next, self.drift.alert_due, self.drift.put_off_since) = (None, None, None);
-            self.drift.corrections.begin_check();
+            self.drift.begin();
             self.put_first(vec![Task::CheckDrift], now);
         }
     }

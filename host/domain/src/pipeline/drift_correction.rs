@@ -67,9 +67,10 @@ impl Corrections {
 }
 
 impl App {
-    /// Whether the check runs in front of a change that waits. The active package and settings are then those of the change.
+    /// Whether the check runs in front of a change that waits. The active package and settings are then those of the change, or
+    /// unknown.
     fn precedes_change(&self) -> bool {
-        self.current_operation().is_some()
+        self.current_operation().is_some() || self.is_frozen_application()
     }
 
     fn is_change_awaiting_approval(&self) -> bool {
@@ -95,7 +96,8 @@ impl App {
     /// Takes any answer to [`Self::drift_effect`]. A failed check is repeated at the next regular time.
     pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
         let step = std::mem::take(&mut self.drift.corrections.step);
-        let (pending, was_recreating) = (step.edits(), matches!(step, Step::Recreate(_)));
+        let pending = step.edits();
+        let was_recreating = matches!(step, Step::Recreate(_));
         let reconciles = match answer {
             Answer::Missing(count) => count > 0,
             Answer::Drifted(DriftReport { missing, is_repairable, is_prunable, edits }) => {
@@ -158,7 +160,9 @@ impl App {
 
     /// A correction would change the plan that somebody is about to approve.
     fn corrects_drift(&self) -> bool {
-        self.input().and_then(|it| it.drift()).is_some_and(|it| it.corrects) && !self.is_change_awaiting_approval()
+        self.input().and_then(|it| it.drift()).is_some_and(|it| it.corrects)
+            && !self.is_change_awaiting_approval()
+            && !self.is_frozen_application()
     }
 
     /// Sets the condition `Drifted` from the edits that stay. `failure` is the reason why the correction failed.

@@ -1,4 +1,5 @@
 //! While its requirements are unknown, an installed application or module is frozen: it runs no hook and changes no object.
+//! The missing objects of an application still come back.
 //! An application in maintenance is also frozen, and not suspended, while they are unmet.
 
 use super::{App, Modules, Task};
@@ -65,6 +66,7 @@ impl App {
     pub(super) fn is_held_by_freeze(&self) -> bool {
         let task = self.lifecycle.head().map(|head| &head.task);
         self.frozen().is_some()
+            && !(task == Some(&Task::CheckDrift) && self.is_frozen_application())
             && !matches!(task, Some(Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_) | Task::Requirements))
     }
 

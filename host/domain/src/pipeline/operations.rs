@@ -73,7 +73,8 @@ impl App {
         self.end_backoff();
         if self.lifecycle.is_empty() {
             self.reschedule(Cause::RetryRequested, now, out);
-        } else if self.is_change_waiting() {
+        }
+        if self.is_change_waiting() || self.awaits_helm_hook() {
             // The change may go on waiting, and the missing objects must not.
             self.objects_touched(now, out);
         }

@@ -98,6 +98,7 @@ impl World {
             match &effect {
                 Effect::WriteStatus(status) => self.status = Some((**status).clone()),
                 Effect::Warn(warning) => self.log.push(format!("warn {}", warning.reason)),
+                Effect::RepairDuringHook => self.log.push(word(&effect)),
                 Effect::ProtectObjects(_) => self.protections += 1,
                 Effect::Cancel { ticket, cause } => {
                     assert!(self.flying.contains_key(ticket), "only what is under way can be cancelled");

@@ -12,6 +12,16 @@ use crate::failure::Failure;
 use crate::identity::ObjectRef;
 use crate::reason::Code;
 
+/// Internal. What an apply is for.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ApplyPurpose {
+    /// Its plan has other objects than the deployed revision.
+    Change,
+    /// Its plan equals the deployed revision, so it only brings back what is missing.
+    Recreation,
+}
+
 /// Rules in one annotation.
 const RULES_MAX: usize = 200;
 

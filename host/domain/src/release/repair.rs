@@ -23,6 +23,12 @@ const IMMUTABLE: [(&str, &[&str]); 10] = [
     ),
 ];
 
+/// Whether a plan runs a Helm hook before its objects, which may need those of the deployed revision.
+#[must_use]
+pub fn has_early_hook(plan: &Plan) -> bool {
+    plan.running_hooks().any(|(event, _)| matches!(event, HookEvent::PreUpgrade | HookEvent::PreRollback))
+}
+
 /// Whether an object of the deployed revision would stand in the way of a plan. Users delete such an object to let the change
 /// proceed: one with an immutable field that changes, or data whose deletion waits for approval.
 #[must_use]

@@ -18,16 +18,27 @@ pub struct Contents<'a> {
     pub objects: &'a [ReleaseObject],
 }
 
-/// Refuses a rollback from `deployed` to `target` that writes the earlier value of a secret setting into a Secret.
+/// Refuses a rollback from `deployed` to `target` that writes the earlier value of a secret setting into a Secret. `requested` has
+/// today's settings: a source that changes while no object has its value makes no revision.
 ///
 /// # Errors
 /// `RollbackUndoesRotation`.
-pub fn check(secret_settings: &BTreeSet<String>, target: Contents<'_>, deployed: Contents<'_>) -> Result<(), Failure> {
+pub fn check(
+    secret_settings: &BTreeSet<String>,
+    target: Contents<'_>,
+    deployed: Contents<'_>,
+    requested: &Value,
+) -> Result<(), Failure> {
     let mut replaced = Vec::new();
-    for (old, new) in
-        secret_settings.iter().filter_map(|it| target.settings.pointer(it).zip(deployed.settings.pointer(it)))
-    {
-        collect_replaced(old, new, &mut replaced);
+    for path in secret_settings {
+        let Some(old) = target.settings.pointer(path) else { continue };
+        // A source that has the earlier value again has not retired it.
+        if requested.pointer(path) == Some(old) {
+            continue;
+        }
+        for new in [deployed.settings, requested].into_iter().filter_map(|it| it.pointer(path)) {
+            collect_replaced(old, new, &mut replaced);
+        }
     }
     let contains = |data: &[u8], text: &str| String::from_utf8_lossy(data).contains(text);
     let mut keys = Vec::new();
@@ -80,12 +91,25 @@ mod tests {
         let target = revision("retired", "first");
         let verdict = |deployed: (Value, [ReleaseObject; 1])| {
             let [target, deployed] = [&target, &deployed].map(|it| Contents { settings: &it.0, objects: &it.1 });
-            check(&["/auth".to_owned()].into(), target, deployed).map_err(|it| it.message)
+            check(&["/auth".to_owned()].into(), target, deployed, deployed.settings).map_err(|it| it.message)
         };
         assert_eq!(verdict(revision("retired", "second")), Ok(()));
         assert!(verdict(revision("current", "first")).unwrap_err().ends_with("since: db/url"));
         let without_secret = Contents { settings: &revision("current", "first").0, objects: &[] };
         let target = Contents { settings: &target.0, objects: &target.1 };
-        assert!(check(&["/auth".to_owned()].into(), target, without_secret).is_err());
+        assert!(check(&["/auth".to_owned()].into(), target, without_secret, without_secret.settings).is_err());
+    }
+
+    #[test]
+    fn a_source_that_changes_while_no_object_has_its_value_retires_it() {
+        let (settings, objects) = revision("retired", "first");
+        let target = Contents { settings: &settings, objects: &objects };
+        let without_secret = Contents { objects: &[], ..target };
+        let verdict =
+            |deployed, password| check(&["/auth".to_owned()].into(), target, deployed, &revision(password, "first").0);
+        assert!(verdict(without_secret, "current").is_err());
+        assert!(verdict(without_secret, "retired").is_ok());
+        // The new value has not reached the Secret.
+        assert!(verdict(target, "current").is_ok());
     }
 }

@@ -18,6 +18,7 @@ use serde_json::{Map, Value};
 use super::environment::{Environment, cluster_failure};
 
 mod claim;
+pub(crate) mod edited_secrets;
 
 pub(crate) use claim::{continued_history, unrecorded_of_former};
 
@@ -207,6 +208,12 @@ pub(crate) async fn save_for_resume(
     let release = SuspendedRelease::of(history).filter(|_| !history.iter().any(Record::is_forged));
     let Some(mut release) = release else { return Ok(false) };
     release.hook_values = hook_values.unwrap_or(release.hook_values);
+    let edits = Box::pin(edited_secrets::current(cluster, env, history)).await?;
+    if !edits.is_empty() {
+        edited_secrets::adopt(env, &edits, &mut release.identity);
+        let manifests = Record::manifests_of(history).into_iter();
+        release.manifests = manifests.map(|it| edits.applied_to(&it).unwrap_or(it.object)).collect();
+    }
     // The volumes may never have seen the passwords of a failed reinstallation.
     if history.iter().all(|it| it.status != ReleaseStatus::Deployed)
         && let Some(earlier) = cluster.suspended_release(&env.id).await.map_err(cluster_failure)?

@@ -28,7 +28,6 @@ pub(crate) mod comparison;
 pub(crate) mod crds;
 mod delete_hooks;
 pub(crate) mod drift;
-mod edited_secrets;
 mod executor;
 mod generated;
 mod helm_hooks;
@@ -59,6 +58,8 @@ pub(crate) struct Release {
     health: Arc<HealthMonitor>,
     cache: Mutex<ReleaseCache>,
     surviving_hooks: surviving_hooks::SurvivingHooks,
+    /// Asks the running apply to look for missing Secrets.
+    pub(crate) repair_due: tokio::sync::Notify,
     /// The number of objects in the last apply.
     pub(crate) objects: Arc<AtomicUsize>,
 }
@@ -75,7 +76,6 @@ pub(crate) struct ReleaseCache {
     expects_first_revision: bool,
     /// When a generated certificate is due for renewal.
     next_renewal: Option<Time>,
-    edited_secrets: edited_secrets::EditedSecrets,
     /// The objects that an uninstall has deleted without waiting. A new process does not wait for them.
     remaining: Vec<barbless_domain::identity::ObjectRef>,
 }
@@ -90,6 +90,7 @@ impl Release {
             health,
             cache: Mutex::default(),
             surviving_hooks: Default::default(),
+            repair_due: Default::default(),
             objects: Arc::default(),
         }
     }

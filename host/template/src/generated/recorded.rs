@@ -139,7 +139,8 @@ impl Lookup for RecordedLookup<'_> {
         if object["metadata"].is_object() {
             findings.live.insert(id.clone(), object.clone());
         } else if let Some(recorded) = recorded.find(|it| ObjectId::of(it, self.namespace) == id) {
-            object = as_served(recorded.clone());
+            let edited = self.state.edited.iter().find(|it| ObjectId::of(it, self.namespace) == id);
+            object = as_served(edited.unwrap_or(recorded).clone());
             findings.restored.insert(id.clone());
         } else {
             return Ok(object);

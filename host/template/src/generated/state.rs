@@ -217,12 +217,12 @@ impl GeneratedValues {
         self.entries.extend(earlier.entries.into_iter().filter(is_trigger));
     }
 
-    /// Internal. Takes the edits of a live Secret that the templates no longer render, and so may not have read.
+    /// Internal. Takes the passwords that somebody has put into a Secret, where no `lookup` can find them.
     #[doc(hidden)]
     pub fn follow_edits_of(&mut self, secret: &serde_json::Value, namespace: &str) {
         let live = super::fields::Fields::of([secret], namespace);
         let mut edited = Vec::new();
-        for entry in self.entries.iter_mut().filter(|it| it.dormant) {
+        for entry in &mut self.entries {
             let before = entry.clone();
             entry.follow_edit(|field| live.0.get(field).cloned());
             edited.extend((*entry != before).then_some(before));

@@ -105,3 +105,45 @@ fn the_deployed_revision_is_repaired_while_a_change_waits_also_past_the_deadline
     run(&mut world, hook, 0);
     assert!(world.app.is_idle() && !is_waiting(&world));
 }
+
+#[test]
+fn a_frozen_application_gets_its_missing_objects_back_and_runs_no_hook() {
+    for has_change in [false, true] {
+        let mut world = installed();
+        world.send(Event::Unsettled(Some(Code::RequirementsUnknown.failure("no list of modules"))));
+        world.send(Event::Requirements(vec!["x is unknown".to_owned()]));
+        if has_change {
+            world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
+        }
+        for _ in 0..2 {
+            assert_eq!(wake(&mut world, "", 1), ["CheckDeployed", "RepairDeployed"]);
+            assert_eq!(world.app.status().summary.state, "Frozen");
+        }
+    }
+}
+
+#[test]
+fn missing_secrets_are_looked_for_while_a_helm_hook_runs() {
+    let mut world = installed();
+    world.digest = "d2".into();
+    world.observe(input_of("2.0.0"));
+    while !world.flying.values().any(|it| word(it) == "Apply") {
+        assert!(world.answer());
+    }
+    let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate"}});
+    let running_hooks = vec![crate::identity::ObjectRef::of(&job).unwrap()];
+    world.send(Event::Attempt(Box::new(crate::application::AttemptProgress { running_hooks, ..Default::default() })));
+    world.take_log();
+    let tick_after = |world: &mut World, seconds| {
+        world.now = world.now.after(std::time::Duration::from_secs(seconds));
+        world.send(Event::Tick);
+        world.take_log()
+    };
+    assert!(tick_after(&mut world, 1).is_empty());
+    assert_eq!(tick_after(&mut world, 600), ["RepairDuringHook"]);
+    world.observe(input_of("2.0.0").with_retry("1"));
+    assert_eq!(tick_after(&mut world, 1), ["RepairDuringHook"]);
+
+    world.send(Event::Attempt(Box::default()));
+    assert!(tick_after(&mut world, 600).is_empty());
+}

@@ -181,8 +181,9 @@ impl OperatorDraft<'_> {
         };
         let purpose = self.derives_permissions(source).then_some(Purpose::Preview);
         let instance = self.instance.for_draft(approvals, purpose, deletion).for_plan(now());
+        let http_note = has_http.then(|| format!("{NO_HTTP}, so they may do more than is shown"));
         let subject = PlanSubject {
-            notes: Vec::from_iter(has_http.then(|| format!("{NO_HTTP}, so they may do more than is shown"))),
+            notes: http_note.into_iter().chain(PlanSubject::pause_note(&self.input)).collect(),
             show_secrets: self.request.show_secrets,
             ..PlanSubject::new(&instance.id, &input, String::new())
         };

@@ -391,6 +391,7 @@ impl DryRunPerformer {
             | Effect::PinRollback { .. }
             | Effect::SettleRollback { .. }
             | Effect::Signal(_)
+            | Effect::RepairDuringHook
             | Effect::Warn(_)
             | Effect::ProtectObjects(_)
             | Effect::Cancel { .. }

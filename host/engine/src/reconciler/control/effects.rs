@@ -184,6 +184,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         }),
         // The performers do these themselves.
         Effect::CheckRequirements { .. }
+        | Effect::RepairDuringHook
         | Effect::Warn(_)
         | Effect::ProtectObjects(_)
         | Effect::Signal(_)
@@ -215,6 +216,7 @@ pub(super) fn words(effect: &Effect) -> String {
         }
         Effect::ClearApproval { .. } => "clear the used approval".to_owned(),
         Effect::ProtectObjects(_) => "protect objects from pruning".to_owned(),
+        Effect::RepairDuringHook => "recreate missing Secrets".to_owned(),
         Effect::Warn(_) => "write a warning".to_owned(),
         Effect::PinRollback { .. } => "look up the revision to roll back to".to_owned(),
         Effect::Rollback { revision, .. } => format!("roll back to revision {revision}"),

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Foreseen, UnrecordedValues};
 use barbless_domain::application::ApplicationInput;
-use barbless_domain::identity::ApplicationId;
+use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::forecast::surviving_account;
 use barbless_domain::release::rejection;
+use barbless_domain::release::repair::{has_early_hook, obstructs};
 use barbless_domain::release::scope::ObjectChanges;
 use barbless_domain::release::scope::{GuardedWrite, InputDigests, live_secret_changes, possible_secret_changes};
 use tokio::sync::broadcast;
@@ -19,6 +20,7 @@ use super::dry_run::{DryRun, dry_run};
 use crate::progress::Notice;
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
+use crate::reconciler::release::planning::Planned;
 use crate::redaction::Redactor;
 use crate::redaction::secrets::Secrets;
 use crate::report::Report;
@@ -50,6 +52,14 @@ pub struct PlanSubject {
 }
 
 impl PlanSubject {
+    /// Internal. The note of a plan for a paused application. The input of its dry run has no pause.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pause_note(input: &ApplicationInput) -> Option<String> {
+        let note = "the Application is paused: none of this happens until spec.paused is removed";
+        input.spec.paused.then(|| note.to_owned())
+    }
+
     /// The subject of a dry run with this input. Secrets are masked.
     #[must_use]
     pub fn new(id: &ApplicationId, input: &ApplicationInput, cluster: String) -> Self {
@@ -158,6 +168,7 @@ impl Prediction {
             notes.extend(own.and_then(|it| surviving_account(&rendered.object, it)));
         }
         if let Some(planned) = &run.planned {
+            notes.extend(early_repairs(planned, &foreseen).filter(|_| run.applies));
             protection::annotate_recreated(planned, &run.corrected, &mut foreseen);
             notes.extend(Box::pin(protection::notes(cluster, planned, run.applies)).await?);
         }
@@ -192,6 +203,16 @@ impl Prediction {
         let possible_secret_changes = possible_secret_changes(live.chain(objects).chain(hooks));
         Ok(Self { review, inputs, run, secrets, possible_secret_changes })
     }
+}
+
+/// A note for each missing object that the operator recreates before the Helm hooks.
+fn early_repairs<'a>(planned: &'a Planned, foreseen: &'a [Foreseen]) -> impl Iterator<Item = String> + 'a {
+    let is_repaired = planned.follows_success && !planned.identity.is_standalone && has_early_hook(&planned.plan);
+    let deployed = planned.last.iter().filter(move |_| is_repaired).flat_map(|it| &it.objects);
+    let is_missing = |target: &ObjectRef| foreseen.iter().any(|it| it.target == *target && it.before.is_none());
+    deployed.filter(move |it| is_missing(&it.target) && !obstructs(&planned.plan, it)).map(|it| {
+        format!("{} is missing, and is recreated from the release record before the Helm hooks run", it.target)
+    })
 }
 
 /// See [`Review::bookkeeping`]. A hook that the dry run could not run may set values too.

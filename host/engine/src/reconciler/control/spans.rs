@@ -145,6 +145,7 @@ fn name(effect: &Effect) -> &'static str {
         | Effect::PersistSuspension { .. }
         | Effect::RemoveFinalizer { .. }
         | Effect::ClearApproval { .. }
+        | Effect::RepairDuringHook
         | Effect::Warn(_)
         | Effect::ProtectObjects(_)
         | Effect::Signal(_)

@@ -27,6 +27,7 @@ use super::preflight::Preflight;
 use super::progress::{MANAGER, reporting_options};
 use super::{Release, attempt, comparison, executor, lasting, origin, repair, revision_hooks};
 use crate::reconciler::package::{transition, unrecorded};
+use crate::reconciler::records::edited_secrets;
 use crate::reconciler::{gate, health, records};
 use crate::redaction::sources::copied_secrets;
 
@@ -225,15 +226,18 @@ pub(super) async fn deploy(
     let (mut attempt, forwarded) = attempt::begin(release, intent, content.work, content.cause, deadline);
     attempt.retry_limit = content.retry_limit;
     attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
-    let result =
-        Box::pin(executor::deploy(&cluster.with_attempt(attempt), admitted, revision, identity, options)).await;
+    attempt.has_generated_values = identity.is_some_and(edited_secrets::has_generated_values);
+    let cluster = cluster.with_attempt(attempt);
+    let work = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options));
+    let result = Box::pin(repair::during_hooks(release, intent, plan, work)).await;
+    // It has the sender of the attempt's progress.
+    drop(cluster);
     forwarded.await;
     reported.await;
     if release.gate.fence.as_ref().is_some_and(|it| it.is_overtaken()) {
         return Err(scope::overtaken().into());
     }
     let applied = result.map_err(deploy_failure)?;
-    release.cache().edited_secrets.clear();
     release.env.set_release_access(ReleaseAccess::Own);
     Box::pin(unrecorded::note_recorded(&release.packages, content.patches)).await;
     release.cache().lasting = Some(lasting(plan.inventory()));

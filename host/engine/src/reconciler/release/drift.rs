@@ -8,15 +8,16 @@ use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::Plan;
 use barbless_domain::release::prune_protection::PruneProtection;
+use barbless_domain::release::{Plan, ReleaseStatus};
 
 use super::planning::{Planned, planned};
-use super::{Release, edited_secrets, executor, lasting};
+use super::{Release, executor, lasting};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::health;
+use crate::reconciler::records::edited_secrets::{self, EditFate};
 
-/// Compares the cluster with the release. It writes nothing.
+/// Compares the cluster with the release. It writes no object.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Failure> {
     let InventoryCheck { missing, prunable } = check_last_revision(release, intent).await?;
     let absent = u32::try_from(missing.len()).unwrap_or(u32::MAX);
@@ -41,9 +42,14 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
 /// Whether a Secret of a release with generated values was edited since the last check. A render then records the chosen
 /// password, which a repair would otherwise replace with the old one. A correction renders by itself.
 async fn has_edited_secret(release: &Release, intent: &Intent) -> Result<bool, Failure> {
-    let planned = release.cache().planned.clone().filter(|it| it.has_generated_values && !it.is_held_back());
-    let Some(planned) = planned else { return Ok(false) };
-    edited_secrets::look_for(release, intent, &planned.plan.objects).await
+    if !release.cache().planned.as_ref().is_some_and(|it| it.has_generated_values && !it.is_held_back()) {
+        return Ok(false);
+    }
+    let corrects = intent.input.drift().is_some_and(|it| it.corrects);
+    let fate = if corrects { EditFate::Corrected } else { EditFate::Kept };
+    let latest = release.env.cluster.latest_release(&release.env.id).await.map_err(cluster_failure)?;
+    let mut deployed = latest.filter(|it| it.status == ReleaseStatus::Deployed);
+    edited_secrets::record(&release.env, deployed.as_mut_slice(), fate).await
 }
 
 /// The objects of a deployed plan that were edited.

@@ -21,6 +21,7 @@ use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::package::unrecorded;
 use crate::reconciler::package::values::replace_hook_values;
 use crate::reconciler::records;
+use crate::reconciler::records::edited_secrets;
 
 /// Names of Secrets, each with a key.
 pub(super) type SecretKeys = BTreeSet<(String, String)>;
@@ -58,6 +59,7 @@ pub(super) async fn load(
             state.import_from = recorded_manifests(history, &state);
         }
     }
+    Box::pin(edited_secrets::restore(env, history, &mut state)).await?;
     env.instance.redactor.add_texts(state.values.secrets());
     // An interrupted adoption has stored values too. A rotation would block it, and follows it instead.
     let has_values = !state.values.is_empty() || (state.import_from.is_empty() && !state.deployed.is_empty());

@@ -44,7 +44,7 @@ pub struct Planned {
     /// Those that get the annotations against pruning even if nothing is applied.
     pub(crate) prunable: Vec<ObjectRef>,
     /// Whether the last revision is deployed, so that its objects should exist.
-    pub(super) follows_success: bool,
+    pub(crate) follows_success: bool,
     /// What the package says to its user.
     pub(crate) notes: String,
     /// What every revision of the release is rendered with, except `chart_values`.
@@ -123,7 +123,9 @@ impl Planned {
 
     /// The conflict rules of its apply.
     pub(crate) fn conflict_rules(&self, intent: &Intent) -> Result<Vec<conflict::Rule>, Failure> {
-        intent.conflict_rules(&self.plan, &self.maintenance_rules, self.is_deployed())
+        let purpose =
+            if self.is_deployed() { conflict::ApplyPurpose::Recreation } else { conflict::ApplyPurpose::Change };
+        intent.conflict_rules(&self.plan, &self.maintenance_rules, purpose)
     }
 
     /// The identity to store in a record.

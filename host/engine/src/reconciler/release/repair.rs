@@ -3,6 +3,9 @@
 //! That is how a plain chart gets its missing objects back, and any release before a Helm hook or while a change waits: the active
 //! package and settings are then those of the change.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use barbless_cluster::Record;
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::drift::{Correction, DriftReport, ObjectEdit};
@@ -11,16 +14,18 @@ use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, DataAtRisk, Deleti
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::outage::is_outage;
 use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::repair::obstructs;
-use barbless_domain::release::{Directives, HookEvent, Plan, ReleaseObject, ResourcePolicy};
-use barbless_template::GeneratedValues;
-use serde::Deserialize as _;
+use barbless_domain::release::repair::{has_early_hook, obstructs};
+use barbless_domain::release::{Directives, Plan, ReleaseObject, ResourcePolicy};
 
 use super::planning::Planned;
-use super::{Release, drift, edited_secrets, executor, lasting, rollback, stored};
+use super::{Release, drift, executor, lasting, rollback, stored};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal};
+use crate::reconciler::records::edited_secrets::{self, EditFate};
 use crate::reconciler::{health, records};
+
+/// How long a repair may hold up an attempt, whose heartbeat waits meanwhile.
+const INTERRUPTION_MAX: Duration = Duration::from_secs(15);
 
 /// When the deployed revision is repaired.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,9 +46,8 @@ struct DeployedRevision {
 
 impl DeployedRevision {
     /// `None` if nothing is deployed, or a failed revision may have replaced some of its objects.
-    async fn find(release: &Release, intent: &Intent) -> Result<Option<Self>, Answer> {
+    async fn find(release: &Release, history: Vec<Record>) -> Result<Option<Self>, Answer> {
         let env = &release.env;
-        let history = records::history(env, intent).await?;
         let Some(deployed) = stored::deployed(&history).filter(|it| it.is_authentic() && !it.written_by_helm) else {
             return Ok(None);
         };
@@ -65,11 +69,6 @@ impl DeployedRevision {
         stored::deployed(&self.history).map_or(&[], |it| &it.objects)
     }
 
-    fn has_generated_values(&self) -> bool {
-        let values = stored::deployed(&self.history).and_then(|it| it.identity()?.generated_values);
-        values.and_then(|it| GeneratedValues::deserialize(it).ok()).is_some_and(|it| !it.is_empty())
-    }
-
     /// Leaves out what was deleted for the sake of a change, whose plan may be unknown.
     fn spare_for(&mut self, release: &Release, change: Option<&Plan>) {
         let mut missing = std::mem::take(&mut self.missing);
@@ -82,8 +81,13 @@ impl DeployedRevision {
         self.missing = missing;
     }
 
-    async fn on(occasion: Occasion, release: &Release, intent: &Intent) -> Result<Option<Self>, Answer> {
-        let Some(mut deployed) = Box::pin(Self::find(release, intent)).await? else { return Ok(None) };
+    async fn on(
+        occasion: Occasion,
+        release: &Release,
+        intent: &Intent,
+        history: Vec<Record>,
+    ) -> Result<Option<Self>, Answer> {
+        let Some(mut deployed) = Box::pin(Self::find(release, history)).await? else { return Ok(None) };
         if let Some(record) = stored::deployed(&deployed.history) {
             health::watch(&release.health, intent, &record.digest, &record.objects);
         }
@@ -99,8 +103,16 @@ impl DeployedRevision {
     }
 
     async fn admit(&self, release: &Release, intent: &Intent) -> Result<AdmittedPlan, Answer> {
-        let (intent, mut proposal) = (&intent.for_repair(), self.proposal(release, intent).await?);
-        edited_secrets::restore(release, &mut proposal.plan, &self.missing);
+        let mut proposal = self.proposal(release, intent).await?;
+        let edits = edited_secrets::recorded(&self.history);
+        if !edits.is_empty() {
+            for secret in Arc::make_mut(&mut proposal.plan).objects.iter_mut() {
+                if let Some(edited) = edits.applied_to(secret).filter(|_| self.missing.contains(&secret.target)) {
+                    secret.object = edited;
+                }
+            }
+        }
+        let intent = &intent.for_repair();
         let data = if self.missing.is_empty() {
             // The executor skips an edit whose correction would scale PVCs away.
             (DeletionRule::NeedsApproval(intent.input.observed.generation), DataAtRisk::default())
@@ -116,14 +128,15 @@ pub(super) fn is_written_by_hook(release: &Release, target: &ObjectRef) -> bool 
     release.packages.data().written_by_hooks.contains(target)
 }
 
-/// Compares the cluster with the deployed revision. It writes nothing.
+/// Compares the cluster with the deployed revision. It writes no object.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Answer> {
     let mut report = DriftReport { is_repairable: true, ..DriftReport::default() };
-    let Some(deployed) = DeployedRevision::on(Occasion::Change, release, intent).await? else { return Ok(report) };
+    let mut history = records::history(&release.env, intent).await?;
+    Box::pin(edited_secrets::record(&release.env, &mut history, EditFate::Kept)).await?;
+    let Some(deployed) = DeployedRevision::on(Occasion::Change, release, intent, history).await? else {
+        return Ok(report);
+    };
     report.missing = u32::try_from(deployed.missing.len()).unwrap_or(u32::MAX);
-    if deployed.has_generated_values() {
-        edited_secrets::look_for(release, intent, deployed.objects()).await?;
-    }
     if intent.input.detects_drift() && !deployed.is_being_replaced {
         report.edits = drift::edits(release, intent, &deployed.proposal(release, intent).await?.plan).await?;
         report.edits.retain(|it| !is_written_by_hook(release, &it.target));
@@ -140,7 +153,8 @@ pub(crate) async fn correct(
 ) -> Result<Correction, Answer> {
     let env = &release.env;
     let mut corrected = Vec::new();
-    let Some(deployed) = DeployedRevision::on(occasion, release, intent).await? else {
+    let history = records::history(env, intent).await?;
+    let Some(deployed) = DeployedRevision::on(occasion, release, intent, history).await? else {
         return Ok(Correction::RenderChanged);
     };
     let admitted = deployed.admit(release, intent).await?;
@@ -157,13 +171,44 @@ pub(crate) async fn correct(
 /// Recreates the missing objects that the Helm hooks of a plan may need. Only an outage stops the plan, which may be the remedy for
 /// any other failure. A command writes only what its user has confirmed.
 pub(super) async fn before_hooks(release: &Release, intent: &Intent, plan: &Plan) -> Result<(), Answer> {
-    let has_early_hook =
-        plan.running_hooks().any(|(event, _)| matches!(event, HookEvent::PreUpgrade | HookEvent::PreRollback));
-    if !has_early_hook || intent.mode == ReconcileMode::Once {
+    if !has_early_hook(plan) || intent.mode == ReconcileMode::Once {
         return Ok(());
     }
+    for_hooks(release, intent, plan, |_| true).await
+}
+
+/// Drives an attempt, and recreates missing Secrets when the loop asks for that. A running hook may have deleted other objects on
+/// purpose. The attempt stands still meanwhile, so it cannot reach the objects after its journal was read.
+pub(super) async fn during_hooks<T>(
+    release: &Release,
+    intent: &Intent,
+    plan: &Plan,
+    mut attempt: impl Future<Output = T> + Unpin,
+) -> T {
+    loop {
+        tokio::select! {
+            biased;
+            result = &mut attempt => return result,
+            () = release.repair_due.notified() => {}
+        }
+        let repair = Box::pin(for_hooks(release, intent, plan, |it| it.gvk.is_core("Secret")));
+        // The next request tries again.
+        if !matches!(tokio::time::timeout(INTERRUPTION_MAX, repair).await, Ok(Ok(()))) {
+            tracing::warn!(application = %release.env.id, "cannot look for missing Secrets while a Helm hook runs");
+        }
+    }
+}
+
+async fn for_hooks(
+    release: &Release,
+    intent: &Intent,
+    plan: &Plan,
+    is_wanted: fn(&ObjectRef) -> bool,
+) -> Result<(), Answer> {
     let repair = async {
-        let Some(mut deployed) = DeployedRevision::find(release, intent).await? else { return Ok(()) };
+        let history = records::history(&release.env, intent).await?;
+        let Some(mut deployed) = DeployedRevision::find(release, history).await? else { return Ok(()) };
+        deployed.missing.retain(is_wanted);
         deployed.spare_for(release, Some(plan));
         if !deployed.missing.is_empty() {
             recreate(release, intent, &deployed.admit(release, intent).await?, &deployed.missing).await?;

@@ -12,13 +12,15 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
 use barbless_domain::reason::Code;
 use barbless_domain::release::cause::{self, RevisionCause};
+use barbless_domain::release::conflict::ApplyPurpose;
 use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::HelmHookPolicy;
 use barbless_domain::release::revision::{RestoredRevision, restored_identity, restores_inputs};
 use barbless_domain::release::revisions::{self, RollbackVerdict};
+use barbless_domain::release::secret_edits::SecretEdits;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{
-    Hold, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history,
+    Hold, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history,
     maintenance, rendering, retired, scope,
 };
 use barbless_domain::request::ROLLBACK_TO;
@@ -33,6 +35,7 @@ use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::{self, PlanOrigin, Proposal, approvals, policy, propose};
 use crate::reconciler::package::hold::restored;
 use crate::reconciler::records;
+use crate::reconciler::records::edited_secrets;
 
 pub(crate) mod preview;
 pub(crate) mod settle;
@@ -132,11 +135,12 @@ async fn pass_gate(
 /// False if the last revision is this rollback already. The error is the reason to refuse it.
 fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u32) -> Result<bool, Failure> {
     let target = history.iter().find(|it| it.revision == revision);
+    let edits = edited_secrets::recorded(history);
     let rotated = target
-        .map(|target| restored_objects(intent, history, target, inherited_identity(history)).1)
+        .map(|target| restored_objects(intent, history, target, inherited_identity(history), &edits).1)
         .unwrap_or_default();
-    let (stored, rotated) =
-        (Vec::from_iter(history.iter().map(Record::stored)), Vec::from_iter(rotated.iter().map(String::as_str)));
+    let rotated = Vec::from_iter(rotated.iter().map(String::as_str));
+    let stored = Vec::from_iter(history.iter().map(Record::stored));
     match revisions::check_rollback(&stored, revision, &rotated)? {
         RollbackVerdict::Proceed => check_settings_sources(intent, history, revision).map(|()| true),
         // No earlier process can have carried out the request of a command.
@@ -153,27 +157,36 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
 
 /// Refuses to restore a password that `settingsFrom` has replaced. An automatic rollback undoes the very change that did.
 fn check_settings_sources(intent: &Intent, history: &[Record], revision: u32) -> Result<(), Failure> {
-    let has_secret_source = intent.input.spec.settings_from.iter().any(|it| it.kind == SettingsReferenceKind::Secret);
     let records = history.iter().find(|it| it.revision == revision).zip(stored::deployed(history));
-    let Some((target, deployed)) = records.filter(|_| has_secret_source && !intent.is_rollback_automatic(revision))
-    else {
+    let Some((target, deployed)) = records.filter(|_| !intent.is_rollback_automatic(revision)) else { return Ok(()) };
+    check_retired(intent, target, deployed)
+}
+
+/// Fails if a rollback from `current` to `target` writes a password that `settingsFrom` has replaced.
+fn check_retired(intent: &Intent, target: &Record, current: &Record) -> Result<(), Failure> {
+    if !intent.input.spec.settings_from.iter().any(|it| it.kind == SettingsReferenceKind::Secret) {
         return Ok(());
-    };
-    let secret_settings = deployed.identity().map(|it| it.secret_settings).unwrap_or_default();
-    let [target, deployed] =
-        [target, deployed].map(|it| retired::Contents { settings: &it.settings, objects: &it.objects });
-    retired::check(&secret_settings, target, deployed)
+    }
+    let secret_settings = current.identity().map(|it| it.secret_settings).unwrap_or_default();
+    let [target, current] =
+        [target, current].map(|it| retired::Contents { settings: &it.settings, objects: &it.objects });
+    retired::check(&secret_settings, target, current, intent.input.settings())
 }
 
 /// The objects that a rollback applies, and the `SECRET/KEY` entries in them that have a value from before a rotation. An
-/// automatic rollback takes the current values instead: nobody is there to choose another way back.
+/// automatic rollback takes the current values instead: nobody is there to choose another way back. Any rollback keeps a password
+/// that only an edit has.
 fn restored_objects(
     intent: &Intent,
     history: &[Record],
     target: &Record,
     current: Option<ReleaseIdentity>,
+    edits: &SecretEdits,
 ) -> (Vec<Rendered>, Vec<String>) {
-    let (mut objects, mut rotated) = (target.rendered(), generated::rotated_since(history, target.revision, current));
+    let mut objects = target.rendered();
+    let mut rotated = generated::rotated_since(history, target.revision, current);
+    let edited = Vec::from_iter(edits.secrets().map(|(_, secret)| secret));
+    rotated.retain(|entry| !rendering::carry_over(entry, &mut objects, &edited));
     if intent.is_rollback_automatic(target.revision) {
         let newer = history.iter().rev().take_while(|it| it.revision > target.revision);
         let newer = newer.flat_map(|it| &it.objects).map(|it| &it.object);
@@ -261,6 +274,10 @@ async fn prepare_rollback<'a>(
     if let Some(identity) = identity.as_mut().filter(|_| intent.is_rollback_automatic(revision)) {
         generated::withdraw_rotations(&release.env, intent, history, identity).await?;
     }
+    let edits = Box::pin(edited_secrets::current(&release.env.cluster, &release.env, history)).await?;
+    if let Some(identity) = &mut identity {
+        edited_secrets::adopt(&release.env, &edits, identity);
+    }
     // A requested rollback is refused in maintenance. One that holds is reapplied with today's label.
     let maintenance =
         intent.input.is_in_maintenance() && history.iter().any(|it| it.revision == revision && it.set_aside.is_some());
@@ -268,7 +285,7 @@ async fn prepare_rollback<'a>(
         application: &release.env.id,
         package: &target.package.0,
         action: ReleaseAction::Rollback,
-        rendered: restored_objects(intent, history, target, identity.clone()).0,
+        rendered: restored_objects(intent, history, target, identity.clone(), &edits).0,
         definitions: Vec::new(),
         previous: &previous,
         maintenance,
@@ -361,11 +378,7 @@ async fn apply_rollback(
         Box::pin(publish_frozen(release, intent)).await?;
         return Ok(Box::pin(done(release, intent, history)).await);
     }
-    let rules = intent.conflict_rules(
-        plan,
-        &maintenance_rules,
-        last.status == ReleaseStatus::Deployed && last.digest == plan.digest,
-    )?;
+    let rules = intent.conflict_rules(plan, &maintenance_rules, apply_purpose(last, plan))?;
     let hold = hold_of(intent, history, target);
     let holds = hold.is_some();
     let restored = RestoredRevision {
@@ -406,10 +419,19 @@ async fn apply_rollback(
     };
 
     deploy(release, intent, &admitted, content, token).await?;
+    if let Err(Failure { reason, message, .. }) = check_retired(intent, target, last) {
+        let message = format!("revision {revision} is restored, although {message}");
+        release.env.warn_user(Failure::new(&reason, message)).await;
+    }
     if !holds {
         return Ok(Answer::Done);
     }
     Ok(Box::pin(done(release, intent, &records::history(&release.env, intent).await?)).await)
+}
+
+fn apply_purpose(last: &Record, plan: &Plan) -> ApplyPurpose {
+    let is_deployed = last.status == ReleaseStatus::Deployed && last.digest == plan.digest;
+    if is_deployed { ApplyPurpose::Recreation } else { ApplyPurpose::Change }
 }
 
 /// The outputs that belong to the objects of a revision. The record of a rollback has the hooks' values of its own time.

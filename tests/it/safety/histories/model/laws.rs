@@ -47,6 +47,7 @@ const SUITE: Suite = Suite {
         "large settings",
         "refused run",
         "live object bound",
+        "chosen password",
     ],
     required_features: features::LAW_HISTORIES,
 };
@@ -173,6 +174,15 @@ fn with_the_option_only_requests_start_jobs_and_a_pause_repeats_none() {
     let (outcome, log) = play_or_panic(&script, packages.path());
     assert_eq!(outcome.jobs, ["1 0 0", "2 0 0", "1 0 0", "1 0 1"], "{}", log.lines.join("\n"));
     assert!(log.coverage.contains(&"pause during a migration"));
+}
+
+#[test]
+fn a_chosen_password_survives_a_restart_a_deletion_and_an_automatic_rollback() {
+    let packages = package::publish();
+    let life =
+        [Action::Install(Default::default()), Action::ChoosePassword(package::BROKEN_WORD), Action::DeleteSecret];
+    let script = Script { auto_rollback: AutoRollback::Everything, ..Script::of(Flavor::Chart, &life, Noise::None) };
+    assert_eq!(play_or_panic(&script, packages.path()).0.jobs[..3], ["1 0 0", "1 99 0", "1 0 0"]);
 }
 
 #[test]

@@ -35,9 +35,7 @@ use crate::reconciler::package::{ChartValues, LoadedPackage, hold};
 use crate::reconciler::release::helm_hooks::Retries;
 use crate::reconciler::release::manifests::{Manifests, ReleaseRenderer};
 use crate::reconciler::release::stored::{self, StoredRelease};
-use crate::reconciler::release::{
-    Release, adoption, edited_secrets, generated, helm_hooks, lasting, passwords, rename, resumption,
-};
+use crate::reconciler::release::{Release, adoption, generated, helm_hooks, lasting, passwords, rename, resumption};
 
 pub(super) struct Planner<'a> {
     pub(super) release: &'a Release,
@@ -80,7 +78,7 @@ impl Planner<'_> {
     pub(super) async fn render(&self) -> Result<RenderedRelease, Failure> {
         let Self { release, intent, package, .. } = *self;
         let env = &release.env;
-        let StoredRelease { history, mut identity, state, lineage, resumes, is_upgrade_requested } =
+        let StoredRelease { history, identity, state, lineage, resumes, is_upgrade_requested } =
             Box::pin(stored::read(release, intent, package, self.take_over)).await?;
         let action = revision::next_action(&Vec::from_iter(history.iter().map(Record::revision)));
         let continued = Box::pin(resumption::context(env, intent, &history)).await?;
@@ -94,17 +92,10 @@ impl Planner<'_> {
             is_upgrade_requested,
             continued: continued.as_ref(),
         };
-        identity.integer_settings = Box::pin(adoption::find_integers(&renderer, &state)).await?;
-        let renderer = ReleaseRenderer {
-            release,
-            intent,
-            package,
-            history: &history,
-            identity: &identity,
-            action,
-            is_upgrade_requested,
-            continued: continued.as_ref(),
-        };
+        let integer_settings = Box::pin(adoption::find_integers(&renderer, &state)).await?;
+        let mut identity = identity.clone();
+        identity.integer_settings = integer_settings;
+        let renderer = ReleaseRenderer { identity: &identity, ..renderer };
         let options = renderer.plan_options();
         let computed = release.packages.computed();
         let saved = (!state.suspended.is_empty()).then(|| state.clone());
@@ -120,9 +111,6 @@ impl Planner<'_> {
             }
             None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
         };
-        if let Some(deployed) = stored::deployed(&history) {
-            Box::pin(edited_secrets::keep_dropped(release, deployed, &mut made)).await?;
-        }
         for warning in &made.warnings {
             env.progress(format!("templates: {warning}"));
         }

@@ -10,10 +10,10 @@ use barbless_domain::event::Answer;
 use barbless_domain::gate::{DataAtRisk, DeletionRule, guarded_writes};
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::scope::{GuardedWrite, live_secret_changes};
-use barbless_domain::release::{Plan, ReleaseStatus, history};
+use barbless_domain::release::{Plan, history};
 use tokio_util::sync::CancellationToken;
 
-use super::{PreparedRollback, is_needed, prepare_rollback};
+use super::{PreparedRollback, apply_purpose, is_needed, prepare_rollback};
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate;
 use crate::reconciler::release::Release;
@@ -56,8 +56,7 @@ pub(crate) async fn foresee(
     };
     check_rbac(release, &plan, &CancellationToken::new()).await?;
 
-    let is_deployed = last.status == ReleaseStatus::Deployed && last.digest == plan.digest;
-    let rules = intent.conflict_rules(&plan, &maintenance_rules, is_deployed)?;
+    let rules = intent.conflict_rules(&plan, &maintenance_rules, apply_purpose(last, &plan))?;
     let dry_runs = env.cluster.for_dry_runs().with_prune_protection(PruneProtection::of(intent));
     let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false)).await.map_err(cluster_failure)?;
     writes.extend(live_secret_changes(&foreseen));

@@ -7,7 +7,7 @@ use barbless_domain::application::{CommandRequest, RollbackOnFailure};
 use barbless_domain::gitops::INSTANCE_LABEL;
 use barbless_domain::grant;
 use barbless_domain::release::hook_policy::HelmHookMode;
-use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
+use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, RETRY, ROLLBACK_TO, UPGRADE};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
@@ -333,6 +333,7 @@ impl<'a> Player<'a> {
             Action::DeleteSecret => {
                 self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;
             }
+            Action::ChoosePassword(word) => Box::pin(self.choose_password(word)).await,
             Action::Uninstall => {
                 self.cluster.send("DELETE", &format!("{APPLICATIONS}/app"), &json!({})).await;
             }
@@ -380,6 +381,23 @@ impl<'a> Player<'a> {
         self.log.coverage.extend((self.outcome.expected != spec).then_some("automatic rollback"));
         let settings = json!({"word": spec.word.to_string()});
         self.patch(json!({"spec": {"packageVersion": version_name(spec.version), "settings": settings}})).await;
+    }
+
+    async fn choose_password(&mut self, word: u8) {
+        self.log.coverage.push("chosen password");
+        self.patch(json!({"spec": {"dependsOn": [{"name": "absent"}]}})).await;
+        self.change(Inputs { word, ..self.spec }).await;
+        sleep(NOISE_AFTER).await;
+        let secret = format!("{}/login", collection("Secret"));
+        let data = json!({"password": "Y2hvc2Vu"});
+        self.cluster.send("PATCH", &secret, &json!({"data": data})).await;
+        self.password = Some(data);
+        self.patch(json!({"metadata": {"annotations": {RETRY: word.to_string()}}})).await;
+        sleep(STABLE_FOR).await;
+        self.operator.stop().await;
+        self.cluster.send("DELETE", &secret, &json!({})).await;
+        self.patch(json!({"spec": {"dependsOn": null}})).await;
+        self.operator.start(&self.cluster).await;
     }
 
     async fn track(&mut self) {

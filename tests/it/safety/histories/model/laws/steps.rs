@@ -46,6 +46,9 @@ pub(super) enum Action {
     /// The request of an `upgrade --rollback-on-failure` with a broken setting, whose command is killed at once.
     AbandonedUpgrade,
     DeleteSecret,
+    /// A change of the setting waits for a dependency. Meanwhile the password is edited, the operator restarts, and the Secret
+    /// is deleted.
+    ChoosePassword(u8),
     /// Argo CD labels the Application, and the objects lack their annotations against pruning, as those of 0.1.3 do.
     Track,
     /// Enters maintenance mode.
@@ -175,6 +178,9 @@ impl Script {
         }
         if seed % 5 == 2 {
             script.steps[Rng::with_seed(!seed).usize(1..=STEPS.into())].noise = Noise::Pause;
+        }
+        if version != BROKEN_VERSION && seed % 5 < 2 {
+            script.steps.push(Step::new(Action::ChoosePassword(STEPS + 1), Noise::Restart));
         }
         if version != BROKEN_VERSION && rng.u8(..3) == 0 {
             script.steps.push(Step::new(Action::AbandonedUpgrade, noise(disturbances)));

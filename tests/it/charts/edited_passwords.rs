@@ -1,0 +1,142 @@
+//! A password that somebody has chosen by editing its Secret.
+
+use serde_json::{Value, json};
+
+use super::standalone::run;
+use super::unrequested::{DATABASE, MIGRATION, SECRETS, installed, password, password_becomes, running_migration};
+use super::upgrade::{Mode, ReleaseFixture, in_both_modes};
+use crate::support::{OperatorEnv, eventually};
+
+const CHOSEN: &str = "Y2hvc2Vu";
+
+const CLAIM: (&str, &str) = (
+    "templates/data.yaml",
+    "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}",
+);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_was_edited_just_before_a_setting_removed_its_secret_comes_back() {
+    for mode in [Mode::Operator, Mode::Standalone] {
+        let fixture = ReleaseFixture::start(mode, &[DATABASE, CLAIM, ("package.yaml", SECRETS)]).await;
+        let env = &fixture.env;
+        fixture.upgrade("", 0).await;
+        choose(env).await;
+        fixture.upgrade("--set external=true", 0).await;
+        assert_eq!(password(env).await, Value::Null);
+        fixture.upgrade("--set external=false", 0).await;
+        assert_eq!(password(env).await, CHOSEN);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_is_edited_while_a_change_waits_survives_the_deletion_of_its_secret() {
+    let fixture = installed(&[], "").await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"a": 1}, "dependsOn": [{"name": "absent"}]})).await;
+    env.wait_for_application("web", "waiting", |it| it["status"]["change"]["phase"] == "Waiting").await;
+    choose(env).await;
+    // The return of the first Secret shows that a check has seen the edit.
+    for name in ["plain", "login"] {
+        env.send("DELETE", "api/v1", &format!("secrets/{name}"), &json!({})).await.unwrap();
+        run(env, "retry web", 0).await;
+        eventually(name, async || {
+            env.object("v1", "Secret", name).await.is_object().then_some(()).ok_or_else(String::new)
+        })
+        .await;
+    }
+    assert_eq!(password(env).await, CHOSEN);
+}
+
+in_both_modes!(
+    it_survives_a_rollback_that_removes_its_secret,
+    it_survives_a_rollback_that_keeps_its_secret,
+    it_survives_an_uninstall
+);
+
+async fn choose(env: &OperatorEnv) {
+    env.send("PATCH", "api/v1", "secrets/login", &json!({"data": {"password": CHOSEN}})).await.unwrap();
+}
+
+async fn with_volume(mode: Mode) -> ReleaseFixture {
+    ReleaseFixture::start(mode, &[DATABASE, CLAIM, ("package.yaml", SECRETS)]).await
+}
+
+async fn it_survives_a_rollback_that_removes_its_secret(mode: Mode) {
+    let fixture = with_volume(mode).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set external=true --wait", 0).await;
+    let without_secret = fixture.deployed_revision().await;
+    fixture.upgrade("--set external=false --wait --allow-data-loss", 0).await;
+    choose(env).await;
+    run(env, &format!("rollback web {without_secret} --wait --yes"), 0).await;
+    assert_eq!(password(env).await, Value::Null);
+    fixture.upgrade("--set external=false --set a=1 --wait", 0).await;
+    assert_eq!(password(env).await, CHOSEN);
+}
+
+async fn it_survives_a_rollback_that_keeps_its_secret(mode: Mode) {
+    let fixture = with_volume(mode).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set a=1 --wait", 0).await;
+    let first = fixture.deployed_revision().await;
+    fixture.upgrade("--set a=2 --wait", 0).await;
+    choose(env).await;
+    run(env, &format!("rollback web {first} --wait --yes"), 0).await;
+    assert_eq!(fixture.values().await["a"], 1);
+    assert_eq!(password(env).await, CHOSEN);
+
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    fixture.upgrade("--set a=3 --wait", 0).await;
+    assert_eq!(password(env).await, CHOSEN);
+}
+
+async fn it_survives_an_uninstall(mode: Mode) {
+    let kept = CLAIM.1.replace("{name: data}", "{name: data, annotations: {helm.sh/resource-policy: keep}}");
+    let fixture = ReleaseFixture::start(mode, &[DATABASE, (CLAIM.0, &kept), ("package.yaml", SECRETS)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--wait", 0).await;
+    choose(env).await;
+    run(env, "uninstall web --wait --yes", 0).await;
+    assert_eq!(password(env).await, Value::Null);
+    fixture.upgrade("--wait", 0).await;
+    assert_eq!(password(env).await, CHOSEN);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_survives_an_edit_during_the_migration_of_the_change_that_removes_its_secret() {
+    let fixture = installed(&[MIGRATION], "").await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"external": true, "migration": "hang"}})).await;
+    running_migration(env).await;
+    choose(env).await;
+    let finish = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "succeed"}}});
+    env.send("PATCH", "api/v1", "pods/migrate", &finish).await.unwrap();
+    password_becomes(env, &Value::Null).await;
+    env.ready("web").await;
+
+    env.change("web", json!({"settings": {"external": null, "migration": null}})).await;
+    password_becomes(env, &CHOSEN.into()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_correction_leaves_it_alone_while_a_change_waits() {
+    let fixture = installed(&[], "").await;
+    let env = &fixture.env;
+    env.change("web", json!({"driftDetection": {"mode": "Correct"}})).await;
+    env.ready("web").await;
+    env.change("web", json!({"settings": {"a": 1}, "dependsOn": [{"name": "absent"}]})).await;
+    env.wait_for_application("web", "waiting", |it| it["status"]["change"]["phase"] == "Waiting").await;
+    let edit = json!({"data": {"password": CHOSEN}, "metadata": {"labels": {"heritage": "edited"}}});
+    env.send("PATCH", "api/v1", "secrets/login", &edit).await.unwrap();
+    eventually("the correction of the label", async || {
+        let label = env.object("v1", "Secret", "login").await["metadata"]["labels"]["heritage"].take();
+        (label != "edited").then_some(()).ok_or_else(String::new)
+    })
+    .await;
+    assert_eq!(password(env).await, CHOSEN);
+
+    env.change("web", json!({"dependsOn": null})).await;
+    env.ready("web").await;
+    assert_eq!(password(env).await, CHOSEN);
+}
