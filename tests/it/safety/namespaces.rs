@@ -35,6 +35,12 @@ async fn install_and_delete(env: &OperatorEnv, objects: &[Value], once_ready: im
     ] {
         env.request("DELETE", &path, &json!({})).await.unwrap();
     }
+    // The real controller first works through the namespaces of all finished tests, which can take minutes.
+    if env.api.is_real() {
+        for (api, kind) in [("api/v1", "configmaps"), ("apis/deckhouse.io/v1alpha1", "applications")] {
+            env.request("DELETE", &format!("/{api}/namespaces/{tenant}/{kind}"), &json!({})).await.unwrap();
+        }
+    }
     eventually("the deletion", async || summary().await.map_or(Ok(()), |it| Err(it.to_string()))).await;
 }
 
