@@ -243,6 +243,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     }
     app.queue_actions(now);
     app.pump(now, &mut out);
+    app.count_running_hook_for_retry(&mut out);
     app.repair_while_waiting(now);
     app.protect_if_due(now, &mut out);
 
@@ -569,7 +570,9 @@ impl App {
             self.facts.applying();
         }
         if let Some(head) = self.lifecycle.head_mut() {
-            head.failure.take_if(|it| it.reason == crate::approval::APPROVAL_REQUIRED);
+            head.failure.take_if(|it| {
+                it.reason == crate::approval::APPROVAL_REQUIRED || it.reason == crate::reason::Code::RetriesExceeded
+            });
         }
         self.facts.tracking = Some(Arc::new(tracking.bounded()));
     }

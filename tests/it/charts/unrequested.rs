@@ -293,3 +293,24 @@ async fn a_server_error_for_one_object_counts_for_the_automatic_rollback() {
     let status = env.rolled_back("web").await["status"].to_string();
     assert!(status.contains("ObjectRejected"), "{status}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_is_not_saved_up_for_the_failure_of_the_running_migration() {
+    let fixture = installed(&[MIGRATION], "release: {helmHookRetries: 0}").await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"migration": "hang"}})).await;
+    let running = running_migration(env).await;
+    run(env, "retry web", 0).await;
+    env.wait_for_application("web", "waiting again", |it| it["status"]["change"]["revision"].as_u64() > Some(2)).await;
+    let fail = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "fail"}}});
+    env.send("PATCH", "api/v1", "pods/migrate", &fail).await.unwrap();
+    env.fails_with("web", "RetriesExceeded").await;
+    assert_eq!(migration(env).await, running);
+
+    run(env, "retry web", 0).await;
+    env.wait_for_application("web", "no longer stalled", |it| !condition(it, "Stalled").starts_with("True")).await;
+    eventually("another migration", async || {
+        (running_migration(env).await != running).then_some(()).ok_or_else(String::new)
+    })
+    .await;
+}

@@ -74,7 +74,7 @@ impl App {
         if self.lifecycle.is_empty() {
             self.reschedule(Cause::RetryRequested, now, out);
         }
-        if self.is_change_waiting() || self.awaits_helm_hook() {
+        if self.is_change_waiting() {
             // The change may go on waiting, and the missing objects must not.
             self.objects_touched(now, out);
         }

@@ -2,7 +2,7 @@
 
 use super::{App, RunAt, Task};
 use crate::application::FailedAttempts;
-use crate::effect::Cause;
+use crate::effect::{Cause, Effect};
 use crate::queue::Time;
 use crate::reason::Code;
 
@@ -30,6 +30,15 @@ impl App {
     pub(super) fn note_counted_retry(&mut self, task: &Task) {
         if matches!(task, Task::Run { at: RunAt::Render | RunAt::Restore(_), .. } | Task::Rollback(_)) {
             self.change.counted_retry = self.requested_retry().to_owned();
+        }
+    }
+
+    /// A retry that arrives while a Helm hook runs must not be saved up for a failure that nobody has seen. The attempt starts
+    /// again and waits for the same hook, so that its failure counts for the new request, as it would after a restart.
+    pub(super) fn count_running_hook_for_retry(&mut self, out: &mut Vec<Effect>) {
+        let is_running = !self.change.attempt.running_hooks.is_empty();
+        if is_running && !self.id.is_module() && self.change.counted_retry != self.requested_retry() {
+            self.stop_step(Task::makes_revision, Cause::RetryRequested, out);
         }
     }
 

@@ -218,6 +218,8 @@ impl Facts {
 
     /// An apply or a rollback has started. A retry keeps showing the failure.
     pub(crate) fn applying(&mut self) {
+        // Unlike other failures, it says that there is no further attempt.
+        self.last_failure.take_if(|it| it.reason == Code::RetriesExceeded);
         if self.last_failure.is_none() {
             self.forget_hook_failure();
         } else if self.manifests.failure().is_some() {

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::*;
-use crate::application::FailedAttempts;
+use crate::application::{AttemptProgress, FailedAttempts};
+use crate::identity::ObjectRef;
 use crate::status::Activity;
 
 fn run_until(world: &mut World, effect: &str) {
@@ -45,6 +46,33 @@ fn a_retry_during_the_attempt_that_finds_the_retries_used_up_is_not_lost() {
         run_until(&mut world, "Apply");
         world.fail("RetriesExceeded");
         assert_eq!(world.app.lifecycle().head().unwrap().not_before, Time::NEVER);
+    }
+}
+
+#[test]
+fn a_retry_before_a_hook_has_failed_makes_that_failure_count_for_it() {
+    let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate"}});
+    let progress = AttemptProgress { running_hooks: vec![ObjectRef::of(&job).unwrap()], ..AttemptProgress::default() };
+    let hook_runs = || Event::Attempt(Box::new(progress.clone()));
+    for is_running_already in [false, true] {
+        let mut world = installed();
+        world.digest = "d2".into();
+        world.observe(input_of("2.0.0"));
+        run_until(&mut world, "Apply");
+        world.take_log();
+        if is_running_already {
+            world.send(hook_runs());
+        }
+        world.observe(input_of("2.0.0").with_retry("1"));
+        world.send(hook_runs());
+        assert_eq!(world.take_log(), ["cancel RetryRequested"]);
+
+        let (ticket, _) = world.flying.pop_first().unwrap();
+        world.send(Event::Answered(ticket, Answer::Cancelled));
+        run_until(&mut world, "Apply");
+        world.take_log();
+        world.send(hook_runs());
+        assert!(world.take_log().is_empty());
     }
 }
 

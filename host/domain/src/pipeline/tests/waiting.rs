@@ -141,7 +141,7 @@ fn missing_secrets_are_looked_for_while_a_helm_hook_runs() {
     };
     assert!(tick_after(&mut world, 1).is_empty());
     assert_eq!(tick_after(&mut world, 600), ["RepairDuringHook"]);
-    world.observe(input_of("2.0.0").with_retry("1"));
+    world.send(Event::ObjectsTouched);
     assert_eq!(tick_after(&mut world, 1), ["RepairDuringHook"]);
 
     world.send(Event::Attempt(Box::default()));
