@@ -451,6 +451,8 @@ struct Run<'a> {
     until: Instant,
     /// The objects of the plan that were there before anything was written.
     live: BTreeMap<ObjectRef, Value>,
+    /// The Secrets with generated values, as they were when the attempt began.
+    first_secrets: BTreeMap<ObjectRef, Value>,
     asks: mpsc::Sender<Ask>,
     /// Rules of the operator, then of the authors.
     rules: Vec<Rule>,

@@ -51,11 +51,30 @@ async fn a_password_that_is_edited_while_a_change_waits_survives_the_deletion_of
 in_both_modes!(
     it_survives_a_rollback_that_removes_its_secret,
     it_survives_a_rollback_that_keeps_its_secret,
-    it_survives_an_uninstall
+    it_survives_an_uninstall,
+    it_survives_an_edit_during_the_migration_of_a_forced_upgrade,
 );
 
 async fn choose(env: &OperatorEnv) {
     env.send("PATCH", "api/v1", "secrets/login", &json!({"data": {"password": CHOSEN}})).await.unwrap();
+}
+
+async fn finish_migration(env: &OperatorEnv) {
+    let finish = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "succeed"}}});
+    env.send("PATCH", "api/v1", "pods/migrate", &finish).await.unwrap();
+}
+
+async fn it_survives_an_edit_during_the_migration_of_a_forced_upgrade(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[DATABASE, MIGRATION, ("package.yaml", SECRETS)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--wait", 0).await;
+    let edit = async {
+        running_migration(env).await;
+        choose(env).await;
+        finish_migration(env).await;
+    };
+    tokio::join!(fixture.upgrade("--set migration=hang --force-conflicts --wait", 0), edit);
+    assert_eq!(password(env).await, CHOSEN);
 }
 
 async fn with_volume(mode: Mode) -> ReleaseFixture {
@@ -110,8 +129,7 @@ async fn it_survives_an_edit_during_the_migration_of_the_change_that_removes_its
     env.change("web", json!({"settings": {"external": true, "migration": "hang"}})).await;
     running_migration(env).await;
     choose(env).await;
-    let finish = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "succeed"}}});
-    env.send("PATCH", "api/v1", "pods/migrate", &finish).await.unwrap();
+    finish_migration(env).await;
     password_becomes(env, &Value::Null).await;
     env.ready("web").await;
 

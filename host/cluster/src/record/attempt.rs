@@ -1,10 +1,13 @@
 //! Connects a revision with the earlier attempts of its change, through the [`HookJournal`] in their records.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_domain::application::AttemptProgress;
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
 use barbless_domain::release::hook_journal::{HookJournal, JournalEntry, RetryLimit};
+use barbless_domain::release::secret_edits::GeneratedKeys;
 use barbless_domain::release::{Plan, ReleaseStatus};
 use serde_json::json;
 use tokio::sync::watch;
@@ -28,8 +31,8 @@ pub struct ChangeAttempt {
     pub is_first_try: bool,
     /// Whether failing containers end the wait for a workload that has no annotation about it.
     pub fails_early: bool,
-    /// Whether its release has generated values, so that the edit of a Secret may be a chosen password.
-    pub has_generated_values: bool,
+    /// The keys of Secrets whose edit may be a chosen password.
+    pub generated_keys: GeneratedKeys,
     /// What the failures of its hooks count against.
     pub retry_limit: RetryLimit,
     /// When it times out.
@@ -46,6 +49,11 @@ impl Cluster {
     #[must_use]
     pub fn with_attempt(&self, attempt: ChangeAttempt) -> Self {
         Self { attempt: Some(Arc::new(attempt)), ..self.clone() }
+    }
+
+    /// The keys with generated values, if the target is such a Secret of the attempt's release.
+    pub(crate) fn generated_keys(&self, target: &ObjectRef) -> Option<&BTreeSet<String>> {
+        self.attempt.as_ref()?.generated_keys.get(&target.name).filter(|_| target.gvk.is_core("Secret"))
     }
 }
 

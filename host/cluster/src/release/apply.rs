@@ -10,7 +10,7 @@ use barbless_domain::release::is_kept;
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
-    check_definition, is_permanent, maintenance, stale, volumes, without_foreign_conversion,
+    check_definition, is_permanent, maintenance, repair, secret_edits, stale, volumes, without_foreign_conversion,
 };
 use serde_json::{Value, json};
 
@@ -105,6 +105,8 @@ impl Run<'_> {
             after_hook = self.cluster.get(target).await?;
             before = after_hook.as_ref();
         }
+        let edited = Box::pin(self.with_late_edits(target, object)).await?;
+        let object = edited.as_ref().unwrap_or(object);
         let object = &*self.cluster.prune_protection.annotated(&target.gvk, object, before);
         let object = &*with_creator(self.application(), target, object, before);
         let mut recreated = false;
@@ -147,6 +149,14 @@ impl Run<'_> {
             return Ok(Ended::of(outcome));
         }
         Ok(Ended { object: Some(applied.1), ..Ended::of(outcome) })
+    }
+
+    /// A Secret with the passwords that somebody has chosen while the Helm hooks ran.
+    async fn with_late_edits(&self, target: &ObjectRef, manifest: &Value) -> Result<Option<Value>, ReleaseError> {
+        let known = self.cluster.generated_keys(target).zip(self.first_secrets.get(target));
+        let Some((keys, at_start)) = known.filter(|_| repair::has_early_hook(self.plan)) else { return Ok(None) };
+        let live = self.cluster.get(target).await?;
+        Ok(live.and_then(|it| secret_edits::with_late_edits(manifest, keys, at_start, &it)))
     }
 
     /// Gives an object the label of maintenance mode. Its readiness is not waited for, because the user may be about to repair it.

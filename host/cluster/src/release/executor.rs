@@ -80,11 +80,13 @@ impl Cluster {
         take_over: bool,
     ) -> Result<Prepared, ReleaseError> {
         let started = Instant::now();
-        let mut prepared = Prepared { started, live: BTreeMap::new() };
+        let mut prepared = Prepared { started, live: BTreeMap::new(), first_secrets: BTreeMap::new() };
         if plan.action != ReleaseAction::Uninstall {
             let (asks, _asked) = mpsc::channel(1);
             let run = Run::new(self, plan, options, prepared.clone(), asks, ReleaseRecorder::default());
             prepared.live = run.in_time(run.owned_objects(take_over)).await?;
+            let secrets = prepared.live.iter().filter(|(target, _)| self.generated_keys(target).is_some());
+            prepared.first_secrets = secrets.map(|(target, secret)| (target.clone(), secret.clone())).collect();
             for it in &plan.objects {
                 super::resize::needs_replacement(plan, &it.target, &it.object, prepared.live.get(&it.target))?;
             }
@@ -104,6 +106,7 @@ impl Cluster {
         let unfinished = Vec::from_iter(recorder.journal().unfinished().cloned());
         let Some(attempt) = self.attempt.as_ref().filter(|_| !unfinished.is_empty()) else { return Ok(prepared) };
         let mut started = prepared.started;
+        let first_secrets = prepared.first_secrets.clone();
         let run = Run::new(self, plan, options, prepared, mpsc::channel(1).0, recorder.clone());
         for entry in &unfinished {
             options
@@ -118,7 +121,7 @@ impl Cluster {
         }
         recorder.journal().proceed_with(&attempt.work);
         recorder.write(Moment::JournalChanged).await;
-        Ok(Prepared { started, ..Box::pin(self.prepare(plan, options, take_over)).await? })
+        Ok(Prepared { started, first_secrets, ..Box::pin(self.prepare(plan, options, take_over)).await? })
     }
 
     /// Carries out a plan over what was there.
@@ -145,6 +148,8 @@ pub(super) struct Prepared {
     started: Instant,
     /// The objects of the plan, by reference.
     live: BTreeMap<ObjectRef, Value>,
+    /// The Secrets with generated values, as they were before the wait for the hooks of earlier attempts.
+    first_secrets: BTreeMap<ObjectRef, Value>,
 }
 
 impl<'a> Run<'a> {
@@ -158,11 +163,23 @@ impl<'a> Run<'a> {
     ) -> Self {
         let mut rules = options.rules.clone();
         rules.extend(own_rules(&plan.objects));
-        let Prepared { started, live } = prepared;
+        let Prepared { started, live, first_secrets } = prepared;
         let imported = live.iter().filter(|(target, object)| cluster.imports(&plan.application, target, object));
         rules.extend(imported.map(|(target, _)| take_object(target)));
         let until = started + options.deadline;
-        Self { cluster, plan, options, started, until, live, asks, rules, chronicle, removal: OnceCell::new() }
+        Self {
+            cluster,
+            plan,
+            options,
+            started,
+            until,
+            live,
+            first_secrets,
+            asks,
+            rules,
+            chronicle,
+            removal: OnceCell::new(),
+        }
     }
 
     /// The first object is about to be removed.

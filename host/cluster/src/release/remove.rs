@@ -63,8 +63,7 @@ impl Run<'_> {
 
     /// Lets the record keep a password that somebody has put into a Secret which is pruned.
     async fn record_last_state(&self, target: &ObjectRef, live: Value) -> Result<(), ReleaseError> {
-        let may_have_password = self.cluster.attempt.as_ref().is_some_and(|it| it.has_generated_values);
-        if may_have_password && target.gvk.is_core("Secret") && self.plan.prune.contains(target) {
+        if self.cluster.generated_keys(target).is_some() && self.plan.prune.contains(target) {
             self.chronicle.write(|written| Moment::SecretGoes(target.clone(), Box::new(live), written)).await;
             // A record that cannot be written cancels the operation.
             if self.options.cancel.is_cancelled() {

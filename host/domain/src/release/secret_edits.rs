@@ -2,7 +2,7 @@
 //!
 //! An edit may be a password that somebody has chosen. The newest record keeps it for when the Secret is deleted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -28,6 +28,20 @@ struct Edit {
     digest: String,
     /// The edited keys, with their values in base64.
     data: BTreeMap<String, String>,
+}
+
+/// The keys of Secrets that have generated values, by the name of the Secret.
+pub type GeneratedKeys = BTreeMap<String, BTreeSet<String>>;
+
+/// A Secret with the generated values that were edited since its apply began, as if the edit had followed the apply. `None` if
+/// there are none. A value that the apply is meant to change is left to the rules for conflicts.
+#[must_use]
+pub fn with_late_edits(manifest: &Value, keys: &BTreeSet<String>, at_start: &Value, live: &Value) -> Option<Value> {
+    let changed = overwritten_keys(manifest, at_start);
+    let mut edited = overwritten_keys(manifest, live);
+    edited.retain(|key| keys.contains(*key) && !changed.contains(key) && at_start["data"].get(key).is_some());
+    let data = BTreeMap::from_iter(edited.into_iter().map(|key| (key, &live["data"][key])));
+    (!data.is_empty()).then(|| with_edited_data(manifest, &json!({"data": data})))
 }
 
 impl Edit {

@@ -137,6 +137,12 @@ impl GeneratedValues {
         fields.filter_map(Field::secret_key).map(|(secret, key)| format!("{secret}/{key}")).collect()
     }
 
+    /// Internal. The name and key of each Secret entry that has or had one of them, also one that `lookup` keeps.
+    #[doc(hidden)]
+    pub fn all_secret_keys(&self) -> impl Iterator<Item = (String, String)> {
+        self.entries.iter().flat_map(Entry::field_names).filter_map(Field::secret_key)
+    }
+
     /// Internal. The random strings in Secrets and variables. `earlier` are the values of the deployed revision.
     #[doc(hidden)]
     pub fn passwords<'a>(&'a self, earlier: &Self) -> Vec<Password<'a>> {

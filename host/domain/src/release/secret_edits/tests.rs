@@ -69,3 +69,17 @@ fn an_edit_outlives_the_revision_that_removes_its_secret_until_the_next_render()
         assert_eq!(edits.clone().after_success(&plan).is_empty(), !stays, "{plan:?}");
     }
 }
+
+#[test]
+fn an_apply_keeps_only_a_generated_value_that_is_edited_meanwhile_and_that_it_would_not_change() {
+    let manifest = login("b2xk").object;
+    let live = login("bmV3").object;
+    for (key, at_start, expected) in [
+        ("password", &manifest, Some(live.clone())),
+        ("user", &manifest, None),
+        ("password", &login("dHJ5").object, None),
+        ("password", &live, None),
+    ] {
+        assert_eq!(with_late_edits(&manifest, &[key.to_owned()].into(), at_start, &live), expected, "{key} {at_start}");
+    }
+}

@@ -6,7 +6,7 @@ use barbless_cluster::{Cluster, Record};
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::ReleaseIdentity;
-use barbless_domain::release::secret_edits::SecretEdits;
+use barbless_domain::release::secret_edits::{GeneratedKeys, SecretEdits};
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize as _;
 
@@ -24,8 +24,12 @@ fn values_of(identity: &ReleaseIdentity) -> Option<GeneratedValues> {
     GeneratedValues::deserialize(identity.generated_values.as_ref()?).ok().filter(|it| !it.is_empty())
 }
 
-pub(crate) fn has_generated_values(identity: &ReleaseIdentity) -> bool {
-    values_of(identity).is_some()
+pub(crate) fn generated_keys(identity: &ReleaseIdentity) -> GeneratedKeys {
+    let mut keys = GeneratedKeys::new();
+    for (secret, key) in values_of(identity).iter().flat_map(GeneratedValues::all_secret_keys) {
+        keys.entry(secret).or_default().insert(key);
+    }
+    keys
 }
 
 /// The edits that the records know of.
@@ -45,7 +49,7 @@ async fn observe(
     fate: EditFate,
 ) -> Result<SecretEdits, Failure> {
     let mut edits = recorded(history);
-    let has_values = Record::identity_of(history).is_some_and(|it| has_generated_values(&it));
+    let has_values = Record::identity_of(history).is_some_and(|it| values_of(&it).is_some());
     if !has_values || (fate == EditFate::Corrected && edits.is_empty()) {
         return Ok(edits);
     }

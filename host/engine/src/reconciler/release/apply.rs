@@ -226,7 +226,7 @@ pub(super) async fn deploy(
     let (mut attempt, forwarded) = attempt::begin(release, intent, content.work, content.cause, deadline);
     attempt.retry_limit = content.retry_limit;
     attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
-    attempt.has_generated_values = identity.is_some_and(edited_secrets::has_generated_values);
+    attempt.generated_keys = identity.map(edited_secrets::generated_keys).unwrap_or_default();
     let cluster = cluster.with_attempt(attempt);
     let work = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options));
     let result = Box::pin(repair::during_hooks(release, intent, plan, work)).await;

@@ -27,7 +27,7 @@ pub(super) fn begin<'a>(
         is_follow_up: intent.is_follow_up(),
         is_first_try: intent.is_first_try(),
         fails_early: true,
-        has_generated_values: false,
+        generated_keys: Default::default(),
         retry_limit: Default::default(),
         deadline: env.instance.now().after(timeout),
         protected_revision: intent.input.observed.healthy_revision,
