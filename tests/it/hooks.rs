@@ -1,4 +1,4 @@
-//! The hook engine: bindings, snapshots, queues, operations and values.
+//! The hook engine: bindings, snapshots, triggers, operations and values.
 //!
 //! The reference is shell-operator. Where Barbless differs on purpose, the test says so.
 
@@ -9,5 +9,5 @@ mod operate;
 mod patches;
 mod pod_security;
 mod policies;
-mod queues;
+mod triggers;
 mod values;

@@ -28,6 +28,7 @@ mod laws;
 mod legacy;
 mod pause;
 mod policies;
+mod queues;
 mod retries;
 mod revision_hooks;
 mod rollback;
