@@ -11,7 +11,8 @@ const CHOSEN: &str = "Y2hvc2Vu";
 
 const CLAIM: (&str, &str) = (
     "templates/data.yaml",
-    "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+    "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, \
+     annotations: {werf.io/track-termination-mode: NonBlocking}}, \
      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}",
 );
 
@@ -111,7 +112,7 @@ async fn it_survives_a_rollback_that_keeps_its_secret(mode: Mode) {
 }
 
 async fn it_survives_an_uninstall(mode: Mode) {
-    let kept = CLAIM.1.replace("{name: data}", "{name: data, annotations: {helm.sh/resource-policy: keep}}");
+    let kept = CLAIM.1.replace("annotations: {", "annotations: {helm.sh/resource-policy: keep, ");
     let fixture = ReleaseFixture::start(mode, &[DATABASE, (CLAIM.0, &kept), ("package.yaml", SECRETS)]).await;
     let env = &fixture.env;
     fixture.upgrade("--wait", 0).await;
