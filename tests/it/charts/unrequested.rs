@@ -303,8 +303,13 @@ async fn a_retry_is_not_saved_up_for_the_failure_of_the_running_migration() {
     let env = &fixture.env;
     env.change("web", json!({"settings": {"migration": "hang"}})).await;
     let running = running_migration(env).await;
-    run(env, "retry web", 0).await;
-    env.wait_for_application("web", "waiting again", |it| it["status"]["change"]["revision"].as_u64() > Some(2)).await;
+    for revision in [3, 4] {
+        run(env, "retry web", 0).await;
+        env.wait_for_application("web", "waiting again", |it| {
+            it["status"]["change"]["revision"].as_u64() >= Some(revision)
+        })
+        .await;
+    }
     let fail = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "fail"}}});
     env.send("PATCH", "api/v1", "pods/migrate", &fail).await.unwrap();
     env.fails_with("web", "RetriesExceeded").await;

@@ -189,25 +189,25 @@ fn compare(place: &str, expected: &BTreeMap<String, (Value, String)>, found: &BT
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "sweeps: kills the process at each request"]
 async fn an_installation_killed_at_every_request_is_completed_by_the_next_process() {
-    kill_at_every_request(Operation::Install).await;
+    Box::pin(kill_at_every_request(Operation::Install)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "sweeps: kills the process at each request"]
 async fn an_upgrade_killed_at_every_request_is_completed_by_the_next_process() {
-    kill_at_every_request(Operation::Upgrade).await;
+    Box::pin(kill_at_every_request(Operation::Upgrade)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "sweeps: kills the process at each request"]
 async fn a_rollback_killed_at_every_request_is_completed_by_the_next_process() {
-    kill_at_every_request(Operation::Rollback).await;
+    Box::pin(kill_at_every_request(Operation::Rollback)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "sweeps: kills the process at each request"]
 async fn a_removal_killed_at_every_request_is_completed_by_the_next_process() {
-    kill_at_every_request(Operation::Uninstall).await;
+    Box::pin(kill_at_every_request(Operation::Uninstall)).await;
 }
 
 /// A process that only seemed dead wakes up after another went on: its next word about the release is refused, and it

@@ -269,6 +269,8 @@ impl Cluster {
         let options = ReleaseOptions { cancel: stop.clone(), ..options.clone() };
         let (told, mut moments) = mpsc::channel(MOMENTS);
         let journal = self.attempt.as_ref().map(|_| record.hook_journal()).unwrap_or_default();
+        // Those of earlier attempts are waited for first.
+        self.report_running_hooks(&journal);
         let recorder = ReleaseRecorder { moments: Some(told), journal: Arc::new(Mutex::new(journal)) };
         let work = async {
             let prepared = Box::pin(self.after_earlier_hooks(plan, &options, prepared, &recorder, take_over)).await?;
@@ -310,6 +312,13 @@ impl Cluster {
         broken.map_or(Ok(result), Err)
     }
 
+    fn report_running_hooks(&self, journal: &HookJournal) {
+        if let Some(attempt) = &self.attempt {
+            let hooks = Vec::from_iter(journal.unfinished().map(|it| it.target.clone()));
+            attempt.progress.send_if_modified(|it| std::mem::replace(&mut it.running_hooks, hooks.clone()) != hooks);
+        }
+    }
+
     async fn note(
         &self,
         record: &mut Record,
@@ -318,10 +327,7 @@ impl Cluster {
         recorder: &ReleaseRecorder,
     ) -> Result<(), RecordError> {
         let journal = recorder.journal().clone();
-        if let Some(attempt) = &self.attempt {
-            let hooks = Vec::from_iter(journal.unfinished().map(|it| it.target.clone()));
-            attempt.progress.send_if_modified(|it| std::mem::replace(&mut it.running_hooks, hooks.clone()) != hooks);
-        }
+        self.report_running_hooks(&journal);
         let now = Timestamp::now();
         match moment {
             Moment::JournalChanged(written) => {
