@@ -1,4 +1,4 @@
-//! Finds the annotations that hold a digest of a Secret. Their reader could test guesses at it, because the plan of a new release
+//! Finds the annotations that may hold a digest of a Secret. Their reader could test guesses at it, because the plan of a new release
 //! has no secret to use as a key.
 
 use serde_json::Value;
@@ -20,11 +20,11 @@ pub(super) fn visit(value: &mut Value, act: &mut dyn FnMut(&mut Value)) {
     }
 }
 
-/// Charts use keys such as `checksum/secret`.
+/// Charts use keys such as `checksum/secret`. The key does not tell what is covered: `checksum/config` often has a Secret too.
 fn is_digest(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
     let has_word = |word: &str| key.split(|c: char| !c.is_ascii_alphanumeric()).any(|it| it == word);
-    key == RESTART_ON_CHANGE || (key.contains("secret") && (key.contains("checksum") || has_word("hash")))
+    key == RESTART_ON_CHANGE || key.contains("checksum") || has_word("hash")
 }
 
 #[cfg(test)]
@@ -39,12 +39,14 @@ mod tests {
         let workload =
             |key: &str, value: &str| json!({"spec": {"template": {"metadata": {"annotations": {key: value}}}}});
         let secrets = Secrets::default();
-        for key in [RESTART_ON_CHANGE, "checksum/secret", "checksum/dbSecrets", "example.org/secret-hash"] {
+        for key in
+            [RESTART_ON_CHANGE, "checksum/secret", "checksum/dbSecrets", "checksum/config", "example.org/config-hash"]
+        {
             let shown = secrets.mask_objects(Some(&workload(key, "1")), Some(&workload(key, "2")));
             assert_eq!(shown, (Some(workload(key, "(redacted: before)")), Some(workload(key, "(redacted: after)"))));
             assert_eq!(secrets.mask_for_hook(&workload(key, "1")), workload(key, "1"));
         }
-        for key in ["checksum/config", "vault.hashicorp.com/agent-inject-secret-db"] {
+        for key in ["example.org/owner", "vault.hashicorp.com/agent-inject-secret-db"] {
             assert_eq!(secrets.mask_objects(None, Some(&workload(key, "1"))).1, Some(workload(key, "1")));
         }
     }
