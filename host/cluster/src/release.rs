@@ -4,7 +4,7 @@
 //! failure means. Readiness is asked of a function that the caller gives; it is asked when an object changes, never by
 //! polling.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -451,8 +451,8 @@ struct Run<'a> {
     until: Instant,
     /// The objects of the plan that were there before anything was written.
     live: BTreeMap<ObjectRef, Value>,
-    /// The Secrets with generated values, as they were when the attempt began.
-    first_secrets: BTreeMap<ObjectRef, Value>,
+    /// The generated keys of Secrets that had the planned values when the attempt began.
+    unchanged_keys: BTreeMap<ObjectRef, BTreeSet<String>>,
     asks: mpsc::Sender<Ask>,
     /// Rules of the operator, then of the authors.
     rules: Vec<Rule>,

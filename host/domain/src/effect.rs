@@ -193,6 +193,12 @@ pub enum Effect {
         /// The ID of the approval.
         id: String,
     },
+    /// Internal. Store the edits of the release's Secrets in its newest record.
+    #[doc(hidden)]
+    StoreSecretEdits {
+        /// To be given back.
+        ticket: Ticket,
+    },
     /// Internal. Have the running apply recreate the missing Secrets of the deployed revision, which its Helm hook may wait for.
     /// Not answered.
     #[doc(hidden)]
@@ -314,6 +320,7 @@ impl Effect {
             | Self::MarkFailure { ticket, .. }
             | Self::CorrectDrift { ticket, .. }
             | Self::CheckDeployed { ticket }
+            | Self::StoreSecretEdits { ticket }
             | Self::RecreateMissing { ticket, .. }
             | Self::RepairDeployed { ticket, .. }
             | Self::ClearApproval { ticket, .. }

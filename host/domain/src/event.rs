@@ -122,6 +122,9 @@ pub enum Event {
     HealthOutdated,
     /// A watch has seen that an object of the release was deleted or changed.
     ObjectsTouched,
+    /// Internal. A watch has seen that a Secret with generated values was deleted, or has other data.
+    #[doc(hidden)]
+    SecretChanged,
     /// Internal. [`crate::effect::Effect::ProtectObjects`] has failed.
     #[doc(hidden)]
     ProtectionFailed(Failure),

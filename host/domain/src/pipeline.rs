@@ -62,6 +62,7 @@ mod rollback;
 mod rollout;
 mod run_task;
 mod schedules;
+mod secret_edits;
 mod shown;
 mod suspension;
 mod task;
@@ -222,6 +223,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         }
         Event::HealthOutdated => app.facts.is_health_outdated = true,
         Event::ObjectsTouched => app.objects_touched(now, &mut out),
+        Event::SecretChanged => app.secret_changed(now, &mut out),
         Event::ProtectionFailed(failure) => app.protection_failed(&failure, now, &mut out),
         Event::Edited(objects) => app.facts.edited = objects,
         Event::Tracking(tracking) => app.tracked(tracking),
@@ -237,6 +239,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Unsettled(why) if !app.id.is_global() => app.facts.frozen = why,
         Event::Unsettled(why) => app.facts.converged(Code::GlobalValuesUnsettled.as_str(), why.as_ref()),
         Event::Tick => {
+            app.store_edits_if_due(now);
             app.tick(now, &mut out);
             app.retry_postponed_hook(now);
         }
@@ -426,6 +429,7 @@ impl App {
             .into_iter()
             .chain(lifecycle)
             .chain(drift)
+            .chain(self.edits_wake())
             .chain(self.protection_wake())
             .chain(self.budget_wake())
             .chain(self.actions_wake())

@@ -19,7 +19,7 @@ const CLAIM: (&str, &str) = (
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_that_was_edited_just_before_a_setting_removed_its_secret_comes_back() {
     for mode in [Mode::Operator, Mode::Standalone] {
-        let fixture = ReleaseFixture::start(mode, &[DATABASE, CLAIM, ("package.yaml", SECRETS)]).await;
+        let fixture = with_volume(mode).await;
         let env = &fixture.env;
         fixture.upgrade("", 0).await;
         choose(env).await;
@@ -82,27 +82,30 @@ async fn with_volume(mode: Mode) -> ReleaseFixture {
     ReleaseFixture::start(mode, &[DATABASE, CLAIM, ("package.yaml", SECRETS)]).await
 }
 
+/// Upgrades twice, chooses a password, and rolls back to the first revision. Returns the output of that.
+async fn choose_and_roll_back(fixture: &ReleaseFixture, first: &str, second: &str) -> String {
+    fixture.upgrade(&format!("--set {first} --wait"), 0).await;
+    let revision = fixture.deployed_revision().await;
+    fixture.upgrade(&format!("--set {second} --wait --allow-data-loss"), 0).await;
+    choose(&fixture.env).await;
+    run(&fixture.env, &format!("rollback web {revision} --wait --yes"), 0).await
+}
+
 async fn it_survives_a_rollback_that_removes_its_secret(mode: Mode) {
     let fixture = with_volume(mode).await;
-    let env = &fixture.env;
-    fixture.upgrade("--set external=true --wait", 0).await;
-    let without_secret = fixture.deployed_revision().await;
-    fixture.upgrade("--set external=false --wait --allow-data-loss", 0).await;
-    choose(env).await;
-    run(env, &format!("rollback web {without_secret} --wait --yes"), 0).await;
-    assert_eq!(password(env).await, Value::Null);
+    choose_and_roll_back(&fixture, "external=true", "external=false").await;
+    assert_eq!(password(&fixture.env).await, Value::Null);
     fixture.upgrade("--set external=false --set a=1 --wait", 0).await;
-    assert_eq!(password(env).await, CHOSEN);
+    assert_eq!(password(&fixture.env).await, CHOSEN);
 }
 
 async fn it_survives_a_rollback_that_keeps_its_secret(mode: Mode) {
     let fixture = with_volume(mode).await;
     let env = &fixture.env;
-    fixture.upgrade("--set a=1 --wait", 0).await;
-    let first = fixture.deployed_revision().await;
-    fixture.upgrade("--set a=2 --wait", 0).await;
-    choose(env).await;
-    run(env, &format!("rollback web {first} --wait --yes"), 0).await;
+    let output = choose_and_roll_back(&fixture, "a=1", "a=2").await;
+    if mode == Mode::Standalone {
+        assert!(output.contains("the edited password login/password is not rolled back"), "{output}");
+    }
     assert_eq!(fixture.values().await["a"], 1);
     assert_eq!(password(env).await, CHOSEN);
 
@@ -158,4 +161,36 @@ async fn a_correction_leaves_it_alone_while_a_change_waits() {
     env.change("web", json!({"dependsOn": null})).await;
     env.ready("web").await;
     assert_eq!(password(env).await, CHOSEN);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_survives_an_immediate_deletion_and_no_output_shows_it() {
+    let fixture = ReleaseFixture::with_inspect_api(Mode::Operator, &[DATABASE, ("package.yaml", SECRETS)]).await;
+    fixture.upgrade("--wait", 0).await;
+    let env = &fixture.env;
+    env.send("PATCH", "api/v1", "secrets/login", &json!({"stringData": {"password": "chosen-by-hand"}})).await.unwrap();
+    let chosen = password(env).await;
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    eventually("the stored edit", async || {
+        let history = env.cluster.release_history(&env.id("web")).await.unwrap();
+        (!history.last().unwrap().secret_edits().is_empty()).then_some(()).ok_or_else(String::new)
+    })
+    .await;
+
+    let mut outputs = Vec::new();
+    for command in ["history web -o json", "status web -o json", "why web"] {
+        outputs.push(run(env, command, 0).await);
+    }
+    // On a real control plane, the kubeconfig has no credentials for the operator.
+    if !env.api.is_real() {
+        let plan = fixture.plan_manifest(|_| {}, 3).await;
+        assert!(plan.contains("gets its edited passwords back"), "{plan}");
+        outputs.push(plan);
+    }
+    run(env, "retry web", 0).await;
+    password_becomes(env, &chosen).await;
+    outputs.push(env.ready("web").await.to_string());
+    for output in outputs {
+        assert!(!output.contains("chosen-by-hand") && !output.contains(chosen.as_str().unwrap()), "{output}");
+    }
 }

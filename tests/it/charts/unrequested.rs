@@ -4,6 +4,8 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::IntoResponse as _;
+use barbless_cluster::ApplicationStatus;
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::standalone::run;
@@ -57,6 +59,13 @@ pub(super) async fn password_becomes(env: &OperatorEnv, expected: &Value) {
         (found == *expected).then_some(()).ok_or_else(|| found.to_string())
     })
     .await;
+}
+
+async fn reaches_state(env: &OperatorEnv, state: &str) {
+    let is_reached = |it: &Value| {
+        ApplicationStatus::deserialize(&it["status"]).is_ok_and(|it| it.summary.is_some_and(|it| it.state == state))
+    };
+    env.wait_for_application("web", state, is_reached).await;
 }
 
 async fn follow_up(env: &OperatorEnv, cause: &str) {
@@ -191,6 +200,34 @@ async fn a_rollback_does_not_restore_a_password_that_its_source_has_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_automatic_rollback_warns_of_the_replaced_password_that_it_restores() {
+    let broken = "{apiVersion: v1, kind: Pod, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}, metadata: {name: check, \
+                  annotations: {helm.sh/hook: post-upgrade, \
+                  devcluster.barbless.dev/run: {{ if eq (toString .Values.password) \"current\" }}fail{{ else }}succeed{{ end }} }}}";
+    let fixture = installed(&[("templates/check.yaml", broken)], "release: {helmHookRetries: 0}").await;
+    let env = &fixture.env;
+    env.send("POST", "api/v1", "secrets", &json!({"metadata": {"name": "vault"}, "data": {"p": "cmV0aXJlZA=="}}))
+        .await
+        .unwrap();
+    let source = json!({"kind": "Secret", "name": "vault", "valuesKey": "p", "targetPath": "password"});
+    env.change("web", json!({"settingsFrom": [source], "autoRollback": {"enabled": true, "includeSettings": true}}))
+        .await;
+    password_becomes(env, &"cmV0aXJlZA==".into()).await;
+    env.ready("web").await;
+    let revision = fixture.deployed_revision().await;
+    env.wait_for_application("web", "observed", |it| it["status"]["update"]["healthy"]["revision"] == revision).await;
+
+    env.send("PATCH", "api/v1", "secrets/vault", &json!({"data": {"p": "Y3VycmVudA=="}})).await.unwrap();
+    env.rolled_back("web").await;
+    assert_eq!(password(env).await, "cmV0aXJlZA==");
+    eventually("the warning", async || {
+        let events = env.list("Event", "").await;
+        events.iter().any(|it| it["reason"] == "RollbackUndoesRotation").then_some(()).ok_or_else(String::new)
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_hook_can_watch_a_kind_of_its_own_package() {
     let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: baskets.example.com}, \
                spec: {group: example.com, scope: Namespaced, names: {kind: Basket, plural: baskets}, \
@@ -246,7 +283,7 @@ async fn a_secret_comes_back_while_the_migration_runs_and_the_plan_says_so() {
     let env = &fixture.env;
     let first = password(env).await;
     env.change("web", json!({"paused": true})).await;
-    env.wait_for_application("web", "paused", |it| it["status"]["summary"]["state"] == "Paused").await;
+    reaches_state(env, "Paused").await;
     env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
     // On a real control plane, the kubeconfig has no credentials for the operator.
     if !env.api.is_real() {
@@ -268,7 +305,7 @@ async fn a_secret_comes_back_while_the_application_is_frozen() {
     let env = &fixture.env;
     let first = password(env).await;
     env.change("web", json!({"settingsFrom": [{"kind": "Secret", "name": "absent"}]})).await;
-    env.wait_for_application("web", "frozen", |it| it["status"]["summary"]["state"] == "Frozen").await;
+    reaches_state(env, "Frozen").await;
     env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
     run(env, "retry web", 0).await;
     password_becomes(env, &first).await;

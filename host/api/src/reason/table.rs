@@ -834,6 +834,8 @@ reasons! {
                 `packages.deckhouse.io/skip-delete-hooks=true`."),
         DownloadFailed(Failed, "The package could not be fetched.")
             .fix("Run `kubectl get packagerepositories,applicationpackageversions`."),
+        SecretEditNotStored(Failed, "The release record lacks the edit of a Secret, so a repair would restore the old data.")
+            .fix("Run `barbless upgrade`, which records a password that the templates look up."),
         DriftCorrected(Failed, "Manual edits of the release's objects were undone, or a deleted one was recreated.")
             .fix("Change the settings instead, or add the field to `spec.driftDetection.ignore`."),
         EventHookFailed(Failed,

@@ -1,15 +1,15 @@
 //! Connects a revision with the earlier attempts of its change, through the [`HookJournal`] in their records.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use barbless_domain::application::AttemptProgress;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
 use barbless_domain::release::hook_journal::{HookJournal, JournalEntry, RetryLimit};
-use barbless_domain::release::secret_edits::GeneratedKeys;
+use barbless_domain::release::secret_edits::{DeletedSecrets, GeneratedKeys};
 use barbless_domain::release::{Plan, ReleaseStatus};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::{HookPhase, Record, RecordedHook, chart_files};
@@ -33,6 +33,8 @@ pub struct ChangeAttempt {
     pub fails_early: bool,
     /// The keys of Secrets whose edit may be a chosen password.
     pub generated_keys: GeneratedKeys,
+    /// What those had that are deleted meanwhile.
+    pub deleted_secrets: Arc<Mutex<DeletedSecrets>>,
     /// What the failures of its hooks count against.
     pub retry_limit: RetryLimit,
     /// When it times out.
@@ -54,6 +56,11 @@ impl Cluster {
     /// The keys with generated values, if the target is such a Secret of the attempt's release.
     pub(crate) fn generated_keys(&self, target: &ObjectRef) -> Option<&BTreeSet<String>> {
         self.attempt.as_ref()?.generated_keys.get(&target.name).filter(|_| target.gvk.is_core("Secret"))
+    }
+
+    /// The last state of such a Secret that is gone.
+    pub(crate) fn deleted_secret(&self, target: &ObjectRef) -> Option<Value> {
+        self.attempt.as_ref()?.deleted_secrets.lock().unwrap_or_else(PoisonError::into_inner).get(target).cloned()
     }
 }
 
@@ -98,6 +105,6 @@ impl Record {
                 ..JournalEntry::new(work, event, hook, attempt.deadline)
             })
         };
-        HookJournal { runs: self.hooks.iter().filter_map(entry).collect(), failures: None }
+        HookJournal { runs: self.hooks.iter().filter_map(entry).collect(), ..HookJournal::default() }
     }
 }

@@ -1,8 +1,8 @@
 //! Stores the [`SecretEdits`] of a release in its newest record.
 
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::secret_edits::SecretEdits;
-use barbless_domain::release::{ReleaseObject, ReleaseStatus};
+use barbless_domain::release::ReleaseStatus;
+use barbless_domain::release::secret_edits::{SecretEdits, WrittenSecrets};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -29,9 +29,14 @@ impl Record {
     /// Internal. The Secrets of the deployed revision, and of each attempt after it.
     #[doc(hidden)]
     #[must_use]
-    pub fn written_secrets(history: &[Self]) -> Vec<&ReleaseObject> {
+    pub fn written_secrets(history: &[Self]) -> WrittenSecrets<'_> {
         let deployed = history.iter().rposition(|it| it.status == ReleaseStatus::Deployed).unwrap_or(0);
-        history.iter().skip(deployed).flat_map(|it| &it.objects).filter(|it| it.target.gvk.is_core("Secret")).collect()
+        let mut written = WrittenSecrets::new();
+        for it in history.iter().skip(deployed).flat_map(|it| &it.objects).filter(|it| it.target.gvk.is_core("Secret"))
+        {
+            written.entry(&it.target).or_default().push(&it.object);
+        }
+        written
     }
 
     /// Whether the edits are other ones, and fit.
@@ -64,16 +69,19 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stores the edit of a Secret that the revision is about to delete.
+    /// Stores the edit of a Secret that the revision is about to delete. `history` is read for the first such Secret.
     pub(crate) async fn keep_last_edit(
         &self,
         record: &mut Record,
+        history: &mut Vec<Record>,
         target: &ObjectRef,
         live: &Value,
     ) -> Result<(), RecordError> {
-        let history = self.release_history(&record.application).await?;
+        if history.is_empty() {
+            *history = self.release_history(&record.application).await?;
+        }
         let mut edits = record.secret_edits();
-        edits.observe(target, &Record::written_secrets(&history), live);
+        edits.observe(target, &Record::written_secrets(history).remove(target).unwrap_or_default(), live);
         if record.take_secret_edits(&edits)? {
             self.store_progress(record, Timestamp::now()).await?;
         }

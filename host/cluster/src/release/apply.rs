@@ -153,10 +153,10 @@ impl Run<'_> {
 
     /// A Secret with the passwords that somebody has chosen while the Helm hooks ran.
     async fn with_late_edits(&self, target: &ObjectRef, manifest: &Value) -> Result<Option<Value>, ReleaseError> {
-        let known = self.cluster.generated_keys(target).zip(self.first_secrets.get(target));
-        let Some((keys, at_start)) = known.filter(|_| repair::has_early_hook(self.plan)) else { return Ok(None) };
-        let live = self.cluster.get(target).await?;
-        Ok(live.and_then(|it| secret_edits::with_late_edits(manifest, keys, at_start, &it)))
+        let keys = self.unchanged_keys.get(target).filter(|_| repair::has_early_hook(self.plan));
+        let Some(keys) = keys else { return Ok(None) };
+        let live = self.cluster.get(target).await?.or_else(|| self.cluster.deleted_secret(target));
+        Ok(live.and_then(|it| secret_edits::with_late_edits(manifest, keys, &it)))
     }
 
     /// Gives an object the label of maintenance mode. Its readiness is not waited for, because the user may be about to repair it.

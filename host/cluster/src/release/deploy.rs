@@ -280,11 +280,12 @@ impl Cluster {
             self.carry_out_prepared(plan, &options, prepared, recorder.clone()).await
         };
         let mut broken = None;
+        let mut history = Vec::new();
         let mut work = std::pin::pin!(work);
         let result = loop {
             let written = tokio::select! {
                 biased;
-                Some(moment) = moments.recv() => self.note(record, owner, moment, &recorder).await,
+                Some(moment) = moments.recv() => self.note(record, owner, moment, &recorder, &mut history).await,
                 result = &mut work => break result,
                 () = tokio::time::sleep(HEARTBEAT), if record.owner.is_some() => {
                     match self.release_heartbeat(record, Timestamp::now()).await {
@@ -325,6 +326,7 @@ impl Cluster {
         owner: &str,
         moment: Moment,
         recorder: &ReleaseRecorder,
+        history: &mut Vec<Record>,
     ) -> Result<(), RecordError> {
         let journal = recorder.journal().clone();
         self.report_running_hooks(&journal);
@@ -344,7 +346,7 @@ impl Cluster {
             }
             Moment::HookEnds(hook, phase) => record.hook_ended(&hook, phase, now),
             Moment::SecretGoes(target, live, written) => {
-                Box::pin(self.keep_last_edit(record, &target, &live)).await?;
+                Box::pin(self.keep_last_edit(record, history, &target, &live)).await?;
                 let _ = written.send(());
             }
             Moment::RemovalBegins(written) => {

@@ -1,11 +1,12 @@
 //! Carries a plan out: begins steps as they become free, waits for objects, and ends in good order.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::limits::{TIMEOUT_NAMES, TRACKING_INTERVAL};
 use barbless_domain::outage::is_outage;
 use barbless_domain::release::conflict::{own_rules, take_object};
+use barbless_domain::release::secret_edits::unchanged_keys;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
     DeleteCause, Directives, Execution, HelmHook, HookEvent, Outcome, Plan, Readiness, ReleaseAction, Step, StepId,
@@ -80,14 +81,15 @@ impl Cluster {
         take_over: bool,
     ) -> Result<Prepared, ReleaseError> {
         let started = Instant::now();
-        let mut prepared = Prepared { started, live: BTreeMap::new(), first_secrets: BTreeMap::new() };
+        let mut prepared = Prepared { started, live: BTreeMap::new(), unchanged_keys: BTreeMap::new() };
         if plan.action != ReleaseAction::Uninstall {
             let (asks, _asked) = mpsc::channel(1);
             let run = Run::new(self, plan, options, prepared.clone(), asks, ReleaseRecorder::default());
             prepared.live = run.in_time(run.owned_objects(take_over)).await?;
-            let secrets = prepared.live.iter().filter(|(target, _)| self.generated_keys(target).is_some());
-            prepared.first_secrets = secrets.map(|(target, secret)| (target.clone(), secret.clone())).collect();
             for it in &plan.objects {
+                if let Some((keys, live)) = self.generated_keys(&it.target).zip(prepared.live.get(&it.target)) {
+                    prepared.unchanged_keys.insert(it.target.clone(), unchanged_keys(&it.object, keys, live));
+                }
                 super::resize::needs_replacement(plan, &it.target, &it.object, prepared.live.get(&it.target))?;
             }
         }
@@ -106,7 +108,7 @@ impl Cluster {
         let unfinished = Vec::from_iter(recorder.journal().unfinished().cloned());
         let Some(attempt) = self.attempt.as_ref().filter(|_| !unfinished.is_empty()) else { return Ok(prepared) };
         let mut started = prepared.started;
-        let first_secrets = prepared.first_secrets.clone();
+        let unchanged_keys = prepared.unchanged_keys.clone();
         let run = Run::new(self, plan, options, prepared, mpsc::channel(1).0, recorder.clone());
         for entry in &unfinished {
             options
@@ -121,7 +123,7 @@ impl Cluster {
         }
         recorder.journal().proceed_with(&attempt.work);
         recorder.write(Moment::JournalChanged).await;
-        Ok(Prepared { started, first_secrets, ..Box::pin(self.prepare(plan, options, take_over)).await? })
+        Ok(Prepared { started, unchanged_keys, ..Box::pin(self.prepare(plan, options, take_over)).await? })
     }
 
     /// Carries out a plan over what was there.
@@ -148,8 +150,8 @@ pub(super) struct Prepared {
     started: Instant,
     /// The objects of the plan, by reference.
     live: BTreeMap<ObjectRef, Value>,
-    /// The Secrets with generated values, as they were before the wait for the hooks of earlier attempts.
-    first_secrets: BTreeMap<ObjectRef, Value>,
+    /// See [`unchanged_keys`]. They are from before the wait for the hooks of earlier attempts.
+    unchanged_keys: BTreeMap<ObjectRef, BTreeSet<String>>,
 }
 
 impl<'a> Run<'a> {
@@ -163,7 +165,7 @@ impl<'a> Run<'a> {
     ) -> Self {
         let mut rules = options.rules.clone();
         rules.extend(own_rules(&plan.objects));
-        let Prepared { started, live, first_secrets } = prepared;
+        let Prepared { started, live, unchanged_keys } = prepared;
         let imported = live.iter().filter(|(target, object)| cluster.imports(&plan.application, target, object));
         rules.extend(imported.map(|(target, _)| take_object(target)));
         let until = started + options.deadline;
@@ -174,7 +176,7 @@ impl<'a> Run<'a> {
             started,
             until,
             live,
-            first_secrets,
+            unchanged_keys,
             asks,
             rules,
             chronicle,
@@ -432,6 +434,7 @@ impl<'r> PlanExecutor<'r> {
             && !self.execution.states().any(is_left)
         {
             attempt.progress.send_if_modified(|it| !std::mem::replace(&mut it.has_applied_objects, true));
+            run.chronicle.journal().has_applied_objects = run.plan.action.applies();
         }
         if run.options.tracking.is_closed() {
             return;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::drift_correction::Corrections;
-use super::{App, EnableAt, Task};
+use super::secret_edits::EditStorage;
+use super::{App, EnableAt, RollbackAt, Task};
 use crate::application::ReconcileMode;
 use crate::effect::Effect;
 use crate::queue::Time;
@@ -27,6 +28,7 @@ pub(super) struct DriftChecks {
     /// Since when running hooks have put off a check that is due.
     put_off_since: Option<Time>,
     pub(super) corrections: Corrections,
+    pub(super) edits: EditStorage,
 }
 
 impl DriftChecks {
@@ -69,6 +71,7 @@ impl App {
         let Some(head) = self.lifecycle.head().filter(|it| it.running.is_none()) else { return false };
         let is_change = match head.task {
             Task::Configure | Task::Enable(_) | Task::Run { .. } => self.release,
+            Task::Rollback(RollbackAt::Apply(_)) => head.failure.is_some(),
             // After a restart, only the status knows of the release.
             Task::Deploy { .. } | Task::Load { .. } | Task::Switch(_) => self.facts.installed && !self.facts.suspended,
             _ => false,

@@ -35,12 +35,14 @@ enum Step {
     Correct(Vec<ObjectEdit>),
     /// Missing objects are recreated from the deployed revision, and these edits are undone.
     Recreate(Vec<ObjectEdit>),
+    /// Only the edits of Secrets are looked for, and stored.
+    StoreEdits,
 }
 
 impl Step {
     fn edits(&self) -> &[ObjectEdit] {
         match self {
-            Self::Check => &[],
+            Self::Check | Self::StoreEdits => &[],
             Self::Correct(edits) | Self::Recreate(edits) => edits,
         }
     }
@@ -58,6 +60,10 @@ impl Corrections {
     /// Forgets a correction that was interrupted.
     pub(super) fn begin_check(&mut self) {
         self.step = Step::Check;
+    }
+
+    pub(super) fn begin_storing_edits(&mut self) {
+        self.step = Step::StoreEdits;
     }
 
     /// Allows corrections again after a user's change or retry.
@@ -84,6 +90,7 @@ impl App {
         let is_due = |edit: &&ObjectEdit| self.corrects_drift() && corrections.is_due(edit);
         let edits = Vec::from_iter(corrections.step.edits().iter().filter(is_due).cloned());
         match (&corrections.step, self.precedes_change()) {
+            (Step::StoreEdits, _) => Effect::StoreSecretEdits { ticket },
             (Step::Recreate(_), true) => Effect::RepairDeployed { ticket, edits },
             (Step::Recreate(_), false) => Effect::RecreateMissing { ticket, edits },
             (_, true) if edits.is_empty() => Effect::CheckDeployed { ticket },
@@ -96,6 +103,9 @@ impl App {
     /// Takes any answer to [`Self::drift_effect`]. A failed check is repeated at the next regular time.
     pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
         let step = std::mem::take(&mut self.drift.corrections.step);
+        if step == Step::StoreEdits {
+            return self.edits_answered(&answer, now, out);
+        }
         let pending = step.edits();
         let was_recreating = matches!(step, Step::Recreate(_));
         let reconciles = match answer {

@@ -33,6 +33,7 @@ mod retries;
 mod revision_hooks;
 mod rollback;
 mod rollout;
+mod secret_edits;
 mod start;
 mod suspension;
 mod unapproved;

@@ -23,6 +23,9 @@ pub struct HookJournal {
     /// How often they have failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures: Option<HookFailures>,
+    /// Whether the attempt of this revision has applied all of its objects.
+    #[serde(default, rename = "hasAppliedObjects", skip_serializing_if = "std::ops::Not::not")]
+    pub has_applied_objects: bool,
 }
 
 /// The failures of hooks since the last request.
@@ -135,7 +138,7 @@ impl HookJournal {
             self.proceed_with(work);
         }
         self.runs.iter_mut().filter(|it| it.work == work).for_each(|it| it.deadline = deadline);
-        self
+        Self { has_applied_objects: false, ..self }
     }
 
     /// An attempt begins to write. Of other work, only what may still be running matters from now on.
@@ -181,14 +184,19 @@ impl HookJournal {
     #[must_use]
     pub fn after_success(mut self) -> Self {
         self.runs.retain(|it| it.is_overtaken && !it.has_succeeded);
-        Self { failures: None, ..self }
+        Self { runs: self.runs, ..Self::default() }
     }
 
-    /// Whether a missing object of the deployed revision may be recreated after this attempt has failed. The attempt must not have
-    /// reached the objects. A hook that does not run again may have deleted a workload on purpose.
+    /// Whether a missing object may be recreated after this attempt has failed. `source` is the journal of the earlier revision
+    /// that the object is from. The attempt must not have reached the objects. A hook that does not run again may have deleted a
+    /// workload on purpose.
     #[must_use]
-    pub fn allows_repair(&self, target: &ObjectRef) -> bool {
-        self.awaited().is_some_and(|it| it.event == HookEvent::PreUpgrade)
+    pub fn allows_repair(&self, source: &Self, target: &ObjectRef) -> bool {
+        let precedes_objects = |run: &JournalEntry| {
+            matches!(run.event, HookEvent::PreUpgrade | HookEvent::PreRollback)
+                || source.unfinished().any(|it| it.work == run.work && it.target == run.target)
+        };
+        self.awaited().is_some_and(precedes_objects)
             && (target.gvk.is_core("Secret") || self.runs.iter().all(|it| !it.has_succeeded))
     }
 
@@ -302,7 +310,7 @@ mod tests {
                 has_succeeded: true,
                 ..JournalEntry::new("a", event, &job(name), Time(1))
             };
-            HookJournal { runs: names.iter().map(run).collect(), failures: None }
+            HookJournal { runs: names.iter().map(run).collect(), ..HookJournal::default() }
         };
         assert!(after(&["check"]).possible_outputs(event, &hooks).is_empty());
         assert!(after(&["check", "dump", "load"]).possible_outputs(event, &hooks).is_empty());
@@ -313,10 +321,31 @@ mod tests {
     }
 
     #[test]
+    fn objects_are_repaired_only_behind_an_attempt_that_has_not_reached_them() {
+        use HookEvent::{PostUpgrade, PreRollback, PreUpgrade};
+        let at = |work, event| HookJournal {
+            runs: vec![JournalEntry::new(work, event, &job("migrate"), Time(1))],
+            ..HookJournal::default()
+        };
+        let source = HookJournal { has_applied_objects: true, ..at("a", PostUpgrade) };
+        for (attempt, is_allowed) in [
+            (at("b", PreUpgrade), true),
+            (at("b", PreRollback), true),
+            (source.clone().continued("b", Time(2)), true),
+            (at("b", PostUpgrade), false),
+            (HookJournal::default(), false),
+        ] {
+            assert!(!attempt.has_applied_objects);
+            assert_eq!(attempt.allows_repair(&source, &job("web").target), is_allowed, "{attempt:?}");
+        }
+        assert_eq!(source.after_success(), HookJournal::default());
+    }
+
+    #[test]
     fn a_success_counts_for_one_hook_of_the_same_work_and_event() {
         let runs =
             ["step1-7", "step2-7"].map(|name| JournalEntry::new("a", HookEvent::PreUpgrade, &job(name), Time(1)));
-        let mut journal = HookJournal { runs: runs.into(), failures: None };
+        let mut journal = HookJournal { runs: runs.into(), ..HookJournal::default() };
         assert!(journal.succeed(&job("step1-7").target));
         let skipped = |work, event, names: [&str; 2]| {
             let mut journal = journal.clone().continued("reverted while it waited", Time(2)).continued(work, Time(2));

@@ -7,15 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::rendering::{overwritten_keys, with_edited_data};
-use super::{Plan, ReleaseAction, ReleaseObject};
+use super::rendering::{carry_over, overwritten_keys, with_edited_data};
+use super::{Plan, ReleaseAction, ReleaseObject, Rendered};
 use crate::identity::ObjectRef;
+use crate::json::memory_of;
 
 #[cfg(test)]
 mod tests;
 
 /// How much edited data a record keeps.
 pub const EDITS_BYTES_MAX: usize = 64 << 10;
+/// How much memory the deleted Secrets of a release may take.
+const DELETED_BYTES_MAX: usize = 256 << 10;
 
 /// The edits of a release's Secrets. It has no `Debug`, because they are secret.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,20 +36,33 @@ struct Edit {
 /// The keys of Secrets that have generated values, by the name of the Secret.
 pub type GeneratedKeys = BTreeMap<String, BTreeSet<String>>;
 
-/// A Secret with the generated values that were edited since its apply began, as if the edit had followed the apply. `None` if
-/// there are none. A value that the apply is meant to change is left to the rules for conflicts.
+/// The manifests that the deployed revision and the attempts after it have for each Secret. A value that one of those has is no edit.
+pub type WrittenSecrets<'a> = BTreeMap<&'a ObjectRef, Vec<&'a Value>>;
+
+/// Those of the generated keys that an apply leaves as they are in the live Secret. The others are left to the rules for conflicts.
 #[must_use]
-pub fn with_late_edits(manifest: &Value, keys: &BTreeSet<String>, at_start: &Value, live: &Value) -> Option<Value> {
-    let changed = overwritten_keys(manifest, at_start);
-    let mut edited = overwritten_keys(manifest, live);
-    edited.retain(|key| keys.contains(*key) && !changed.contains(key) && at_start["data"].get(key).is_some());
-    let data = BTreeMap::from_iter(edited.into_iter().map(|key| (key, &live["data"][key])));
+pub fn unchanged_keys(manifest: &Value, keys: &BTreeSet<String>, live: &Value) -> BTreeSet<String> {
+    let changed = overwritten_keys(manifest, live);
+    keys.iter().filter(|key| !changed.contains(key.as_str()) && live["data"].get(key).is_some()).cloned().collect()
+}
+
+/// A Secret with those of its [`unchanged_keys`] that were edited since its apply began, as if the edit had followed the apply.
+/// `None` if there are none.
+#[must_use]
+pub fn with_late_edits(manifest: &Value, unchanged: &BTreeSet<String>, live: &Value) -> Option<Value> {
+    let edited = overwritten_keys(manifest, live).into_iter().filter(|key| unchanged.contains(*key));
+    let data = BTreeMap::from_iter(edited.map(|key| (key, &live["data"][key])));
     (!data.is_empty()).then(|| with_edited_data(manifest, &json!({"data": data})))
 }
 
 impl Edit {
     fn bytes(&self) -> usize {
         self.data.iter().map(|(key, value)| key.len() + value.len()).sum()
+    }
+
+    fn secret(&self) -> Value {
+        let metadata = json!({"name": self.target.name, "namespace": self.target.namespace});
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": self.data})
     }
 }
 
@@ -57,11 +73,10 @@ impl SecretEdits {
         self.0.is_empty()
     }
 
-    /// Takes the state of a live Secret. `written` has the objects of the deployed revision and of the attempts after it: a value
-    /// that one of those has is no edit.
-    pub fn observe(&mut self, target: &ObjectRef, written: &[&ReleaseObject], live: &Value) {
+    /// Takes the state of a live Secret. `written` is its entry of [`WrittenSecrets`].
+    pub fn observe(&mut self, target: &ObjectRef, written: &[&Value], live: &Value) {
         self.forget(target);
-        let differences = written.iter().filter(|it| it.target == *target).map(|it| overwritten_keys(&it.object, live));
+        let differences = written.iter().map(|it| overwritten_keys(it, live));
         let keys = differences.reduce(|all, next| &all & &next).unwrap_or_default();
         let entry = |key: &str| Some((key.to_owned(), live["data"][key].as_str()?.to_owned()));
         let data = BTreeMap::from_iter(keys.into_iter().filter_map(entry));
@@ -72,19 +87,33 @@ impl SecretEdits {
         if edit.bytes() + self.0.iter().map(Edit::bytes).sum::<usize>() > EDITS_BYTES_MAX {
             edit.data.clear();
         }
-        self.0.push(edit);
-        self.0.sort_by(|one, other| one.target.cmp(&other.target));
+        self.0.insert(self.0.partition_point(|it| it.target < *target), edit);
     }
 
     /// Drops the edit of a Secret.
     pub fn forget(&mut self, target: &ObjectRef) {
-        self.0.retain(|it| it.target != *target);
+        if let Some(index) = self.position(target) {
+            self.0.remove(index);
+        }
+    }
+
+    fn position(&self, target: &ObjectRef) -> Option<usize> {
+        self.0.binary_search_by(|it| it.target.cmp(target)).ok()
+    }
+
+    fn get(&self, target: &ObjectRef) -> Option<&Edit> {
+        self.0.get(self.position(target)?)
+    }
+
+    /// The Secrets whose edit would be lost with them, if only `stored` is known then.
+    pub fn not_kept_by<'a>(&'a self, stored: &'a Self) -> impl Iterator<Item = &'a ObjectRef> {
+        self.0.iter().filter(|it| it.data.is_empty() || stored.get(&it.target) != Some(it)).map(|it| &it.target)
     }
 
     /// Whether one of them is not among the earlier ones.
     #[must_use]
     pub fn has_news_since(&self, earlier: &Self) -> bool {
-        self.0.iter().any(|it| !earlier.0.iter().any(|old| old.target == it.target && old.digest == it.digest))
+        self.0.iter().any(|it| earlier.get(&it.target).is_none_or(|old| old.digest != it.digest))
     }
 
     /// What a revision that has succeeded still has to pass on: the edits of removed Secrets, until a render has taken them into
@@ -100,16 +129,71 @@ impl SecretEdits {
 
     /// Each edited Secret, with only its edited keys.
     pub fn secrets(&self) -> impl Iterator<Item = (&ObjectRef, Value)> {
-        self.0.iter().map(|Edit { target, data, .. }| {
-            let metadata = json!({"name": target.name, "namespace": target.namespace});
-            (target, json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data}))
-        })
+        self.0.iter().map(|it| (&it.target, it.secret()))
     }
 
     /// A manifest with its edit, if it has one.
     #[must_use]
     pub fn applied_to(&self, manifest: &ReleaseObject) -> Option<Value> {
-        let (_, edit) = self.secrets().find(|(target, _)| **target == manifest.target)?;
-        Some(with_edited_data(&manifest.object, &edit))
+        self.applied_to_secret(&manifest.target, &manifest.object)
+    }
+
+    /// The same for a manifest of [`WrittenSecrets`].
+    #[must_use]
+    pub fn applied_to_secret(&self, target: &ObjectRef, manifest: &Value) -> Option<Value> {
+        Some(with_edited_data(manifest, &self.get(target)?.secret()))
+    }
+
+    /// Gives the objects of a rollback each password that only an edit has. `rotated` has the `SECRET/KEY` entries whose values
+    /// have changed since their revision. Those that are kept this way are taken from it, and returned.
+    pub fn keep_in_rollback(&self, objects: &mut [Rendered], rotated: &mut Vec<String>) -> Vec<String> {
+        let edited = Vec::from_iter(self.0.iter().map(Edit::secret));
+        rotated.extract_if(.., |entry| carry_over(entry, objects, &edited)).collect()
+    }
+}
+
+/// The last data of deleted Secrets, as a watch has reported it. No check may have seen an edit in it.
+#[derive(Default)]
+pub struct DeletedSecrets(BTreeMap<ObjectRef, Value>);
+
+impl DeletedSecrets {
+    /// Keeps the data of a Secret, if there is room for it.
+    pub fn insert(&mut self, target: ObjectRef, secret: &Value) {
+        self.0.remove(&target);
+        let last = json!({"apiVersion": "v1", "kind": "Secret", "data": secret["data"]});
+        if memory_of(&last) + self.0.values().map(memory_of).sum::<usize>() <= DELETED_BYTES_MAX {
+            self.0.insert(target, last);
+        }
+    }
+
+    /// Forgets a Secret that exists again.
+    pub fn remove(&mut self, target: &ObjectRef) {
+        self.0.remove(target);
+    }
+
+    /// Forgets those that the release no longer has. A later revision may add them with other values.
+    pub fn retain(&mut self, written: &WrittenSecrets<'_>) {
+        self.0.retain(|target, _| written.contains_key(target));
+    }
+
+    /// The last state of one of them.
+    #[must_use]
+    pub fn get(&self, target: &ObjectRef) -> Option<&Value> {
+        self.0.get(target)
+    }
+
+    /// Brings the recorded edits up to date.
+    pub fn update(&self, edits: &mut SecretEdits, written: &WrittenSecrets<'_>) {
+        for (target, last) in &self.0 {
+            if let Some(manifests) = written.get(target) {
+                edits.observe(target, manifests, last);
+            }
+        }
+    }
+}
+
+impl std::fmt::Debug for DeletedSecrets {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
     }
 }

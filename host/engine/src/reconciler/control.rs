@@ -82,7 +82,9 @@ impl Parts {
     fn new(services: Arc<Services>, instance: Instance, events: inbox::EventSender) -> Arc<Self> {
         let (id, cluster) = (instance.id.clone(), services.cluster.clone());
         let meter = Arc::new(Mutex::new(UsageMeter::new(services.sandbox.overrides())));
-        let env = Arc::new(Environment { meter, id, cluster, services, instance, events, access: Arc::default() });
+        let access = Arc::default();
+        let secrets = Arc::default();
+        let env = Arc::new(Environment { id, cluster, services, instance, events, access, meter, secrets });
         let gate = Arc::new(Gate::new(env.clone()));
         let packages = Arc::new(Packages::new(env.clone(), gate.clone()));
         let bindings = Arc::new(Bindings::new(env.clone(), packages.clone()));

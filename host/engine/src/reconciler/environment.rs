@@ -26,11 +26,12 @@ pub(crate) mod log;
 pub(crate) mod meter;
 pub(crate) mod offline;
 pub(crate) mod registrar;
+pub(crate) mod secret_watch;
 pub(crate) mod seed;
 pub(crate) mod services;
 pub(crate) mod stop;
 
-/// Apart from `access` and `meter`, it has no state of the reconciliation. Each part keeps its own.
+/// Apart from `access`, `meter` and `secrets`, it has no state of the reconciliation. Each part keeps its own.
 pub(crate) struct Environment {
     pub(crate) id: ApplicationId,
     /// That of `services`.
@@ -42,6 +43,8 @@ pub(crate) struct Environment {
     pub(crate) access: Arc<Mutex<ReleaseAccess>>,
     /// Shared with the environments of attachments.
     pub(crate) meter: Arc<Mutex<meter::UsageMeter>>,
+    /// Shared with the environments of attachments.
+    pub(crate) secrets: Arc<secret_watch::SecretWatch>,
 }
 
 impl Environment {
@@ -68,6 +71,7 @@ impl Environment {
             events: self.events.clone(),
             access: Arc::clone(&self.access),
             meter: Arc::clone(&self.meter),
+            secrets: Arc::clone(&self.secrets),
         }
     }
 

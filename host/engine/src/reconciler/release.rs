@@ -74,6 +74,8 @@ pub(crate) struct ReleaseCache {
     awaits_records: bool,
     /// The last render found no records under the release name, and no apply has followed it yet.
     expects_first_revision: bool,
+    /// The record has the edit of a Secret that no check or render has seen.
+    has_unrendered_edit: bool,
     /// When a generated certificate is due for renewal.
     next_renewal: Option<Time>,
     /// The objects that an uninstall has deleted without waiting. A new process does not wait for them.

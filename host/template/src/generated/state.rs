@@ -223,10 +223,10 @@ impl GeneratedValues {
         self.entries.extend(earlier.entries.into_iter().filter(is_trigger));
     }
 
-    /// Internal. Takes the passwords that somebody has put into a Secret, where no `lookup` can find them.
+    /// Internal. Takes the passwords that somebody has put into Secrets, where no `lookup` can find them.
     #[doc(hidden)]
-    pub fn follow_edits_of(&mut self, secret: &serde_json::Value, namespace: &str) {
-        let live = super::fields::Fields::of([secret], namespace);
+    pub fn follow_edits_of(&mut self, secrets: &[serde_json::Value], namespace: &str) {
+        let live = super::fields::Fields::of(secrets, namespace);
         let mut edited = Vec::new();
         for entry in &mut self.entries {
             let before = entry.clone();

@@ -141,9 +141,26 @@ fn missing_secrets_are_looked_for_while_a_helm_hook_runs() {
     };
     assert!(tick_after(&mut world, 1).is_empty());
     assert_eq!(tick_after(&mut world, 600), ["RepairDuringHook"]);
-    world.send(Event::ObjectsTouched);
-    assert_eq!(tick_after(&mut world, 1), ["RepairDuringHook"]);
+    for event in [Event::ObjectsTouched, Event::SecretChanged] {
+        world.send(event);
+        assert_eq!(tick_after(&mut world, 1), ["RepairDuringHook"]);
+    }
 
     world.send(Event::Attempt(Box::default()));
     assert!(tick_after(&mut world, 600).is_empty());
+}
+
+#[test]
+fn missing_objects_come_back_after_a_rollback_has_used_up_its_retries() {
+    let mut world = installed();
+    world.observe(input_of("1.0.0").edited(|it| it.requests.rollback_to = Some(1)));
+    while !world.flying.values().any(|it| word(it) == "Rollback") {
+        assert!(world.answer());
+    }
+    let (ticket, _) = world.flying.pop_first().unwrap();
+    world.send(Event::Answered(ticket, Code::RetriesExceeded.failure("no").into()));
+    run(&mut world, "", 0);
+    for _ in 0..2 {
+        assert_eq!(wake(&mut world, "", 1), ["CheckDeployed", "RepairDeployed"]);
+    }
 }

@@ -22,7 +22,7 @@ fn only_a_value_that_no_revision_has_written_is_an_edit() {
     let mut edits = SecretEdits::default();
     // A later state replaces the edit.
     for (live, expected) in [("bmV3", vec![json!({"password": "bmV3"})]), ("dHJ5", vec![]), ("b2xk", vec![])] {
-        edits.observe(&deployed.target, &[&deployed, &attempt], &login(live).object);
+        edits.observe(&deployed.target, &[&deployed.object, &attempt.object], &login(live).object);
         assert_eq!(data_of(&edits), expected, "{live}");
     }
 }
@@ -31,7 +31,11 @@ fn only_a_value_that_no_revision_has_written_is_an_edit() {
 fn a_repair_gets_the_edited_keys_and_the_recorded_ones() {
     let deployed = login("b2xk");
     let mut edits = SecretEdits::default();
-    edits.observe(&deployed.target, &[&deployed], &secret("login", &json!({"password": "bmV3", "x": "eA=="})).object);
+    edits.observe(
+        &deployed.target,
+        &[&deployed.object],
+        &secret("login", &json!({"password": "bmV3", "x": "eA=="})).object,
+    );
     assert_eq!(edits.applied_to(&deployed), Some(login("bmV3").object));
     assert_eq!(edits.applied_to(&secret("other", &json!({"password": "b2xk"}))), None);
 }
@@ -42,9 +46,10 @@ fn an_edit_is_news_once_also_if_it_is_too_large_to_keep() {
     let mut edits = SecretEdits::default();
     for (text, is_news) in [("YWJj", true), ("YWJj", false), ("eHl6", true)] {
         let earlier = edits.clone();
-        edits.observe(&deployed.target, &[&deployed], &login(&text.repeat(EDITS_BYTES_MAX / 4)).object);
+        edits.observe(&deployed.target, &[&deployed.object], &login(&text.repeat(EDITS_BYTES_MAX / 4)).object);
         assert_eq!(edits.has_news_since(&earlier), is_news);
         assert_eq!(data_of(&edits), [json!({})]);
+        assert_eq!(Vec::from_iter(edits.not_kept_by(&edits)), [&deployed.target]);
     }
 }
 
@@ -53,7 +58,7 @@ fn an_edit_outlives_the_revision_that_removes_its_secret_until_the_next_render()
     use ReleaseAction::{Rollback, Upgrade};
     let deployed = login("b2xk");
     let mut edits = SecretEdits::default();
-    edits.observe(&deployed.target, &[&deployed], &login("bmV3").object);
+    edits.observe(&deployed.target, &[&deployed.object], &login("bmV3").object);
     let plan = |action, objects: &[&ReleaseObject], pruned: &[&ReleaseObject]| Plan {
         objects: objects.iter().map(|&it| it.clone()).collect(),
         prune: pruned.iter().map(|it| it.target.clone()).collect(),
@@ -80,6 +85,39 @@ fn an_apply_keeps_only_a_generated_value_that_is_edited_meanwhile_and_that_it_wo
         ("password", &login("dHJ5").object, None),
         ("password", &live, None),
     ] {
-        assert_eq!(with_late_edits(&manifest, &[key.to_owned()].into(), at_start, &live), expected, "{key} {at_start}");
+        let unchanged = unchanged_keys(&manifest, &[key.to_owned()].into(), at_start);
+        assert_eq!(with_late_edits(&manifest, &unchanged, &live), expected, "{key} {at_start}");
     }
+}
+
+#[test]
+fn the_last_state_of_a_deleted_secret_replaces_its_recorded_edit_unless_it_is_too_large() {
+    let deployed = login("b2xk");
+    let written = WrittenSecrets::from([(&deployed.target, vec![&deployed.object])]);
+    let mut recorded = SecretEdits::default();
+    recorded.observe(&deployed.target, &[&deployed.object], &login("dHJ5").object);
+    let large = "YWJj".repeat(DELETED_BYTES_MAX / 4);
+    for (last, expected) in [("bmV3", Some("bmV3")), ("b2xk", None), (&large, Some("dHJ5"))] {
+        let mut deleted = DeletedSecrets::default();
+        deleted.insert(deployed.target.clone(), &login(last).object);
+        let mut edits = recorded.clone();
+        deleted.update(&mut edits, &written);
+        assert_eq!(edits.applied_to(&deployed), expected.map(|it| login(it).object));
+        assert_eq!(edits.not_kept_by(&recorded).count(), usize::from(expected == Some("bmV3")));
+
+        deleted.retain(&WrittenSecrets::new());
+        assert_eq!(deleted.get(&deployed.target), None);
+    }
+}
+
+#[test]
+fn a_rollback_keeps_only_the_rotated_values_that_an_edit_has() {
+    let deployed = login("b2xk");
+    let mut edits = SecretEdits::default();
+    edits.observe(&deployed.target, &[&deployed.object], &login("bmV3").object);
+    let mut objects = [Rendered { object: deployed.object, source: String::new() }];
+    let mut rotated = vec!["login/password".to_owned(), "login/user".to_owned()];
+    assert_eq!(edits.keep_in_rollback(&mut objects, &mut rotated), ["login/password"]);
+    assert_eq!(rotated, ["login/user"]);
+    assert_eq!(objects[0].object, login("bmV3").object);
 }

@@ -386,6 +386,7 @@ impl DryRunPerformer {
             | Effect::CheckDrift { .. }
             | Effect::CorrectDrift { .. }
             | Effect::CheckDeployed { .. }
+            | Effect::StoreSecretEdits { .. }
             | Effect::RecreateMissing { .. }
             | Effect::RepairDeployed { .. }
             | Effect::PinRollback { .. }

@@ -41,6 +41,7 @@ pub(super) async fn act(parts: Arc<Parts>, intent: Intent, effect: Effect, stop:
             | Effect::CheckDrift { .. }
             | Effect::CorrectDrift { .. }
             | Effect::CheckDeployed { .. }
+            | Effect::StoreSecretEdits { .. }
             | Effect::RecreateMissing { .. }
             | Effect::RepairDeployed { .. }
     );
@@ -128,6 +129,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::CheckDrift { .. } => {
             Box::pin(drift::check(release, intent).map_ok_or_else(Answer::Failed, Answer::Drifted))
         }
+        Effect::StoreSecretEdits { .. } => Box::pin(drift::store_secret_edits(release, intent).map(done)),
         Effect::CorrectDrift { edits, .. } => {
             Box::pin(
                 async move { drift::correct(release, intent, &edits).await.map_or_else(identity, Answer::Corrected) },
@@ -214,6 +216,7 @@ pub(super) fn words(effect: &Effect) -> String {
         Effect::CorrectDrift { .. } | Effect::RecreateMissing { .. } | Effect::RepairDeployed { .. } => {
             "correct edited objects".to_owned()
         }
+        Effect::StoreSecretEdits { .. } => "store the edits of Secrets".to_owned(),
         Effect::ClearApproval { .. } => "clear the used approval".to_owned(),
         Effect::ProtectObjects(_) => "protect objects from pruning".to_owned(),
         Effect::RepairDuringHook => "recreate missing Secrets".to_owned(),

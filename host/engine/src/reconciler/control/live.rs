@@ -221,6 +221,7 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
             | Effect::PersistSuspension { .. }
             | Effect::CheckDrift { .. }
             | Effect::CheckDeployed { .. }
+            | Effect::StoreSecretEdits { .. }
             | Effect::CreateCrds { .. }
             | Effect::ClearApproval { .. }
             | Effect::FindFailure { .. }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Foreseen, UnrecordedValues};
+use barbless_cluster::{Cluster, Foreseen, Record, UnrecordedValues};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::reason::Code;
@@ -169,6 +169,7 @@ impl Prediction {
         }
         if let Some(planned) = &run.planned {
             notes.extend(early_repairs(planned, &foreseen).filter(|_| run.applies));
+            notes.extend(restored_edits(planned, &foreseen));
             protection::annotate_recreated(planned, &run.corrected, &mut foreseen);
             notes.extend(Box::pin(protection::notes(cluster, planned, run.applies)).await?);
         }
@@ -207,12 +208,23 @@ impl Prediction {
 
 /// A note for each missing object that the operator recreates before the Helm hooks.
 fn early_repairs<'a>(planned: &'a Planned, foreseen: &'a [Foreseen]) -> impl Iterator<Item = String> + 'a {
-    let is_repaired = planned.follows_success && !planned.identity.is_standalone && has_early_hook(&planned.plan);
+    let has_applied = planned.follows_success || planned.last.iter().any(|it| it.hook_journal().has_applied_objects);
+    let is_repaired = has_applied && !planned.identity.is_standalone && has_early_hook(&planned.plan);
     let deployed = planned.last.iter().filter(move |_| is_repaired).flat_map(|it| &it.objects);
     let is_missing = |target: &ObjectRef| foreseen.iter().any(|it| it.target == *target && it.before.is_none());
     deployed.filter(move |it| is_missing(&it.target) && !obstructs(&planned.plan, it)).map(|it| {
         format!("{} is missing, and is recreated from the release record before the Helm hooks run", it.target)
     })
+}
+
+/// A note for each missing Secret whose edit the release record has.
+fn restored_edits(planned: &Planned, foreseen: &[Foreseen]) -> Vec<String> {
+    let edits = planned.last.as_ref().map(Record::secret_edits).unwrap_or_default();
+    let edited = BTreeSet::from_iter(edits.secrets().map(|(target, _)| target));
+    let missing = foreseen.iter().filter(|it| it.before.is_none() && edited.contains(&it.target));
+    missing
+        .map(|it| format!("{} was edited before it was deleted, and gets its edited passwords back", it.target))
+        .collect()
 }
 
 /// See [`Review::bookkeeping`]. A hook that the dry run could not run may set values too.

@@ -132,7 +132,9 @@ fn name(effect: &Effect) -> &'static str {
         Effect::Admit { .. } => "release.plan",
         Effect::Apply { .. } => "release.apply",
         Effect::FindFailure { .. } | Effect::MarkFailure { .. } => "release.report_failure",
-        Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => "release.check_drift",
+        Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } | Effect::StoreSecretEdits { .. } => {
+            "release.check_drift"
+        }
         Effect::CorrectDrift { .. } | Effect::RecreateMissing { .. } | Effect::RepairDeployed { .. } => {
             "release.correct_drift"
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::RecordSnapshot;
+use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Failure, Loaded};
 use barbless_domain::reason::Code;
@@ -58,6 +58,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let read_at = Instant::now();
     let cluster = packages.env.cluster.with_record_snapshot(&snapshot);
     let history = records::continued_history(&cluster, &packages.env, intent).await.map_err(transient)?;
+    records::edited_secrets::watch(&packages.env, intent, Record::identity_of(&history).as_ref());
     if intent.looks_for_hold()
         && let Some(restored) = Box::pin(super::hold::restored(&packages.env, intent, &history)).await
     {

@@ -1,16 +1,15 @@
 //! Keeps a password that somebody has chosen by editing its Secret, for when that Secret is deleted or rolled back.
 
-use std::collections::BTreeSet;
-
 use barbless_cluster::{Cluster, Record};
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
-use barbless_domain::identity::ObjectRef;
+use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::secret_edits::{GeneratedKeys, SecretEdits};
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize as _;
 
-use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::environment::{Environment, cluster_failure, locked};
 
 /// What becomes of the edits that a check finds.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,12 +31,32 @@ pub(crate) fn generated_keys(identity: &ReleaseIdentity) -> GeneratedKeys {
     keys
 }
 
-/// The edits that the records know of.
-pub(crate) fn recorded(history: &[Record]) -> SecretEdits {
+/// Lets the operator watch the Secrets that have the generated values of a revision.
+pub(crate) fn watch(env: &Environment, intent: &Intent, identity: Option<&ReleaseIdentity>) {
+    if intent.mode == ReconcileMode::Continuous && !env.instance.is_preview() && !env.id.is_module() {
+        env.secrets.follow(env, identity.map(generated_keys).unwrap_or_default());
+    }
+}
+
+fn recorded(history: &[Record]) -> SecretEdits {
     history.last().map(Record::secret_edits).unwrap_or_default()
 }
 
-/// The edits of the live Secrets, and the recorded ones of those that are gone.
+/// The edits that the records have, and those that were deleted with their Secrets since.
+pub(crate) fn known(env: &Environment, history: &[Record]) -> SecretEdits {
+    let mut edits = recorded(history);
+    locked(&env.secrets.deleted).update(&mut edits, &Record::written_secrets(history));
+    redact(env, &edits);
+    edits
+}
+
+fn redact(env: &Environment, edits: &SecretEdits) {
+    if !edits.is_empty() {
+        env.instance.redactor.add_objects(&Vec::from_iter(edits.secrets().map(|(_, secret)| secret)));
+    }
+}
+
+/// The edits of the live Secrets, and the known ones of those that are gone.
 pub(crate) async fn current(cluster: &Cluster, env: &Environment, history: &[Record]) -> Result<SecretEdits, Failure> {
     observe(cluster, env, history, EditFate::Kept).await
 }
@@ -48,60 +67,73 @@ async fn observe(
     history: &[Record],
     fate: EditFate,
 ) -> Result<SecretEdits, Failure> {
-    let mut edits = recorded(history);
+    let mut edits = known(env, history);
     let has_values = Record::identity_of(history).is_some_and(|it| values_of(&it).is_some());
     if !has_values || (fate == EditFate::Corrected && edits.is_empty()) {
         return Ok(edits);
     }
-    let written = Record::written_secrets(history);
-    for target in BTreeSet::from_iter(written.iter().map(|it| &it.target)) {
+    for (target, written) in Record::written_secrets(history) {
         match (cluster.get(target).await.map_err(cluster_failure)?, fate) {
             (Some(live), EditFate::Kept) => edits.observe(target, &written, &live),
             (Some(_), EditFate::Corrected) => edits.forget(target),
             (None, _) => {}
         }
     }
-    for (_, secret) in edits.secrets() {
-        env.instance.redactor.add_objects([&secret]);
-    }
+    redact(env, &edits);
     Ok(edits)
 }
 
-/// Stores the current edits in the newest record. True if one of them is new.
-pub(crate) async fn record(env: &Environment, history: &mut [Record], fate: EditFate) -> Result<bool, Failure> {
+/// What [`record`] has found and done.
+pub(crate) struct RecordedEdits {
+    /// Whether one of the edits is new.
+    pub(crate) has_news: bool,
+    /// A check goes on after a failure, because a repair must not wait for the record.
+    pub(crate) write: Result<(), Failure>,
+}
+
+/// Stores the current edits in the newest record.
+pub(crate) async fn record(
+    env: &Environment,
+    history: &mut [Record],
+    fate: EditFate,
+) -> Result<RecordedEdits, Failure> {
     let edits = observe(&env.cluster, env, history, fate).await?;
     let has_news = edits.has_news_since(&recorded(history));
-    // The next check tries again, and a repair must not wait for that.
     if let Some(last) = history.last_mut()
         && let Err(error) = Box::pin(env.cluster.keep_secret_edits(last, &edits)).await
     {
         tracing::warn!(application = %env.id, error = error.chain(), "cannot store the edits of Secrets");
+        return Ok(RecordedEdits { has_news, write: Err(Failure::new(error.reason(), error.chain())) });
     }
-    Ok(has_news)
+    let stored = recorded(history);
+    if let Some(target) = edits.not_kept_by(&stored).next().filter(|_| has_news) {
+        let message = format!("the edit of {target} is too large for the release record, or that is being written");
+        env.warn(Code::SecretEditNotStored.failure(message)).await;
+    }
+    Ok(RecordedEdits { has_news, write: Ok(()) })
 }
 
-/// Gives a render the recorded edits of the Secrets that are gone.
+/// Gives a render the known edits of the Secrets that are gone.
 pub(crate) async fn restore(env: &Environment, history: &[Record], state: &mut ReleaseState) -> Result<(), Failure> {
-    let edits = recorded(history);
+    let edits = known(env, history);
+    let written = Record::written_secrets(history);
+    let mut gone = Vec::new();
     for (target, secret) in edits.secrets() {
         if env.cluster.get(target).await.map_err(cluster_failure)?.is_none() {
-            state.values.follow_edits_of(&secret, env.id.namespace());
-            state.edited.extend(manifest_with_edit(history, &edits, target));
-            env.instance.redactor.add_objects([&secret]);
+            let manifest = written.get(target).and_then(|it| it.first());
+            state.edited.extend(manifest.and_then(|it| edits.applied_to_secret(target, it)));
+            gone.push(secret);
         }
     }
+    if !gone.is_empty() {
+        state.values.follow_edits_of(&gone, env.id.namespace());
+    }
     Ok(())
-}
-
-fn manifest_with_edit(history: &[Record], edits: &SecretEdits, target: &ObjectRef) -> Option<serde_json::Value> {
-    edits.applied_to(Record::written_secrets(history).into_iter().find(|it| it.target == *target)?)
 }
 
 /// Takes the chosen passwords into the generated values, for an operation that renders nothing.
 pub(crate) fn adopt(env: &Environment, edits: &SecretEdits, identity: &mut ReleaseIdentity) {
     let Some(mut values) = values_of(identity).filter(|_| !edits.is_empty()) else { return };
-    for (_, secret) in edits.secrets() {
-        values.follow_edits_of(&secret, env.id.namespace());
-    }
+    values.follow_edits_of(&Vec::from_iter(edits.secrets().map(|(_, secret)| secret)), env.id.namespace());
     identity.generated_values = Some(serde_json::json!(values));
 }

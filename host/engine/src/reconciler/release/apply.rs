@@ -227,6 +227,7 @@ pub(super) async fn deploy(
     attempt.retry_limit = content.retry_limit;
     attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
     attempt.generated_keys = identity.map(edited_secrets::generated_keys).unwrap_or_default();
+    edited_secrets::watch(&release.env, intent, identity);
     let cluster = cluster.with_attempt(attempt);
     let work = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options));
     let result = Box::pin(repair::during_hooks(release, intent, plan, work)).await;

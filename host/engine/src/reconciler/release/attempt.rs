@@ -28,6 +28,7 @@ pub(super) fn begin<'a>(
         is_first_try: intent.is_first_try(),
         fails_early: true,
         generated_keys: Default::default(),
+        deleted_secrets: Arc::clone(&env.secrets.deleted),
         retry_limit: Default::default(),
         deadline: env.instance.now().after(timeout),
         protected_revision: intent.input.observed.healthy_revision,

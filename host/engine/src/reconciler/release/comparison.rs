@@ -93,6 +93,7 @@ pub(crate) async fn render(
     let mut cache = release.cache();
     cache.lasting = last.map(|last| lasting(last.inventory()));
     cache.next_renewal = planned.next_renewal.filter(|_| !is_held && !maintenance);
+    cache.has_unrendered_edit = false;
     cache.planned = Some(Arc::new(planned));
     Ok(rendered)
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::InventoryCheck;
+use barbless_cluster::{InventoryCheck, Record};
 use barbless_domain::application::Intent;
 use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use barbless_domain::event::{Answer, Failure};
@@ -13,9 +13,9 @@ use barbless_domain::release::{Plan, ReleaseStatus};
 
 use super::planning::{Planned, planned};
 use super::{Release, executor, lasting};
-use crate::reconciler::environment::cluster_failure;
-use crate::reconciler::health;
+use crate::reconciler::environment::{cluster_failure, locked};
 use crate::reconciler::records::edited_secrets::{self, EditFate};
+use crate::reconciler::{health, records};
 
 /// Compares the cluster with the release. It writes no object.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Failure> {
@@ -39,17 +39,31 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     Ok(report)
 }
 
-/// Whether a Secret of a release with generated values was edited since the last check. A render then records the chosen
-/// password, which a repair would otherwise replace with the old one. A correction renders by itself.
+/// Whether a Secret of a release with generated values was edited since the last render. Another one then passes the chosen
+/// password on to the other objects. A correction renders by itself.
 async fn has_edited_secret(release: &Release, intent: &Intent) -> Result<bool, Failure> {
     if !release.cache().planned.as_ref().is_some_and(|it| it.has_generated_values && !it.is_held_back()) {
         return Ok(false);
     }
-    let corrects = intent.input.drift().is_some_and(|it| it.corrects);
-    let fate = if corrects { EditFate::Corrected } else { EditFate::Kept };
     let latest = release.env.cluster.latest_release(&release.env.id).await.map_err(cluster_failure)?;
     let mut deployed = latest.filter(|it| it.status == ReleaseStatus::Deployed);
-    edited_secrets::record(&release.env, deployed.as_mut_slice(), fate).await
+    let recorded = edited_secrets::record(&release.env, deployed.as_mut_slice(), fate_of_edits(intent)).await?;
+    Ok(std::mem::take(&mut release.cache().has_unrendered_edit) || recorded.has_news)
+}
+
+fn fate_of_edits(intent: &Intent) -> EditFate {
+    let corrects = intent.input.drift().is_some_and(|it| it.corrects);
+    if corrects { EditFate::Corrected } else { EditFate::Kept }
+}
+
+/// Stores the edits of Secrets, and leaves their render to the next check.
+pub(crate) async fn store_secret_edits(release: &Release, intent: &Intent) -> Result<(), Failure> {
+    let env = &release.env;
+    let mut history = records::history(env, intent).await?;
+    locked(&env.secrets.deleted).retain(&Record::written_secrets(&history));
+    let recorded = Box::pin(edited_secrets::record(env, &mut history, EditFate::Kept)).await?;
+    release.cache().has_unrendered_edit |= recorded.has_news && fate_of_edits(intent) == EditFate::Kept;
+    recorded.write
 }
 
 /// The objects of a deployed plan that were edited.

@@ -15,7 +15,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::outage::is_outage;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::repair::{has_early_hook, obstructs};
-use barbless_domain::release::{Directives, Plan, ReleaseObject, ResourcePolicy};
+use barbless_domain::release::{Directives, Plan, ReleaseObject, ReleaseStatus, ResourcePolicy};
 
 use super::planning::Planned;
 use super::{Release, drift, executor, lasting, rollback, stored};
@@ -35,7 +35,7 @@ pub(crate) enum Occasion {
     Change,
 }
 
-/// The revision to repair.
+/// The revision to repair: the newest whose objects were all applied. It may have failed afterwards.
 struct DeployedRevision {
     history: Vec<Record>,
     number: u32,
@@ -45,10 +45,10 @@ struct DeployedRevision {
 }
 
 impl DeployedRevision {
-    /// `None` if nothing is deployed, or a failed revision may have replaced some of its objects.
+    /// `None` if there is none, or a later attempt may have replaced some of its objects.
     async fn find(release: &Release, history: Vec<Record>) -> Result<Option<Self>, Answer> {
         let env = &release.env;
-        let Some(deployed) = stored::deployed(&history).filter(|it| it.is_authentic() && !it.written_by_helm) else {
+        let Some(deployed) = last_applied(&history).filter(|it| it.is_authentic() && !it.written_by_helm) else {
             return Ok(None);
         };
         if release.packages.current().is_err() {
@@ -57,16 +57,18 @@ impl DeployedRevision {
         let attempts = history.iter().filter(|it| it.revision > deployed.revision && it.digest != deployed.digest);
         let journals = Vec::from_iter(attempts.map(Record::hook_journal));
         let mut items = deployed.inventory();
-        items.retain(|item| journals.iter().all(|it| it.allows_repair(&item.target)));
+        let own_journal = deployed.hook_journal();
+        items.retain(|item| journals.iter().all(|it| it.allows_repair(&own_journal, &item.target)));
         if items.is_empty() {
             return Ok(None);
         }
         let missing = env.cluster.missing_items(&env.id, &lasting(items)).await.map_err(cluster_failure)?;
-        Ok(Some(Self { number: deployed.revision, history, missing, is_being_replaced: !journals.is_empty() }))
+        let is_being_replaced = !journals.is_empty() || deployed.status != ReleaseStatus::Deployed;
+        Ok(Some(Self { number: deployed.revision, history, missing, is_being_replaced }))
     }
 
     fn objects(&self) -> &[ReleaseObject] {
-        stored::deployed(&self.history).map_or(&[], |it| &it.objects)
+        last_applied(&self.history).map_or(&[], |it| &it.objects)
     }
 
     /// Leaves out what was deleted for the sake of a change, whose plan may be unknown.
@@ -88,7 +90,7 @@ impl DeployedRevision {
         history: Vec<Record>,
     ) -> Result<Option<Self>, Answer> {
         let Some(mut deployed) = Box::pin(Self::find(release, history)).await? else { return Ok(None) };
-        if let Some(record) = stored::deployed(&deployed.history) {
+        if let Some(record) = last_applied(&deployed.history).filter(|it| it.status == ReleaseStatus::Deployed) {
             health::watch(&release.health, intent, &record.digest, &record.objects);
         }
         if occasion == Occasion::Change {
@@ -104,7 +106,7 @@ impl DeployedRevision {
 
     async fn admit(&self, release: &Release, intent: &Intent) -> Result<AdmittedPlan, Answer> {
         let mut proposal = self.proposal(release, intent).await?;
-        let edits = edited_secrets::recorded(&self.history);
+        let edits = edited_secrets::known(&release.env, &self.history);
         if !edits.is_empty() {
             for secret in Arc::make_mut(&mut proposal.plan).objects.iter_mut() {
                 if let Some(edited) = edits.applied_to(secret).filter(|_| self.missing.contains(&secret.target)) {
@@ -123,6 +125,14 @@ impl DeployedRevision {
     }
 }
 
+fn last_applied(history: &[Record]) -> Option<&Record> {
+    let deployed = stored::deployed(history);
+    let replaces_it = |it: &&Record| deployed.is_none_or(|old| it.revision > old.revision && it.digest != old.digest);
+    let is_attempt = |it: &Record| it.status == ReleaseStatus::Failed || it.status.is_pending();
+    let mut attempts = history.iter().filter(replaces_it);
+    attempts.rfind(|it| is_attempt(it) && it.hook_journal().has_applied_objects).or(deployed)
+}
+
 /// A hook may prepare the change by deleting or scaling down an object, and wait for the result.
 pub(super) fn is_written_by_hook(release: &Release, target: &ObjectRef) -> bool {
     release.packages.data().written_by_hooks.contains(target)
@@ -132,6 +142,8 @@ pub(super) fn is_written_by_hook(release: &Release, target: &ObjectRef) -> bool 
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Answer> {
     let mut report = DriftReport { is_repairable: true, ..DriftReport::default() };
     let mut history = records::history(&release.env, intent).await?;
+    // The package may be one that cannot be loaded.
+    edited_secrets::watch(&release.env, intent, Record::identity_of(&history).as_ref());
     Box::pin(edited_secrets::record(&release.env, &mut history, EditFate::Kept)).await?;
     let Some(deployed) = DeployedRevision::on(Occasion::Change, release, intent, history).await? else {
         return Ok(report);

@@ -135,9 +135,9 @@ async fn pass_gate(
 /// False if the last revision is this rollback already. The error is the reason to refuse it.
 fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u32) -> Result<bool, Failure> {
     let target = history.iter().find(|it| it.revision == revision);
-    let edits = edited_secrets::recorded(history);
+    let edits = edited_secrets::known(&release.env, history);
     let rotated = target
-        .map(|target| restored_objects(intent, history, target, inherited_identity(history), &edits).1)
+        .map(|target| restored_objects(intent, history, target, inherited_identity(history), &edits).retired)
         .unwrap_or_default();
     let rotated = Vec::from_iter(rotated.iter().map(String::as_str));
     let stored = Vec::from_iter(history.iter().map(Record::stored));
@@ -173,26 +173,32 @@ fn check_retired(intent: &Intent, target: &Record, current: &Record) -> Result<(
     retired::check(&secret_settings, target, current, intent.input.settings())
 }
 
-/// The objects that a rollback applies, and the `SECRET/KEY` entries in them that have a value from before a rotation. An
-/// automatic rollback takes the current values instead: nobody is there to choose another way back. Any rollback keeps a password
-/// that only an edit has.
+/// The objects that a rollback applies. Their values are named as `SECRET/KEY`.
+struct RestoredObjects {
+    objects: Vec<Rendered>,
+    /// The values from before a rotation.
+    retired: Vec<String>,
+    /// The passwords that only an edit has, and that are kept.
+    kept: Vec<String>,
+}
+
+/// An automatic rollback takes the current values in place of retired ones: nobody is there to choose another way back.
 fn restored_objects(
     intent: &Intent,
     history: &[Record],
     target: &Record,
     current: Option<ReleaseIdentity>,
     edits: &SecretEdits,
-) -> (Vec<Rendered>, Vec<String>) {
+) -> RestoredObjects {
     let mut objects = target.rendered();
     let mut rotated = generated::rotated_since(history, target.revision, current);
-    let edited = Vec::from_iter(edits.secrets().map(|(_, secret)| secret));
-    rotated.retain(|entry| !rendering::carry_over(entry, &mut objects, &edited));
+    let kept = edits.keep_in_rollback(&mut objects, &mut rotated);
     if intent.is_rollback_automatic(target.revision) {
         let newer = history.iter().rev().take_while(|it| it.revision > target.revision);
         let newer = newer.flat_map(|it| &it.objects).map(|it| &it.object);
         rotated.retain(|entry| !rendering::carry_over(entry, &mut objects, newer.clone()));
     }
-    (objects, rotated)
+    RestoredObjects { objects, retired: rotated, kept }
 }
 
 /// What the objects of a stored revision are planned for.
@@ -212,6 +218,8 @@ struct PreparedRollback<'a> {
     cause: RevisionCause,
     retries: Retries,
     maintenance_rules: Vec<conflict::Rule>,
+    /// For the plan, and for the output of the command.
+    notes: Vec<String>,
 }
 
 async fn prepare_rollback<'a>(
@@ -281,11 +289,13 @@ async fn prepare_rollback<'a>(
     // A requested rollback is refused in maintenance. One that holds is reapplied with today's label.
     let maintenance =
         intent.input.is_in_maintenance() && history.iter().any(|it| it.revision == revision && it.set_aside.is_some());
+    let restored = restored_objects(intent, history, target, identity.clone(), &edits);
+    let notes = restored.kept.iter().map(|it| format!("the edited password {it} is not rolled back")).collect();
     let input = PlanInput {
         application: &release.env.id,
         package: &target.package.0,
         action: ReleaseAction::Rollback,
-        rendered: restored_objects(intent, history, target, identity.clone(), &edits).0,
+        rendered: restored.objects,
         definitions: Vec::new(),
         previous: &previous,
         maintenance,
@@ -313,7 +323,7 @@ async fn prepare_rollback<'a>(
     let limit = RetryLimit::new(intent, &Intent::rollback_work(revision), hook_policy);
     let retries = Retries::of(limit, &proposal.plan, Some(last));
     let maintenance_rules = maintenance::rules(&stored, &proposal.plan, maintenance, cause);
-    Ok(PreparedRollback { proposal, target, last, patches, identity, cause, retries, maintenance_rules })
+    Ok(PreparedRollback { proposal, target, last, patches, identity, cause, retries, maintenance_rules, notes })
 }
 
 /// The plan that applies the objects of a stored revision, with the authority of its version and attachments.
@@ -366,7 +376,7 @@ async fn apply_rollback(
     revision: u32,
     token: &CancellationToken,
 ) -> Result<Answer, Answer> {
-    let PreparedRollback { proposal, target, last, patches, identity, cause, retries, maintenance_rules } =
+    let PreparedRollback { proposal, target, last, patches, identity, cause, retries, maintenance_rules, notes } =
         Box::pin(prepare_rollback(release, intent, history, revision, Purpose::Revision)).await?;
     retries.check()?;
     let plan = &proposal.plan;
@@ -419,6 +429,7 @@ async fn apply_rollback(
     };
 
     deploy(release, intent, &admitted, content, token).await?;
+    notes.into_iter().for_each(|it| release.env.caution(it));
     if let Err(Failure { reason, message, .. }) = check_retired(intent, target, last) {
         let message = format!("revision {revision} is restored, although {message}");
         release.env.warn_user(Failure::new(&reason, message)).await;

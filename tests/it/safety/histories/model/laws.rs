@@ -6,6 +6,7 @@
 //! 4. Success is true: kstatus reads Current only while the spec is what runs.
 //! 5. Nothing runs unasked: a Job follows only a request, or a rule that is left on. A pause writes nothing.
 
+mod accidents;
 mod backups;
 mod migrations;
 mod package;
@@ -48,6 +49,7 @@ const SUITE: Suite = Suite {
         "refused run",
         "live object bound",
         "chosen password",
+        "accident",
     ],
     required_features: features::LAW_HISTORIES,
 };
@@ -182,7 +184,7 @@ fn a_chosen_password_survives_a_restart_a_deletion_and_an_automatic_rollback() {
     let life =
         [Action::Install(Default::default()), Action::ChoosePassword(package::BROKEN_WORD), Action::DeleteSecret];
     let script = Script { auto_rollback: AutoRollback::Everything, ..Script::of(Flavor::Chart, &life, Noise::None) };
-    assert_eq!(play_or_panic(&script, packages.path()).0.jobs[..3], ["1 0 0", "1 99 0", "1 0 0"]);
+    assert_eq!(play_or_panic(&script, packages.path()).0.jobs, ["1 0 0", "1 99 0", "1 0 0"]);
 }
 
 #[test]

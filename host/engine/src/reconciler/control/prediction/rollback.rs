@@ -119,7 +119,7 @@ fn describe(
     let id = &target.application;
     let journal = history.last().map(Record::hook_journal).unwrap_or_default();
     let subject = PlanSubject {
-        notes: journal.notes(&Intent::rollback_work(target.revision), &preview.plan),
+        notes: [journal.notes(&Intent::rollback_work(target.revision), &preview.plan), preview.notes].concat(),
         package: target.package.0.clone(),
         version: target.package.1.clone(),
         show_secrets,

@@ -27,6 +27,7 @@ pub(crate) struct RollbackPreview {
     pub(crate) foreseen: Vec<Foreseen>,
     pub(crate) writes: BTreeSet<GuardedWrite>,
     pub(crate) pending_deletion: Option<PendingDeletion>,
+    pub(crate) notes: Vec<String>,
 }
 
 pub(crate) async fn foresee(
@@ -37,7 +38,7 @@ pub(crate) async fn foresee(
 ) -> Result<RollbackPreview, Answer> {
     let env = &release.env;
     let is_needed = is_needed(release, intent, history, revision)?;
-    let PreparedRollback { proposal, last, maintenance_rules, .. } =
+    let PreparedRollback { proposal, last, maintenance_rules, notes, .. } =
         Box::pin(prepare_rollback(release, intent, history, revision, super::Purpose::Revision)).await?;
     let plan = Arc::clone(&proposal.plan);
     let (rule, mut at_risk) = Box::pin(gate::data_at_risk(env, intent, &plan, &[], DataAtRisk::default())).await?;
@@ -64,5 +65,5 @@ pub(crate) async fn foresee(
     let protected = intent.input.observed.healthy_revision.into_iter().chain([revision]);
     let pruned = history::pruned(&recorded, intent.input.release().kept_revisions, protected);
     writes.extend(pruned.into_iter().map(|revision| GuardedWrite::PruneRevision { revision }));
-    Ok(RollbackPreview { plan, is_needed, foreseen, writes, pending_deletion })
+    Ok(RollbackPreview { plan, is_needed, foreseen, writes, pending_deletion, notes })
 }

@@ -32,8 +32,9 @@ impl Backups {
     }
 
     /// Whether the operator has accepted it. No fault may be set, so that this is known.
-    pub(super) async fn request(&mut self, operator: &ModelOperator) -> bool {
-        let Some(prepared) = operator.serve_action(json!({"step": "prepare", "action": "backup"})).await else {
+    pub(super) async fn request(&mut self, operator: &ModelOperator, is_forced: bool) -> bool {
+        let request = json!({"step": "prepare", "action": "backup", "force": is_forced});
+        let Some(prepared) = operator.serve_action(request).await else {
             return false;
         };
         operator.serve_action(json!({"step": "start", "id": prepared["id"]})).await;

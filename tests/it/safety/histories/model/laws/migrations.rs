@@ -5,14 +5,25 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::super::cluster::ModelCluster;
+use super::super::cluster::{ModelCluster, collection};
 use super::super::runner::Violation;
 
 const JOB: &str = "/apis/batch/v1/namespaces/default/jobs/migrate";
 const DURATION: Duration = Duration::from_secs(12);
 
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum Ending {
+    #[default]
+    Success,
+    /// It runs until the password exists.
+    NeedsSecret,
+    Failure,
+}
+
 #[derive(Default)]
 pub(super) struct Migrations {
+    /// How the running Job ends, or else the next.
+    pub(super) ending: Ending,
     /// The version, word and tenant of each Job that has started.
     pub(super) started: Vec<String>,
     uid: Value,
@@ -36,8 +47,13 @@ impl Migrations {
                 self.ends_at = Some(Instant::now() + DURATION);
             }
         }
+        let secret = format!("{}/login", collection("Secret"));
+        if self.ending == Ending::NeedsSecret && cluster.send("GET", &secret, &json!({})).await.is_null() {
+            return Ok(());
+        }
         if self.ends_at.take_if(|at| *at <= Instant::now()).is_some() {
-            let patch = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": null}}});
+            let run = (std::mem::take(&mut self.ending) == Ending::Failure).then_some("fail");
+            let patch = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": run}}});
             cluster.send("PATCH", JOB, &patch).await;
         }
         Ok(())

@@ -14,7 +14,7 @@ pub(super) const BROKEN_WORD: u8 = 99;
 pub(super) enum Flavor {
     Chart,
     /// A schedule stores the time, which no template reads. A watch copies the tenant, which they do read.
-    /// Another hook derives the image, and an action runs a Job.
+    /// That hook also watches a kind of the package's own. Another hook derives the image, and an action runs a Job.
     /// The runs of a further watch have a valid operation, and one that is malformed, not granted, too large or on a foreign object.
     WithHooks,
 }
@@ -35,12 +35,14 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {name: config, labels: {app.kubernetes.io/instance: app}, annotations: {author: chart}}
 data: {state: "{{ $state }}"}
+{{- if not .Values.external }}
 ---
 apiVersion: v1
 kind: Secret
 metadata: {name: login}
 data:
   password: {{ with lookup "v1" "Secret" .Release.Namespace "login" }}{{ .data.password }}{{ else }}{{ randAlphaNum 16 | b64enc }}{{ end }}
+{{- end }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -81,6 +83,17 @@ metadata:
 spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: migrate}]}}}
 "#;
 
+const CRD: &str = "
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: baskets.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {kind: Basket, plural: baskets}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+";
+
 const HOOKS: &str = r#"
 import { hook } from "barbless";
 hook("tick", { schedule: [{ name: "often", crontab: "@every 1s" }] }, (ctx) => ctx.values.set("/internal/time", Date.now()));
@@ -90,7 +103,8 @@ hook("backup", { actions: [{ name: "backup" }] }, (ctx) => {
   ctx.runJob({ apiVersion: "batch/v1", kind: "Job", metadata: { name: "backup" }, spec: { template, suspend: true } });
 });
 const source = { name: "tenant", apiVersion: "v1", kind: "ConfigMap", nameSelector: { matchNames: ["tenant"] } };
-hook("copy", { kubernetes: [source] }, (ctx) => {
+const baskets = { name: "baskets", apiVersion: "example.com/v1", kind: "Basket" };
+hook("copy", { kubernetes: [source, baskets] }, (ctx) => {
   const data = ctx.snapshot("tenant")[0].data;
   ctx.values.set("/internal/tenant", data.number);
   ctx.values.set("/internal/unused", data.unused ?? "");
@@ -114,6 +128,8 @@ pub(super) fn permissions() -> serde_json::Value {
         {"apiGroups": [""], "kinds": ["Secret", "ConfigMap"], "verbs": ["watch"]},
         {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["patch"], "names": ["tenant", "foreign"]},
         {"apiGroups": ["batch"], "kinds": ["Job"], "verbs": ["create", "watch"]},
+        {"apiGroups": ["example.com"], "kinds": ["Basket"], "verbs": ["watch"]},
+        {"apiGroups": ["apiextensions.k8s.io"], "kinds": ["CustomResourceDefinition"], "verbs": ["apply"], "cluster": true},
     ])
 }
 
@@ -131,6 +147,7 @@ pub(super) fn publish() -> tempfile::TempDir {
             if flavor == Flavor::WithHooks {
                 let manifest = json!({"permissions": permissions()});
                 source = source.with("package.yaml", &manifest.to_string()).with("hooks/values.js", HOOKS);
+                source = source.with("crds/basket.yaml", CRD);
             }
             for (path, bytes) in source.iter() {
                 let path = folder.path().join(name).join(name).join(version_name(version)).join(path);

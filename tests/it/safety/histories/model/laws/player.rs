@@ -7,7 +7,7 @@ use barbless_domain::application::{CommandRequest, RollbackOnFailure};
 use barbless_domain::gitops::INSTANCE_LABEL;
 use barbless_domain::grant;
 use barbless_domain::release::hook_policy::HelmHookMode;
-use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, RETRY, ROLLBACK_TO, UPGRADE};
+use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
@@ -24,6 +24,8 @@ use super::pruning::Pruning;
 use super::steps::{Action, AutoRollback, Inputs, Noise, Script, SettingsSize, Step};
 use super::{ENDS, NO_TRACE, TRUE_SUCCESS, UNASKED};
 use crate::support::condition;
+
+mod accidents;
 
 const POLL: Duration = Duration::from_secs(1);
 const TIMEOUT: &str = "40s";
@@ -114,7 +116,7 @@ impl<'a> Player<'a> {
         self.log.coverage.extend(self.migrations.is_running().then_some("step during a migration"));
         self.log.coverage.extend((self.spec != self.outcome.expected).then_some("step while a rollback holds"));
 
-        if step.has_backup && Box::pin(self.backups.request(&self.operator)).await {
+        if step.has_backup && Box::pin(self.backups.request(&self.operator, false)).await {
             self.log.coverage.push("action during a step");
         }
         let allowed_jobs = (!self.may_start_job(step.action)).then_some(self.migrations.started.len());
@@ -122,7 +124,7 @@ impl<'a> Player<'a> {
         if step.noise == Noise::HugeObjects {
             self.operator.inflator.inflate_for(HUGE_FOR);
         }
-        Box::pin(self.perform(step)).await;
+        Box::pin(self.perform(step)).await?;
         let waited = Box::pin(self.wait(step)).await;
         self.operator.set_fault(None);
         if matches!(step.noise, Noise::KillAtWrite(_)) {
@@ -295,7 +297,7 @@ impl<'a> Player<'a> {
         })
     }
 
-    async fn perform(&mut self, step: &Step) {
+    async fn perform(&mut self, step: &Step) -> Result<(), Violation> {
         match step.action {
             Action::Install(inputs) => self.install(inputs).await,
             Action::Version(version) => self.change(Inputs { version, ..self.spec }).await,
@@ -305,12 +307,7 @@ impl<'a> Player<'a> {
                 sleep(NOISE_AFTER).await;
                 self.change(Inputs { word: second, ..self.spec }).await;
             }
-            Action::Tenant(tenant) => {
-                for inputs in [&mut self.spec, &mut self.outcome.expected, &mut self.last_healthy] {
-                    inputs.tenant = tenant;
-                }
-                self.edit_tenant(json!({"number": tenant.to_string()})).await;
-            }
+            Action::Tenant(tenant) => self.change_tenant(tenant).await,
             Action::Rollback => {
                 let now = self.cluster.snapshot().await;
                 let (first, _) = now.revisions().into_iter().find(|(_, status)| *status != "failed").unwrap();
@@ -330,14 +327,14 @@ impl<'a> Player<'a> {
             }
             Action::RemoveAnnotations => self.pruning.remove_annotations(&self.cluster).await,
             Action::UpgradeOperator => self.upgrade_operator(step.noise).await,
-            Action::DeleteSecret => {
-                self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;
-            }
+            Action::DeleteSecret => self.delete_secret().await,
+            Action::Accident(accident, word) => Box::pin(self.play_accident(accident, word, step.noise)).await?,
             Action::ChoosePassword(word) => Box::pin(self.choose_password(word)).await,
             Action::Uninstall => {
                 self.cluster.send("DELETE", &format!("{APPLICATIONS}/app"), &json!({})).await;
             }
         }
+        Ok(())
     }
 
     async fn install(&mut self, inputs: Inputs) {
@@ -383,21 +380,11 @@ impl<'a> Player<'a> {
         self.patch(json!({"spec": {"packageVersion": version_name(spec.version), "settings": settings}})).await;
     }
 
-    async fn choose_password(&mut self, word: u8) {
-        self.log.coverage.push("chosen password");
-        self.patch(json!({"spec": {"dependsOn": [{"name": "absent"}]}})).await;
-        self.change(Inputs { word, ..self.spec }).await;
-        sleep(NOISE_AFTER).await;
-        let secret = format!("{}/login", collection("Secret"));
-        let data = json!({"password": "Y2hvc2Vu"});
-        self.cluster.send("PATCH", &secret, &json!({"data": data})).await;
-        self.password = Some(data);
-        self.patch(json!({"metadata": {"annotations": {RETRY: word.to_string()}}})).await;
-        sleep(STABLE_FOR).await;
-        self.operator.stop().await;
-        self.cluster.send("DELETE", &secret, &json!({})).await;
-        self.patch(json!({"spec": {"dependsOn": null}})).await;
-        self.operator.start(&self.cluster).await;
+    async fn change_tenant(&mut self, tenant: u8) {
+        for inputs in [&mut self.spec, &mut self.outcome.expected, &mut self.last_healthy] {
+            inputs.tenant = tenant;
+        }
+        self.edit_tenant(json!({"number": tenant.to_string()})).await;
     }
 
     async fn track(&mut self) {

@@ -49,6 +49,8 @@ pub(super) enum Action {
     /// A change of the setting waits for a dependency. Meanwhile the password is edited, the operator restarts, and the Secret
     /// is deleted.
     ChoosePassword(u8),
+    /// It comes with a change of the setting.
+    Accident(Accident, u8),
     /// Argo CD labels the Application, and the objects lack their annotations against pruning, as those of 0.1.3 do.
     Track,
     /// Enters maintenance mode.
@@ -61,6 +63,44 @@ pub(super) enum Action {
     Restore,
     Uninstall,
 }
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Accident {
+    DuringMigration(Interference),
+    /// No check comes between the two.
+    EditedPasswordIsDeleted,
+    EditedPasswordIsDeletedWithoutOperator,
+    SecretIsDeletedWhileFrozen,
+    /// It needs `helmHookRetries: 0`, and no automatic rollback.
+    SecretIsDeletedAfterLastRetry,
+    /// The next change waits for a dependency. It needs no automatic rollback either.
+    SecretIsDeletedAfterFailedUpgrade,
+    /// The migration of its revert needs the Secret.
+    SettingRemovesSecret,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interference {
+    DeleteSecret,
+    /// A hook's value and the setting change before the Secret is back.
+    DeleteSecretAndChangeMore,
+    EditPassword,
+    EditPasswordAndDeleteSecret,
+    Retry,
+    /// It needs hooks, and no fault.
+    ForceBackup,
+}
+
+/// Those that can follow any history.
+const DRAWN_ACCIDENTS: [Accident; 7] = [
+    Accident::DuringMigration(Interference::DeleteSecret),
+    Accident::DuringMigration(Interference::DeleteSecretAndChangeMore),
+    Accident::DuringMigration(Interference::Retry),
+    Accident::EditedPasswordIsDeleted,
+    Accident::EditedPasswordIsDeletedWithoutOperator,
+    Accident::SecretIsDeletedWhileFrozen,
+    Accident::SettingRemovesSecret,
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Noise {
@@ -181,6 +221,10 @@ impl Script {
         }
         if version != BROKEN_VERSION && seed % 5 < 2 {
             script.steps.push(Step::new(Action::ChoosePassword(STEPS + 1), Noise::Restart));
+        }
+        if version != BROKEN_VERSION && seed % 5 >= 2 {
+            let accident = DRAWN_ACCIDENTS[seed as usize % DRAWN_ACCIDENTS.len()];
+            script.steps.push(Step::new(Action::Accident(accident, STEPS + 1), noise(&mut Rng::with_seed(seed))));
         }
         if version != BROKEN_VERSION && rng.u8(..3) == 0 {
             script.steps.push(Step::new(Action::AbandonedUpgrade, noise(disturbances)));

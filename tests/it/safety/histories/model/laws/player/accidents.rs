@@ -1,0 +1,197 @@
+//! Plays the accidents that need a certain moment of a change, such as its migration.
+
+use std::time::Duration;
+
+use barbless_domain::request::RETRY;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::super::super::cluster::{APPLICATIONS, collection};
+use super::super::super::runner::Violation;
+use super::super::migrations::Ending;
+use super::super::package::{BROKEN_WORD, Flavor};
+use super::super::steps::{Accident, Inputs, Interference, Noise};
+use super::super::{ENDS, NO_TRACE, UNASKED};
+use super::{NOISE_AFTER, POLL, Player, STABLE_FOR, STEP_MAX, is_current, is_observed};
+use crate::support::condition;
+
+/// Less than the timeout, after which another attempt would repair the release.
+const PROMPTLY: Duration = Duration::from_secs(30);
+
+/// What an accident waits for.
+#[derive(Clone, Copy, Debug)]
+enum Moment {
+    Migration,
+    Backup,
+    SecretIsBack,
+    SecretIsRemoved,
+    Stalled,
+    RetriesExceeded,
+    Current,
+}
+
+impl Player<'_> {
+    /// Each accident comes with a change of the setting to `word`.
+    pub(super) async fn play_accident(&mut self, accident: Accident, word: u8, noise: Noise) -> Result<(), Violation> {
+        self.log.coverage.push("accident");
+        let next = Inputs { word, ..self.spec };
+        match accident {
+            Accident::DuringMigration(interference) => {
+                self.change(next).await;
+                self.reach(Moment::Migration, STEP_MAX, noise).await?;
+                self.interfere(interference, word, noise).await?;
+            }
+            Accident::EditedPasswordIsDeleted => {
+                self.edit_password(word).await;
+                self.delete_secret().await;
+                sleep(POLL).await;
+                self.change(next).await;
+            }
+            Accident::EditedPasswordIsDeletedWithoutOperator => {
+                self.edit_password(word).await;
+                self.reach(Moment::Current, STEP_MAX, noise).await?;
+                self.operator.stop().await;
+                self.delete_secret().await;
+                self.change(next).await;
+                self.operator.start(&self.cluster).await;
+            }
+            Accident::SecretIsDeletedWhileFrozen => {
+                self.patch(json!({"spec": {"settingsFrom": [{"kind": "Secret", "name": "absent"}]}})).await;
+                self.change(next).await;
+                sleep(NOISE_AFTER).await;
+                self.require_repair_while_waiting(noise).await?;
+                self.patch(json!({"spec": {"settingsFrom": null}})).await;
+            }
+            Accident::SecretIsDeletedAfterLastRetry => {
+                self.migrations.ending = Ending::Failure;
+                self.change(next).await;
+                self.reach(Moment::RetriesExceeded, STEP_MAX, noise).await?;
+                self.require_repair_while_waiting(noise).await?;
+                self.retry(word).await;
+            }
+            Accident::SecretIsDeletedAfterFailedUpgrade => {
+                self.change(Inputs { word: BROKEN_WORD, ..self.spec }).await;
+                self.reach(Moment::Stalled, STEP_MAX, noise).await?;
+                self.patch(json!({"spec": {"dependsOn": [{"name": "absent"}]}})).await;
+                self.change(next).await;
+                sleep(NOISE_AFTER).await;
+                self.require_repair_while_waiting(noise).await?;
+                self.patch(json!({"spec": {"dependsOn": null}})).await;
+            }
+            Accident::SettingRemovesSecret => {
+                self.spec = next;
+                self.outcome.expected = next;
+                self.patch(json!({"spec": {"settings": {"word": word.to_string(), "external": true}}})).await;
+                self.reach(Moment::SecretIsRemoved, STEP_MAX, noise).await?;
+                self.migrations.ending = Ending::NeedsSecret;
+                self.patch(json!({"spec": {"settings": {"external": null}}})).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn interfere(&mut self, interference: Interference, word: u8, noise: Noise) -> Result<(), Violation> {
+        match interference {
+            Interference::DeleteSecret => {
+                self.migrations.ending = Ending::NeedsSecret;
+                self.delete_secret().await;
+                self.reach(Moment::SecretIsBack, PROMPTLY, noise).await?;
+            }
+            Interference::DeleteSecretAndChangeMore => {
+                self.migrations.ending = Ending::NeedsSecret;
+                self.delete_secret().await;
+                if self.script.flavor == Flavor::WithHooks {
+                    self.change_tenant(word).await;
+                }
+                sleep(POLL).await;
+                self.change(Inputs { word: word + 1, ..self.spec }).await;
+                self.reach(Moment::SecretIsBack, PROMPTLY, noise).await?;
+            }
+            Interference::EditPassword => self.edit_password(word).await,
+            Interference::EditPasswordAndDeleteSecret => {
+                self.edit_password(word).await;
+                self.delete_secret().await;
+            }
+            Interference::Retry => self.retry(word).await,
+            Interference::ForceBackup => {
+                Box::pin(self.backups.request(&self.operator, true)).await;
+                self.reach(Moment::Backup, PROMPTLY, noise).await?;
+                if !self.migrations.is_running() {
+                    return Err(Violation::new(ENDS, "a forced backup has waited for the migration"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Nothing asks the operator to look, so the Secret returns with a regular check.
+    async fn require_repair_while_waiting(&mut self, noise: Noise) -> Result<(), Violation> {
+        let jobs = self.migrations.started.len();
+        self.delete_secret().await;
+        self.reach(Moment::SecretIsBack, 2 * STEP_MAX, noise).await?;
+        if self.migrations.started.len() > jobs {
+            return Err(Violation::new(UNASKED, "a Job has started while the change waits"));
+        }
+        Ok(())
+    }
+
+    /// Lets the cluster go on until a moment. An operator that was killed is replaced meanwhile.
+    async fn reach(&mut self, moment: Moment, limit: Duration, mut noise: Noise) -> Result<(), Violation> {
+        let begun = Instant::now();
+        while begun.elapsed() < limit {
+            sleep(POLL).await;
+            Box::pin(self.disturb(&mut noise, Duration::ZERO)).await;
+            self.migrations.advance(&self.cluster).await?;
+            self.backups.advance(&self.cluster).await?;
+            let application = self.get(APPLICATIONS, "app").await;
+            let has_secret = self.get(&collection("Secret"), "login").await.is_object();
+            let stalled = if is_observed(&application) { condition(&application, "Stalled") } else { String::new() };
+            let is_reached = match moment {
+                Moment::Migration => self.migrations.is_running(),
+                Moment::Backup => self.backups.is_running(),
+                Moment::SecretIsBack => has_secret,
+                Moment::SecretIsRemoved => !has_secret && is_current(&application),
+                Moment::Stalled => stalled.starts_with("True/"),
+                Moment::RetriesExceeded => application["status"].to_string().contains("RetriesExceeded"),
+                Moment::Current => is_current(&application) && begun.elapsed() >= STABLE_FOR,
+            };
+            if is_reached {
+                return Ok(());
+            }
+        }
+        let status = self.get(APPLICATIONS, "app").await["status"].take();
+        let law = if matches!(moment, Moment::SecretIsBack) { NO_TRACE } else { ENDS };
+        Err(Violation::new(law, format!("no {moment:?} within {limit:?}: {status}")))
+    }
+
+    /// A change of the setting waits for a dependency. Meanwhile the password is edited, the operator restarts, and the Secret
+    /// is deleted.
+    pub(super) async fn choose_password(&mut self, word: u8) {
+        self.log.coverage.push("chosen password");
+        self.patch(json!({"spec": {"dependsOn": [{"name": "absent"}]}})).await;
+        self.change(Inputs { word, ..self.spec }).await;
+        sleep(NOISE_AFTER).await;
+        self.edit_password(word).await;
+        sleep(STABLE_FOR).await;
+        self.operator.stop().await;
+        self.delete_secret().await;
+        self.patch(json!({"spec": {"dependsOn": null}})).await;
+        self.operator.start(&self.cluster).await;
+    }
+
+    async fn edit_password(&mut self, word: u8) {
+        let data = json!({"password": STANDARD.encode(format!("chosen-{word}"))});
+        self.cluster.send("PATCH", &format!("{}/login", collection("Secret")), &json!({"data": data})).await;
+        self.password = Some(data);
+    }
+
+    pub(super) async fn delete_secret(&self) {
+        self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;
+    }
+
+    async fn retry(&self, word: u8) {
+        self.patch(json!({"metadata": {"annotations": {RETRY: word.to_string()}}})).await;
+    }
+}
