@@ -199,7 +199,7 @@ pub enum Effect {
         /// To be given back.
         ticket: Ticket,
     },
-    /// Internal. Have the running apply recreate the missing Secrets of the deployed revision, which its Helm hook may wait for.
+    /// Internal. Have the running apply recreate the missing Secrets, which its Helm hook or its Pods may wait for.
     /// Not answered.
     #[doc(hidden)]
     RepairDuringHook,

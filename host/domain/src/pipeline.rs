@@ -223,7 +223,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         }
         Event::HealthOutdated => app.facts.is_health_outdated = true,
         Event::ObjectsTouched => app.objects_touched(now, &mut out),
-        Event::SecretChanged => app.secret_changed(now, &mut out),
+        Event::SecretChanged => app.secret_changed(),
         Event::ProtectionFailed(failure) => app.protection_failed(&failure, now, &mut out),
         Event::Edited(objects) => app.facts.edited = objects,
         Event::Tracking(tracking) => app.tracked(tracking),
@@ -239,7 +239,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::Unsettled(why) if !app.id.is_global() => app.facts.frozen = why,
         Event::Unsettled(why) => app.facts.converged(Code::GlobalValuesUnsettled.as_str(), why.as_ref()),
         Event::Tick => {
-            app.store_edits_if_due(now);
+            app.store_edits_if_due(now, &mut out);
             app.tick(now, &mut out);
             app.retry_postponed_hook(now);
         }

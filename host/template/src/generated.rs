@@ -57,7 +57,7 @@ pub struct ReleaseState {
     /// Internal. A deletion rotates nothing: `lookup` finds the missing Secrets and ConfigMaps in `deployed`.
     #[doc(hidden)]
     pub restores_deleted: bool,
-    /// Internal. Those of the missing Secrets that were edited, as they last were.
+    /// Internal. What `lookup` finds in place of those, if they were edited or applied since. The first of a name counts.
     #[doc(hidden)]
     pub edited: Vec<Json>,
     /// Internal. The Secrets, each with one key or all, whose values are generated again, even if `lookup` keeps them.

@@ -194,3 +194,22 @@ async fn it_survives_an_immediate_deletion_and_no_output_shows_it() {
         assert!(!output.contains("chosen-by-hand") && !output.contains(chosen.as_str().unwrap()), "{output}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn its_rotation_survives_a_failed_upgrade_and_a_deletion() {
+    let check = MIGRATION.1.replace("pre-upgrade", "post-upgrade");
+    let fixture =
+        ReleaseFixture::start(Mode::Standalone, &[DATABASE, (MIGRATION.0, &check), ("package.yaml", SECRETS)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("", 0).await;
+    let first = password(env).await;
+    choose(env).await;
+    let rotation = "--annotation packages.deckhouse.io/rotate-secrets=login/password@1";
+    fixture.upgrade(&format!("{rotation} --force-conflicts --set migration=fail"), 1).await;
+    let rotated = password(env).await;
+    assert!(rotated != first && rotated != CHOSEN, "{rotated}");
+
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    fixture.upgrade(&format!("{rotation} --set migration=succeed"), 0).await;
+    assert_eq!(password(env).await, rotated);
+}

@@ -219,7 +219,8 @@ async fn an_automatic_rollback_warns_of_the_replaced_password_that_it_restores()
 
     env.send("PATCH", "api/v1", "secrets/vault", &json!({"data": {"p": "Y3VycmVudA=="}})).await.unwrap();
     env.rolled_back("web").await;
-    assert_eq!(password(env).await, "cmV0aXJlZA==");
+    // With `lookup`, the render that follows the rollback writes it.
+    password_becomes(env, &"cmV0aXJlZA==".into()).await;
     eventually("the warning", async || {
         let events = env.list("Event", "").await;
         events.iter().any(|it| it["reason"] == "RollbackUndoesRotation").then_some(()).ok_or_else(String::new)

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use barbless_domain::application::AttemptProgress;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
-use barbless_domain::release::hook_journal::{HookJournal, JournalEntry, RetryLimit};
+use barbless_domain::release::hook_journal::{HookJournal, JournalEntry, ObjectStage, RetryLimit};
 use barbless_domain::release::secret_edits::{DeletedSecrets, GeneratedKeys};
 use barbless_domain::release::{Plan, ReleaseStatus};
 use serde_json::{Value, json};
@@ -87,7 +87,7 @@ impl Record {
         }
         let journal =
             chart_files::read(&self.document, FILE).unwrap_or_else(|| self.journal_of_last_runs(attempt, plan));
-        journal.continued(&attempt.work, attempt.deadline)
+        HookJournal { objects: ObjectStage::at_start(plan), ..journal.continued(&attempt.work, attempt.deadline) }
     }
 
     /// The journal of a revision that 0.1.3 or an earlier version has not finished.

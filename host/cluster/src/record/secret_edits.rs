@@ -2,6 +2,7 @@
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::ReleaseStatus;
+use barbless_domain::release::hook_journal::HookJournal;
 use barbless_domain::release::secret_edits::{SecretEdits, WrittenSecrets};
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -26,15 +27,23 @@ impl Record {
         chart_files::write(&mut self.document, FILE, (!edits.is_empty()).then(|| json!(edits)).as_ref());
     }
 
-    /// Internal. The Secrets of the deployed revision, and of each attempt after it.
+    /// Internal. The Secrets of the deployed revision, and of each attempt after it that may have written them. One that waits for its
+    /// migration has the edited password too, but a repair does not take its objects.
     #[doc(hidden)]
     #[must_use]
     pub fn written_secrets(history: &[Self]) -> WrittenSecrets<'_> {
         let deployed = history.iter().rposition(|it| it.status == ReleaseStatus::Deployed).unwrap_or(0);
         let mut written = WrittenSecrets::new();
-        for it in history.iter().skip(deployed).flat_map(|it| &it.objects).filter(|it| it.target.gvk.is_core("Secret"))
-        {
-            written.entry(&it.target).or_default().push(&it.object);
+        let mut earlier = HookJournal::default();
+        for record in history.iter().skip(deployed) {
+            let journal = record.hook_journal();
+            for it in record.objects.iter().filter(|it| it.target.gvk.is_core("Secret")) {
+                let manifests = written.entry(&it.target).or_default();
+                if manifests.is_empty() || !journal.allows_repair(&earlier, &it.target) {
+                    manifests.push(&it.object);
+                }
+            }
+            earlier = journal;
         }
         written
     }

@@ -6,6 +6,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::limits::{TIMEOUT_NAMES, TRACKING_INTERVAL};
 use barbless_domain::outage::is_outage;
 use barbless_domain::release::conflict::{own_rules, take_object};
+use barbless_domain::release::hook_journal::ObjectStage;
 use barbless_domain::release::secret_edits::unchanged_keys;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
@@ -434,7 +435,9 @@ impl<'r> PlanExecutor<'r> {
             && !self.execution.states().any(is_left)
         {
             attempt.progress.send_if_modified(|it| !std::mem::replace(&mut it.has_applied_objects, true));
-            run.chronicle.journal().has_applied_objects = run.plan.action.applies();
+            if run.plan.action.applies() {
+                run.chronicle.journal().objects = ObjectStage::Applied;
+            }
         }
         if run.options.tracking.is_closed() {
             return;

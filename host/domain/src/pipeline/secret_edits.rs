@@ -1,4 +1,6 @@
 //! When the edits of Secrets are stored. That takes the place of a drift check in the lifecycle queue, and starts no revision.
+//!
+//! An attempt has the record to itself. While it waits, it is asked to recreate the Secret instead, in case that was deleted.
 
 use std::time::Duration;
 
@@ -9,7 +11,7 @@ use crate::queue::Time;
 use crate::reason::Code;
 
 /// The time between two writes of the record.
-const INTERVAL: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_secs(2);
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -23,31 +25,49 @@ enum State {
     #[default]
     Stored,
     Due,
+    /// The running attempt has looked for missing Secrets.
+    DueAfterAttempt,
     /// If a change takes its place in the queue, it starts again.
     Storing,
 }
 
 impl App {
-    pub(super) fn secret_changed(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn secret_changed(&mut self) {
         self.drift.edits.state = State::Due;
-        if self.awaits_helm_hook() {
-            // The hook may be waiting for that Secret.
-            self.objects_touched(now, out);
-        }
     }
 
     pub(super) fn edits_wake(&self) -> Option<Time> {
         let EditStorage { state, not_before } = self.drift.edits;
-        let is_free = self.lifecycle.is_empty() || self.is_change_waiting();
-        (state != State::Stored && is_free && !self.is_paused() && !self.is_removing()).then_some(not_before)
+        let has_work = match state {
+            State::Stored => false,
+            State::Due if self.is_attempt_waiting() => true,
+            State::Due | State::DueAfterAttempt | State::Storing => {
+                self.lifecycle.is_empty() || self.is_change_waiting()
+            }
+        };
+        (has_work && !self.is_paused() && !self.is_removing()).then_some(not_before)
     }
 
-    pub(super) fn store_edits_if_due(&mut self, now: Time) {
-        if self.edits_wake().is_some_and(|at| at <= now) {
-            self.drift.edits = EditStorage { state: State::Storing, not_before: now.after(INTERVAL) };
+    pub(super) fn store_edits_if_due(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if self.edits_wake().is_none_or(|at| at > now) {
+            return;
+        }
+        let state = if self.is_attempt_waiting() {
+            out.push(Effect::RepairDuringHook);
+            State::DueAfterAttempt
+        } else {
             self.drift.corrections.begin_storing_edits();
             self.put_first(vec![Task::CheckDrift], now);
-        }
+            State::Storing
+        };
+        self.drift.edits = EditStorage { state, not_before: now.after(INTERVAL) };
+    }
+
+    /// Whether an attempt waits for a Helm hook, or for its objects to become ready.
+    fn is_attempt_waiting(&self) -> bool {
+        let is_running =
+            self.lifecycle.head().is_some_and(|it| it.task.makes_revision() && it.running.is_some() && !it.cancelled);
+        (self.awaits_helm_hook() || (is_running && self.change.attempt.has_applied_objects)) && !self.maintenance()
     }
 
     /// The next regular check keeps its time.

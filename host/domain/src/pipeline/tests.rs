@@ -216,6 +216,17 @@ impl World {
     }
 }
 
+/// An installed application whose upgrade is being applied.
+fn upgrading() -> World {
+    let mut world = installed();
+    world.digest = "d2".into();
+    world.observe(input_of("2.0.0"));
+    while !world.flying.values().any(|it| word(it) == "Apply") {
+        assert!(world.answer());
+    }
+    world
+}
+
 fn word(effect: &Effect) -> String {
     match effect {
         Effect::RunHook { hook, trigger, .. } => format!("{} {hook}", trigger.as_str()),

@@ -23,9 +23,39 @@ pub struct HookJournal {
     /// How often they have failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures: Option<HookFailures>,
-    /// Whether the attempt of this revision has applied all of its objects.
-    #[serde(default, rename = "hasAppliedObjects", skip_serializing_if = "std::ops::Not::not")]
-    pub has_applied_objects: bool,
+    /// How far the attempt of this revision is with its objects.
+    #[serde(default, skip_serializing_if = "ObjectStage::is_unknown")]
+    pub objects: ObjectStage,
+}
+
+/// What is known of the objects of an attempt that has not succeeded.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ObjectStage {
+    /// It may have applied any of them.
+    #[default]
+    Unknown,
+    /// It applies none before a Job or Pod has succeeded.
+    BehindHook,
+    /// It has applied all.
+    Applied,
+}
+
+impl ObjectStage {
+    /// The stage with which an attempt at a plan starts.
+    #[must_use]
+    pub fn at_start(plan: &Plan) -> Self {
+        let has_hook = plan.running_hooks().any(|(event, hook)| is_early(event) && hook.runs_once());
+        if has_hook { Self::BehindHook } else { Self::Unknown }
+    }
+
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "called by serde")]
+    fn is_unknown(&self) -> bool {
+        *self == Self::Unknown
+    }
+}
+
+fn is_early(event: HookEvent) -> bool {
+    matches!(event, HookEvent::PreUpgrade | HookEvent::PreRollback)
 }
 
 /// The failures of hooks since the last request.
@@ -138,7 +168,7 @@ impl HookJournal {
             self.proceed_with(work);
         }
         self.runs.iter_mut().filter(|it| it.work == work).for_each(|it| it.deadline = deadline);
-        Self { has_applied_objects: false, ..self }
+        self
     }
 
     /// An attempt begins to write. Of other work, only what may still be running matters from now on.
@@ -193,11 +223,15 @@ impl HookJournal {
     #[must_use]
     pub fn allows_repair(&self, source: &Self, target: &ObjectRef) -> bool {
         let precedes_objects = |run: &JournalEntry| {
-            matches!(run.event, HookEvent::PreUpgrade | HookEvent::PreRollback)
-                || source.unfinished().any(|it| it.work == run.work && it.target == run.target)
+            is_early(run.event) || source.unfinished().any(|it| it.work == run.work && it.target == run.target)
         };
-        self.awaited().is_some_and(precedes_objects)
-            && (target.gvk.is_core("Secret") || self.runs.iter().all(|it| !it.has_succeeded))
+        if self.objects == ObjectStage::Applied {
+            return false;
+        }
+        if self.runs.iter().any(|it| it.has_succeeded) {
+            return target.gvk.is_core("Secret") && self.awaited().is_some_and(precedes_objects);
+        }
+        self.objects == ObjectStage::BehindHook || self.awaited().is_some_and(precedes_objects)
     }
 
     /// How this journal changes an attempt at a plan, in words.
@@ -327,15 +361,16 @@ mod tests {
             runs: vec![JournalEntry::new(work, event, &job("migrate"), Time(1))],
             ..HookJournal::default()
         };
-        let source = HookJournal { has_applied_objects: true, ..at("a", PostUpgrade) };
+        let source = HookJournal { objects: ObjectStage::Applied, ..at("a", PostUpgrade) };
         for (attempt, is_allowed) in [
             (at("b", PreUpgrade), true),
             (at("b", PreRollback), true),
-            (source.clone().continued("b", Time(2)), true),
+            (at("a", PostUpgrade), true),
+            (HookJournal { objects: ObjectStage::BehindHook, ..HookJournal::default() }, true),
             (at("b", PostUpgrade), false),
+            (source.clone(), false),
             (HookJournal::default(), false),
         ] {
-            assert!(!attempt.has_applied_objects);
             assert_eq!(attempt.allows_repair(&source, &job("web").target), is_allowed, "{attempt:?}");
         }
         assert_eq!(source.after_success(), HookJournal::default());

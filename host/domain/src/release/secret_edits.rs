@@ -36,7 +36,7 @@ struct Edit {
 /// The keys of Secrets that have generated values, by the name of the Secret.
 pub type GeneratedKeys = BTreeMap<String, BTreeSet<String>>;
 
-/// The manifests that the deployed revision and the attempts after it have for each Secret. A value that one of those has is no edit.
+/// The manifests that may have been written for each Secret since the deployed revision. A value that one of those has is no edit.
 pub type WrittenSecrets<'a> = BTreeMap<&'a ObjectRef, Vec<&'a Value>>;
 
 /// Those of the generated keys that an apply leaves as they are in the live Secret. The others are left to the rules for conflicts.
@@ -135,13 +135,7 @@ impl SecretEdits {
     /// A manifest with its edit, if it has one.
     #[must_use]
     pub fn applied_to(&self, manifest: &ReleaseObject) -> Option<Value> {
-        self.applied_to_secret(&manifest.target, &manifest.object)
-    }
-
-    /// The same for a manifest of [`WrittenSecrets`].
-    #[must_use]
-    pub fn applied_to_secret(&self, target: &ObjectRef, manifest: &Value) -> Option<Value> {
-        Some(with_edited_data(manifest, &self.get(target)?.secret()))
+        Some(with_edited_data(&manifest.object, &self.get(&manifest.target)?.secret()))
     }
 
     /// Gives the objects of a rollback each password that only an edit has. `rotated` has the `SECRET/KEY` entries whose values

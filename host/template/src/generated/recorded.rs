@@ -75,7 +75,13 @@ fn rotate(renderer: &Renderer<'_>, state: &mut ReleaseState) -> Result<(), Error
         let new = find(&rendered, &field.object, &release.namespace).and_then(|it| text(&as_served(it.clone())));
         if let (Some(key), Some(old), Some(new)) = (field.data_key(), kept.get(&field.object).and_then(text), new) {
             state.values.replacements.retain(|it| it.secret != field.object || it.key != key);
-            state.values.replacements.push(Replacement { secret: field.object.clone(), key: key.to_owned(), old, new });
+            // After an edit, or a rotation that has failed, a deletion of the Secret brings back yet another value.
+            let deployed = state.deployed.iter().find(|it| ObjectId::of(it, &release.namespace) == field.object);
+            let recorded = deployed.and_then(|it| text(&as_served(it.clone())));
+            for old in BTreeSet::from_iter(recorded.into_iter().chain([old])) {
+                let secret = field.object.clone();
+                state.values.replacements.push(Replacement { secret, key: key.to_owned(), old, new: new.clone() });
+            }
         }
     }
     state.values.count_rotations(&drawn);

@@ -5,6 +5,7 @@ use std::time::Duration;
 use barbless_api::crd::Maintenance;
 
 use super::*;
+use crate::application::AttemptProgress;
 
 const STORE: &str = "StoreSecretEdits";
 
@@ -30,7 +31,7 @@ fn edits_are_stored_at_intervals_and_do_not_put_off_the_regular_check() {
     // This one arrives too late for the running effect.
     assert!(edit(&mut world).is_empty());
     assert!(world.answer());
-    assert!(tick_after(&mut world, 4).is_empty());
+    assert!(tick_after(&mut world, 1).is_empty());
     assert_eq!(tick_after(&mut world, 1), [STORE]);
     assert!(world.answer());
     assert!(world.take_log().is_empty());
@@ -72,4 +73,16 @@ fn they_are_stored_in_maintenance_mode_and_after_a_pause() {
     world.observe(input);
     while world.answer() {}
     assert!(tick_after(&mut world, 0).contains(&STORE.to_owned()));
+}
+
+#[test]
+fn an_attempt_that_waits_for_its_objects_looks_for_the_secret_once_and_the_edits_are_stored_after_it() {
+    let mut world = upgrading();
+    assert!(edit(&mut world).is_empty());
+    world.send(Event::Attempt(Box::new(AttemptProgress { has_applied_objects: true, ..Default::default() })));
+    assert_eq!(tick_after(&mut world, 0), ["RepairDuringHook"]);
+    assert!(tick_after(&mut world, 10).is_empty());
+    while world.answer() {}
+    world.take_log();
+    assert_eq!(tick_after(&mut world, 0), [STORE]);
 }

@@ -124,12 +124,7 @@ fn a_frozen_application_gets_its_missing_objects_back_and_runs_no_hook() {
 
 #[test]
 fn missing_secrets_are_looked_for_while_a_helm_hook_runs() {
-    let mut world = installed();
-    world.digest = "d2".into();
-    world.observe(input_of("2.0.0"));
-    while !world.flying.values().any(|it| word(it) == "Apply") {
-        assert!(world.answer());
-    }
+    let mut world = upgrading();
     let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate"}});
     let running_hooks = vec![crate::identity::ObjectRef::of(&job).unwrap()];
     world.send(Event::Attempt(Box::new(crate::application::AttemptProgress { running_hooks, ..Default::default() })));

@@ -113,7 +113,7 @@ impl LivePerformer {
                 }
             }
             Effect::Warn(warning) => self.warn(warning),
-            Effect::RepairDuringHook => self.parts.release.repair_due.notify_waiters(),
+            Effect::RepairDuringHook => self.parts.release.repair_due.notify_one(),
             Effect::ProtectObjects(admitted) => self.protect(admitted),
             Effect::WriteStatus(status) => {
                 env.notice(Notice::Status(status.clone()));

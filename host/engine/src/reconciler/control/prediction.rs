@@ -9,6 +9,7 @@ use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::forecast::surviving_account;
+use barbless_domain::release::hook_journal::ObjectStage;
 use barbless_domain::release::rejection;
 use barbless_domain::release::repair::{has_early_hook, obstructs};
 use barbless_domain::release::scope::ObjectChanges;
@@ -208,7 +209,8 @@ impl Prediction {
 
 /// A note for each missing object that the operator recreates before the Helm hooks.
 fn early_repairs<'a>(planned: &'a Planned, foreseen: &'a [Foreseen]) -> impl Iterator<Item = String> + 'a {
-    let has_applied = planned.follows_success || planned.last.iter().any(|it| it.hook_journal().has_applied_objects);
+    let has_applied =
+        planned.follows_success || planned.last.iter().any(|it| it.hook_journal().objects == ObjectStage::Applied);
     let is_repaired = has_applied && !planned.identity.is_standalone && has_early_hook(&planned.plan);
     let deployed = planned.last.iter().filter(move |_| is_repaired).flat_map(|it| &it.objects);
     let is_missing = |target: &ObjectRef| foreseen.iter().any(|it| it.target == *target && it.before.is_none());

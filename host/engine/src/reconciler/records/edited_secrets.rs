@@ -4,8 +4,8 @@ use barbless_cluster::{Cluster, Record};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::secret_edits::{GeneratedKeys, SecretEdits};
+use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize as _;
 
@@ -113,15 +113,23 @@ pub(crate) async fn record(
     Ok(RecordedEdits { has_news, write: Ok(()) })
 }
 
-/// Gives a render the known edits of the Secrets that are gone.
-pub(crate) async fn restore(env: &Environment, history: &[Record], state: &mut ReleaseState) -> Result<(), Failure> {
+/// Tells a render what the Secrets that are gone last had: the data of the `applied` revision, with the known edits.
+pub(crate) async fn restore(
+    env: &Environment,
+    history: &[Record],
+    applied: Option<&Record>,
+    state: &mut ReleaseState,
+) -> Result<(), Failure> {
     let edits = known(env, history);
-    let written = Record::written_secrets(history);
+    let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
+    let attempt = applied.filter(|it| it.status != ReleaseStatus::Deployed);
+    let secrets = attempt.iter().flat_map(|it| &it.objects).filter(|it| it.target.gvk.is_core("Secret"));
+    state.edited.extend(secrets.map(|it| edits.applied_to(it).unwrap_or_else(|| it.object.clone())));
+    // The attempt may lack a Secret that it has not got to prune.
+    state.edited.extend(deployed.iter().flat_map(|it| &it.objects).filter_map(|it| edits.applied_to(it)));
     let mut gone = Vec::new();
     for (target, secret) in edits.secrets() {
         if env.cluster.get(target).await.map_err(cluster_failure)?.is_none() {
-            let manifest = written.get(target).and_then(|it| it.first());
-            state.edited.extend(manifest.and_then(|it| edits.applied_to_secret(target, it)));
             gone.push(secret);
         }
     }

@@ -228,9 +228,10 @@ pub(super) async fn deploy(
     attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
     attempt.generated_keys = identity.map(edited_secrets::generated_keys).unwrap_or_default();
     edited_secrets::watch(&release.env, intent, identity);
+    let progress = attempt.progress.subscribe();
     let cluster = cluster.with_attempt(attempt);
     let work = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options));
-    let result = Box::pin(repair::during_hooks(release, intent, plan, work)).await;
+    let result = Box::pin(repair::during_hooks(release, intent, plan, progress, work)).await;
     // It has the sender of the attempt's progress.
     drop(cluster);
     forwarded.await;

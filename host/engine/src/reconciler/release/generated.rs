@@ -59,7 +59,7 @@ pub(super) async fn load(
             state.import_from = recorded_manifests(history, &state);
         }
     }
-    Box::pin(edited_secrets::restore(env, history, &mut state)).await?;
+    Box::pin(edited_secrets::restore(env, history, super::stored::last_applied(history), &mut state)).await?;
     env.instance.redactor.add_texts(state.values.secrets());
     // An interrupted adoption has stored values too. A rotation would block it, and follows it instead.
     let has_values = !state.values.is_empty() || (state.import_from.is_empty() && !state.deployed.is_empty());

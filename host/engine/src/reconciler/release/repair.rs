@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, ReconcileMode};
+use barbless_domain::application::{AttemptProgress, Intent, ReconcileMode};
 use barbless_domain::drift::{Correction, DriftReport, ObjectEdit};
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, DataAtRisk, DeletionRule};
@@ -16,6 +16,7 @@ use barbless_domain::outage::is_outage;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::repair::{has_early_hook, obstructs};
 use barbless_domain::release::{Directives, Plan, ReleaseObject, ReleaseStatus, ResourcePolicy};
+use tokio::sync::watch;
 
 use super::planning::Planned;
 use super::{Release, drift, executor, lasting, rollback, stored};
@@ -35,7 +36,7 @@ pub(crate) enum Occasion {
     Change,
 }
 
-/// The revision to repair: the newest whose objects were all applied. It may have failed afterwards.
+/// The revision to repair. See [`stored::last_applied`].
 struct DeployedRevision {
     history: Vec<Record>,
     number: u32,
@@ -46,9 +47,11 @@ struct DeployedRevision {
 
 impl DeployedRevision {
     /// `None` if there is none, or a later attempt may have replaced some of its objects.
-    async fn find(release: &Release, history: Vec<Record>) -> Result<Option<Self>, Answer> {
+    /// `applied` is a running attempt whose record may not say yet that it has applied its objects.
+    async fn find(release: &Release, history: Vec<Record>, applied: Option<u32>) -> Result<Option<Self>, Answer> {
         let env = &release.env;
-        let Some(deployed) = last_applied(&history).filter(|it| it.is_authentic() && !it.written_by_helm) else {
+        let source = history.iter().find(|it| Some(it.revision) == applied).or_else(|| stored::last_applied(&history));
+        let Some(deployed) = source.filter(|it| it.is_authentic() && !it.written_by_helm) else {
             return Ok(None);
         };
         if release.packages.current().is_err() {
@@ -67,8 +70,12 @@ impl DeployedRevision {
         Ok(Some(Self { number: deployed.revision, history, missing, is_being_replaced }))
     }
 
+    fn record(&self) -> Option<&Record> {
+        self.history.iter().find(|it| it.revision == self.number)
+    }
+
     fn objects(&self) -> &[ReleaseObject] {
-        last_applied(&self.history).map_or(&[], |it| &it.objects)
+        self.record().map_or(&[], |it| &it.objects)
     }
 
     /// Leaves out what was deleted for the sake of a change, whose plan may be unknown.
@@ -89,8 +96,8 @@ impl DeployedRevision {
         intent: &Intent,
         history: Vec<Record>,
     ) -> Result<Option<Self>, Answer> {
-        let Some(mut deployed) = Box::pin(Self::find(release, history)).await? else { return Ok(None) };
-        if let Some(record) = last_applied(&deployed.history).filter(|it| it.status == ReleaseStatus::Deployed) {
+        let Some(mut deployed) = Box::pin(Self::find(release, history, None)).await? else { return Ok(None) };
+        if let Some(record) = deployed.record().filter(|it| it.status == ReleaseStatus::Deployed) {
             health::watch(&release.health, intent, &record.digest, &record.objects);
         }
         if occasion == Occasion::Change {
@@ -123,14 +130,6 @@ impl DeployedRevision {
         };
         Box::pin(proposal.admit(&release.gate, intent, data)).await
     }
-}
-
-fn last_applied(history: &[Record]) -> Option<&Record> {
-    let deployed = stored::deployed(history);
-    let replaces_it = |it: &&Record| deployed.is_none_or(|old| it.revision > old.revision && it.digest != old.digest);
-    let is_attempt = |it: &Record| it.status == ReleaseStatus::Failed || it.status.is_pending();
-    let mut attempts = history.iter().filter(replaces_it);
-    attempts.rfind(|it| is_attempt(it) && it.hook_journal().has_applied_objects).or(deployed)
 }
 
 /// A hook may prepare the change by deleting or scaling down an object, and wait for the result.
@@ -186,7 +185,7 @@ pub(super) async fn before_hooks(release: &Release, intent: &Intent, plan: &Plan
     if !has_early_hook(plan) || intent.mode == ReconcileMode::Once {
         return Ok(());
     }
-    for_hooks(release, intent, plan, |_| true).await
+    for_hooks(release, intent, plan, None, |_| true).await
 }
 
 /// Drives an attempt, and recreates missing Secrets when the loop asks for that. A running hook may have deleted other objects on
@@ -195,6 +194,7 @@ pub(super) async fn during_hooks<T>(
     release: &Release,
     intent: &Intent,
     plan: &Plan,
+    progress: watch::Receiver<AttemptProgress>,
     mut attempt: impl Future<Output = T> + Unpin,
 ) -> T {
     loop {
@@ -203,10 +203,11 @@ pub(super) async fn during_hooks<T>(
             result = &mut attempt => return result,
             () = release.repair_due.notified() => {}
         }
-        let repair = Box::pin(for_hooks(release, intent, plan, |it| it.gvk.is_core("Secret")));
+        let applied = Some(progress.borrow()).filter(|it| it.has_applied_objects).and_then(|it| it.revision);
+        let repair = Box::pin(for_hooks(release, intent, plan, applied, |it| it.gvk.is_core("Secret")));
         // The next request tries again.
         if !matches!(tokio::time::timeout(INTERRUPTION_MAX, repair).await, Ok(Ok(()))) {
-            tracing::warn!(application = %release.env.id, "cannot look for missing Secrets while a Helm hook runs");
+            tracing::warn!(application = %release.env.id, "cannot look for missing Secrets while an attempt waits");
         }
     }
 }
@@ -215,11 +216,12 @@ async fn for_hooks(
     release: &Release,
     intent: &Intent,
     plan: &Plan,
+    applied: Option<u32>,
     is_wanted: fn(&ObjectRef) -> bool,
 ) -> Result<(), Answer> {
     let repair = async {
         let history = records::history(&release.env, intent).await?;
-        let Some(mut deployed) = DeployedRevision::find(release, history).await? else { return Ok(()) };
+        let Some(mut deployed) = DeployedRevision::find(release, history, applied).await? else { return Ok(()) };
         deployed.missing.retain(is_wanted);
         deployed.spare_for(release, Some(plan));
         if !deployed.missing.is_empty() {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
+use barbless_domain::release::hook_journal::ObjectStage;
 use barbless_domain::release::integers;
 use barbless_domain::release::revision::{self, Lineage};
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
@@ -102,4 +103,13 @@ fn initial_snapshot(release: &Release, take_over: bool) -> RecordSnapshot {
 /// The newest revision that is deployed.
 pub(super) fn deployed(history: &[Record]) -> Option<&Record> {
     history.iter().rfind(|record| record.status == ReleaseStatus::Deployed)
+}
+
+/// The newest revision whose objects were all applied. It may have failed afterwards.
+pub(super) fn last_applied(history: &[Record]) -> Option<&Record> {
+    let deployed = deployed(history);
+    let replaces_it = |it: &&Record| deployed.is_none_or(|old| it.revision > old.revision && it.digest != old.digest);
+    let is_attempt = |it: &Record| it.status == ReleaseStatus::Failed || it.status.is_pending();
+    let mut attempts = history.iter().filter(replaces_it);
+    attempts.rfind(|it| is_attempt(it) && it.hook_journal().objects == ObjectStage::Applied).or(deployed)
 }

@@ -2,18 +2,22 @@
 
 use barbless_domain::release::hook_policy::HelmHookMode;
 
+use super::super::runner::Log;
 use super::package::{self, Flavor};
-use super::play_or_panic;
 use super::steps::{Accident, Action, Interference, Noise, Script};
+use super::{play, play_or_panic};
 
-const ACCIDENTS: [(Accident, &[&str]); 11] = [
+const ACCIDENTS: [(Accident, &[&str]); 14] = [
     (Accident::DuringMigration(Interference::DeleteSecret), &["1 1 0"]),
     (Accident::DuringMigration(Interference::DeleteSecretAndChangeMore), &["1 1 0", "1 2 0"]),
     (Accident::DuringMigration(Interference::EditPassword), &["1 1 0"]),
     (Accident::DuringMigration(Interference::EditPasswordAndDeleteSecret), &["1 1 0"]),
+    (Accident::DuringMigration(Interference::EditPasswordRetryAndDeleteSecret), &["1 1 0"]),
     (Accident::DuringMigration(Interference::Retry), &["1 1 0"]),
     (Accident::EditedPasswordIsDeleted, &["1 1 0"]),
     (Accident::EditedPasswordIsDeletedWithoutOperator, &["1 1 0"]),
+    (Accident::EditedPasswordIsDeletedDuringMigration, &["1 1 0"]),
+    (Accident::SecretIsDeletedWhilePodsStart, &["1 99 0", "1 1 0"]),
     (Accident::SecretIsDeletedWhileFrozen, &["1 1 0"]),
     (Accident::SecretIsDeletedAfterLastRetry, &["1 1 0", "1 1 0"]),
     (Accident::SecretIsDeletedAfterFailedUpgrade, &["1 99 0", "1 1 0"]),
@@ -28,13 +32,20 @@ fn script(flavor: Flavor, accident: Accident, noise: Noise) -> Script {
     script
 }
 
-fn require_jobs(noises: impl Iterator<Item = Noise> + Clone) {
+fn require_jobs(noises: &[Noise]) {
     let packages = package::publish();
     let mut failures = Vec::new();
     for (accident, jobs) in ACCIDENTS {
-        for noise in noises.clone() {
-            let mut log = super::Log::default();
-            match super::play(&script(Flavor::Chart, accident, noise), packages.path(), &mut log) {
+        // An operator that is dead from the edit to the deletion has no way to learn the password.
+        let needs_operator = matches!(
+            accident,
+            Accident::DuringMigration(
+                Interference::EditPasswordAndDeleteSecret | Interference::EditPasswordRetryAndDeleteSecret
+            )
+        );
+        for &noise in noises.iter().filter(|it| !(needs_operator && matches!(it, Noise::KillAtWrite(_)))) {
+            let mut log = Log::default();
+            match play(&script(Flavor::Chart, accident, noise), packages.path(), &mut log) {
                 Ok(outcome) if outcome.jobs[1..] == *jobs => {}
                 result => failures.push(format!("{accident:?}, {noise:?}: {result:?}\n{}", log.lines.join("\n"))),
             }
@@ -45,14 +56,14 @@ fn require_jobs(noises: impl Iterator<Item = Noise> + Clone) {
 
 #[test]
 fn an_accident_loses_no_password_and_starts_no_further_job() {
-    require_jobs([Noise::None].into_iter());
+    require_jobs(&[Noise::None]);
 }
 
 #[test]
 #[ignore = "sweeps: plays many histories"]
 fn neither_does_an_accident_with_noise() {
-    let kills = (0..12).step_by(2).map(Noise::KillAtWrite);
-    require_jobs([Noise::Restart, Noise::Pause, Noise::LostResponse(0)].into_iter().chain(kills));
+    require_jobs(&[Noise::Restart, Noise::Pause, Noise::LostResponse(0)]);
+    require_jobs(&[0, 2, 4, 6, 8, 10].map(Noise::KillAtWrite));
 }
 
 #[test]

@@ -70,6 +70,10 @@ pub(super) enum Accident {
     /// No check comes between the two.
     EditedPasswordIsDeleted,
     EditedPasswordIsDeletedWithoutOperator,
+    /// The edit precedes the change, so the waiting revision has it too.
+    EditedPasswordIsDeletedDuringMigration,
+    /// It needs no automatic rollback.
+    SecretIsDeletedWhilePodsStart,
     SecretIsDeletedWhileFrozen,
     /// It needs `helmHookRetries: 0`, and no automatic rollback.
     SecretIsDeletedAfterLastRetry,
@@ -86,6 +90,8 @@ pub(super) enum Interference {
     DeleteSecretAndChangeMore,
     EditPassword,
     EditPasswordAndDeleteSecret,
+    /// The second attempt renders the edit.
+    EditPasswordRetryAndDeleteSecret,
     Retry,
     /// It needs hooks, and no fault.
     ForceBackup,

@@ -25,6 +25,7 @@ const PROMPTLY: Duration = Duration::from_secs(30);
 enum Moment {
     Migration,
     Backup,
+    BrokenObjects,
     SecretIsBack,
     SecretIsRemoved,
     Stalled,
@@ -52,10 +53,24 @@ impl Player<'_> {
             Accident::EditedPasswordIsDeletedWithoutOperator => {
                 self.edit_password(word).await;
                 self.reach(Moment::Current, STEP_MAX, noise).await?;
-                self.operator.stop().await;
+                self.operator.kill(&self.cluster).await;
                 self.delete_secret().await;
                 self.change(next).await;
                 self.operator.start(&self.cluster).await;
+            }
+            Accident::EditedPasswordIsDeletedDuringMigration => {
+                self.edit_password(word).await;
+                self.reach(Moment::Current, STEP_MAX, noise).await?;
+                self.change(next).await;
+                self.reach(Moment::Migration, STEP_MAX, noise).await?;
+                self.interfere(Interference::DeleteSecret, word, noise).await?;
+            }
+            Accident::SecretIsDeletedWhilePodsStart => {
+                self.change(Inputs { word: BROKEN_WORD, ..self.spec }).await;
+                self.reach(Moment::BrokenObjects, STEP_MAX, noise).await?;
+                self.delete_secret().await;
+                self.reach(Moment::SecretIsBack, STABLE_FOR, noise).await?;
+                self.change(next).await;
             }
             Accident::SecretIsDeletedWhileFrozen => {
                 self.patch(json!({"spec": {"settingsFrom": [{"kind": "Secret", "name": "absent"}]}})).await;
@@ -114,6 +129,12 @@ impl Player<'_> {
                 self.edit_password(word).await;
                 self.delete_secret().await;
             }
+            Interference::EditPasswordRetryAndDeleteSecret => {
+                self.edit_password(word).await;
+                self.retry(word).await;
+                sleep(NOISE_AFTER).await;
+                self.delete_secret().await;
+            }
             Interference::Retry => self.retry(word).await,
             Interference::ForceBackup => {
                 Box::pin(self.backups.request(&self.operator, true)).await;
@@ -151,6 +172,10 @@ impl Player<'_> {
             let is_reached = match moment {
                 Moment::Migration => self.migrations.is_running(),
                 Moment::Backup => self.backups.is_running(),
+                Moment::BrokenObjects => {
+                    let config = self.get(&collection("ConfigMap"), "config").await;
+                    config["data"]["state"].as_str().is_some_and(|it| it.contains(&BROKEN_WORD.to_string()))
+                }
                 Moment::SecretIsBack => has_secret,
                 Moment::SecretIsRemoved => !has_secret && is_current(&application),
                 Moment::Stalled => stalled.starts_with("True/"),
