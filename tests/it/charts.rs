@@ -4,6 +4,7 @@ mod approvals;
 mod changes;
 mod commands;
 mod confirmation;
+mod controllers;
 mod edited_passwords;
 mod exact_plans;
 mod for_git;

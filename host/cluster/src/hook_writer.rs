@@ -8,14 +8,16 @@ use barbless_domain::event::Failure;
 use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::grant::policy::hook_manager;
+use barbless_domain::hook::own_writes::ObjectVersion;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::operation::appliers::dropped_fields;
 use barbless_domain::operation::precheck::{EarlierOperations, by_object};
 use barbless_domain::operation::{Action, Operation, OperationResult};
 use barbless_domain::release::access::ReleaseAccess;
 use barbless_domain::release::rename::Obstacle;
 
 use crate::former_marks::{is_written_by_hooks, rename_marks};
-use crate::perform::ObjectPrecheck;
+use crate::perform::{ObjectPrecheck, Performed};
 use crate::release::DataLossFinder;
 use crate::request::label;
 use crate::{Cluster, Error, ForeseenOperation, Jq, WriteCheck};
@@ -25,6 +27,17 @@ use crate::{Cluster, Error, ForeseenOperation, Jq, WriteCheck};
 pub struct HookWriter {
     cluster: Cluster,
     application: ApplicationId,
+}
+
+/// Internal. What an operation has done.
+#[derive(Debug)]
+pub struct HookWrite {
+    /// Its result.
+    pub result: OperationResult,
+    /// The version that it has made, if any.
+    pub version: Option<ObjectVersion>,
+    /// See [`dropped_fields`].
+    pub dropped_fields: Vec<String>,
 }
 
 impl HookWriter {
@@ -93,19 +106,29 @@ impl HookWriter {
     }
 
     /// See [`Cluster::perform`]. It fails if it would delete data that was not admitted, or if that cannot be found out.
-    pub async fn apply(&self, operation: &Operation, jq: &dyn Jq, admitted: &AdmittedOperations) -> OperationResult {
-        let Write { application, operation } = match Box::pin(self.attribute(operation)).await {
-            Ok(write) => write,
-            Err(failure) => return failed(failure),
-        };
+    ///
+    /// # Errors
+    /// If it is not sent.
+    pub async fn apply(
+        &self,
+        operation: &Operation,
+        jq: &dyn Jq,
+        admitted: &AdmittedOperations,
+    ) -> Result<HookWrite, Failure> {
+        let Write { application, operation } = Box::pin(self.attribute(operation)).await?;
         if admitted.is_restricted() {
             let mut finder = DataLossFinder::new(&self.cluster, application);
-            let deleted = Box::pin(finder.endangered_by(&operation, jq)).await;
-            if let Err(failure) = deleted.and_then(|it| admitted.check(&it)) {
-                return failed(failure);
-            }
+            admitted.check(&Box::pin(finder.endangered_by(&operation, jq)).await?)?;
         }
-        self.cluster.perform(application, &hook_manager(application), &operation, jq).await
+        let manager = hook_manager(application);
+        let Performed { result, before, after } =
+            self.cluster.perform_seen(application, &manager, &operation, jq).await;
+        let dropped_fields = match (&operation.action, &before, &after) {
+            (Action::Apply { .. }, Some(before), Some(after)) => dropped_fields(&manager, &operation, before, after),
+            _ => Vec::new(),
+        };
+        let version = after.as_ref().map(ObjectVersion::of).or_else(|| before.as_ref().map(ObjectVersion::of_deleted));
+        Ok(HookWrite { version: version.filter(|_| result == OperationResult::Done), result, dropped_fields })
     }
 
     /// See [`Cluster::foresee_operation`].

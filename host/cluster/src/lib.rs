@@ -79,7 +79,7 @@ pub use event::EventType;
 pub use former_marks::renamed;
 pub use gate::Fence;
 #[doc(hidden)]
-pub use hook_writer::HookWriter;
+pub use hook_writer::{HookWrite, HookWriter};
 #[doc(hidden)]
 pub use inventory::{InventoryCheck, SelectivePurge};
 pub use inventory::{PurgeLevel, PurgeLine, PurgeReport};

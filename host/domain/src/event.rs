@@ -125,6 +125,9 @@ pub enum Event {
     /// Internal. A watch has seen that a Secret with generated values was deleted, or has other data.
     #[doc(hidden)]
     SecretChanged,
+    /// Internal. A run of this hook begins, and for a while only its own writes have triggered it.
+    #[doc(hidden)]
+    HookTriggersItself(String),
     /// Internal. [`crate::effect::Effect::ProtectObjects`] has failed.
     #[doc(hidden)]
     ProtectionFailed(Failure),
@@ -186,6 +189,9 @@ pub enum Answer {
     /// Internal. Nothing was done, because a person has to approve it first.
     #[doc(hidden)]
     NeedsApproval(Box<PendingDecision>),
+    /// Internal. A synchronization run has failed, and its hook is listed in `continueAfterFailure`.
+    #[doc(hidden)]
+    FailedWithoutBlocking(Failure),
     /// Internal. A used approval was removed, or will be by a later attempt.
     #[doc(hidden)]
     ApprovalCleared,
@@ -222,7 +228,7 @@ impl Answer {
     #[must_use]
     pub fn failure(&self) -> Option<&Failure> {
         match self {
-            Self::Failed(failure) | Self::Refused(failure) => Some(failure),
+            Self::Failed(failure) | Self::Refused(failure) | Self::FailedWithoutBlocking(failure) => Some(failure),
             Self::NeedsApproval(pending) => Some(&pending.failure),
             _ => None,
         }
@@ -232,7 +238,7 @@ impl Answer {
     #[doc(hidden)]
     pub fn failure_mut(&mut self) -> Option<&mut Failure> {
         match self {
-            Self::Failed(failure) | Self::Refused(failure) => Some(failure),
+            Self::Failed(failure) | Self::Refused(failure) | Self::FailedWithoutBlocking(failure) => Some(failure),
             Self::NeedsApproval(pending) => Some(&mut pending.failure),
             _ => None,
         }

@@ -11,6 +11,8 @@ use crate::json::{SelectorOperator, SelectorRequirement};
 use crate::run::SnapshotItem;
 use crate::webhook::{AdmissionBinding, ConversionBinding, Review, WebhookKind};
 
+#[doc(hidden)]
+pub mod own_writes;
 mod policy;
 
 pub use policy::{FailurePolicy, QueuedBinding, READINESS};

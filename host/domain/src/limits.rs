@@ -169,6 +169,8 @@ pub const BREAKER_FAILURES: u32 = 10;
 /// How long changes of objects are collected before the hook runs, if they follow another change within this time. A lone
 /// change does not wait. Bursts come within milliseconds, as from a controller that makes ten Pods.
 pub const EVENT_DEBOUNCE: Duration = Duration::from_millis(10);
+/// The time between the runs of a hook that only its own writes trigger.
+pub(crate) const SELF_TRIGGERED_INTERVAL: Duration = Duration::from_secs(2);
 /// How long it may take to carry out what one run asked for, and before that, to ask the grant for all of it. A thousand
 /// operations at an API server that takes a tenth of a second for each are a hundred seconds.
 pub const SETTLING: Duration = Duration::from_secs(5 * 60);

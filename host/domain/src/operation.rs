@@ -9,6 +9,8 @@ use crate::identity::ObjectRef;
 use crate::limits::TIMEOUT_NAMES;
 use crate::reason::Code;
 
+#[doc(hidden)]
+pub mod appliers;
 mod eviction;
 mod failure;
 #[doc(hidden)]

@@ -40,6 +40,7 @@ mod cleanup;
 mod depends_on;
 mod drift;
 mod drift_correction;
+mod event_hooks;
 mod failed_rollback;
 mod follow_up;
 mod freeze;
@@ -223,6 +224,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         }
         Event::HealthOutdated => app.facts.is_health_outdated = true,
         Event::ObjectsTouched => app.objects_touched(now, &mut out),
+        Event::HookTriggersItself(hook) => app.slow_down(hook, now, &mut out),
         Event::SecretChanged => app.secret_changed(),
         Event::ProtectionFailed(failure) => app.protection_failed(&failure, now, &mut out),
         Event::Edited(objects) => app.facts.edited = objects,

@@ -231,7 +231,10 @@ impl Redactor {
     /// Redacts all free text on its way to the status, Events and queue views.
     pub(crate) fn redact_event(&self, event: &mut Event) {
         match event {
-            Event::Answered(_, Answer::Failed(failure) | Answer::Refused(failure)) => self.redact_failure(failure),
+            Event::Answered(
+                _,
+                Answer::Failed(failure) | Answer::Refused(failure) | Answer::FailedWithoutBlocking(failure),
+            ) => self.redact_failure(failure),
             Event::Answered(_, Answer::NeedsApproval(pending)) => self.redact_failure(&mut pending.failure),
             Event::Answered(_, Answer::Requirements(lines)) => lines.iter_mut().for_each(|line| self.redact(line)),
             Event::BindingState { problem: Some(text), .. } => self.redact(text),

@@ -380,6 +380,10 @@ reasons! {
             "The hook's operations were not all applied, because of a timeout, a deletion or a suspension.")
             .fix("See the run record for the result of each operation."),
         HookRateLimited(Failed, "A run waits for the rate limit that its hook declares."),
+        HookTriggersItself(Failed, "Only its own writes keep triggering a hook, so it is slowed down.")
+            .fix("Write only what differs, or leave the written fields out of the binding's filter."),
+        HookErasesFields(Failed, "The `apply` of a hook has removed fields that another hook has applied.")
+            .fix("Apply the object in one hook, or use `mergePatch`. All hooks of a release share a field manager."),
         HookNotYet(Failed, "A hook waits for something, and runs again after its delay."),
         HookOperationRefused(Failed, "An operation of the hook failed, and the later ones were skipped.")
             .fix("See the run record for the API server's error."),

@@ -427,7 +427,9 @@ pub(crate) fn again_and_again(failure: Failure, hook: &str, times: u32) -> Failu
 /// The failure that an answer stands for. Something that stopped although nobody asked it to has failed.
 pub(super) fn failure_of(answer: &Answer) -> Option<Failure> {
     match answer {
-        Answer::Failed(failure) | Answer::Refused(failure) => Some(failure.clone()),
+        Answer::Failed(failure) | Answer::Refused(failure) | Answer::FailedWithoutBlocking(failure) => {
+            Some(failure.clone())
+        }
         Answer::Cancelled => Some(Code::Interrupted.failure("it was interrupted")),
         _ => None,
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::App;
 use super::answers::failure_of;
+use super::event_hooks::is_for_objects;
 use super::task::{HookTask, RunAt, Task};
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
@@ -17,6 +18,9 @@ use crate::status::throttled::Throttle;
 
 /// Reason of a failure for want of a snapshot.
 pub const NOT_SYNCHRONISED: &str = Code::BindingNotSynchronised.as_str();
+
+/// The suffix of the queues for the synchronization runs that the release waits for.
+pub(super) const SYNCHRONIZATION_QUEUE: &str = "/sync";
 
 /// What is told of a binding whose snapshot cannot be trusted.
 pub(crate) fn not_synchronised(hook: &str, binding: &str, why: &str) -> String {
@@ -36,11 +40,20 @@ pub(super) struct HookRuns {
     paces: BTreeMap<String, RateLimiter>,
     /// Until when the next change counts as part of a burst.
     bursts: BTreeMap<String, Time>,
+    /// Hooks whose objects have changed since their last run began.
+    pub(super) changed_meanwhile: BTreeSet<String>,
+    /// Hooks whose last run for objects has answered "not yet".
+    pub(super) waiting: BTreeSet<String>,
+    /// When a hook that triggers itself may next run for its objects.
+    pub(super) slowed_until: BTreeMap<String, Time>,
 }
 
 impl HookRuns {
     pub(super) fn package_replaced(&mut self) {
         self.paces.clear();
+        self.changed_meanwhile.clear();
+        self.waiting.clear();
+        self.slowed_until.clear();
         self.missed.clear();
         self.started.clear();
     }
@@ -80,13 +93,14 @@ impl App {
         if declaration.on_failure(&trigger) == FailurePolicy::NotReady && !self.facts.probes.contains_key(hook) {
             return;
         }
-        let Some(trigger) = self.without_awaited(hook, trigger) else { return };
-        let (collects, mut start) = (matches!(trigger, Trigger::Events(_)), now);
-        let tasks = declaration.by_queue(trigger);
+        let collects = matches!(trigger, Trigger::Events(_));
+        let tasks = self.without_awaited(hook, trigger).map(|it| declaration.by_queue(it)).unwrap_or_default();
+        let mut start = now;
         if collects {
             let until = now.after(limits::EVENT_DEBOUNCE);
             self.runs.bursts.retain(|_, until| *until > now);
             start = self.runs.bursts.insert(hook.to_owned(), until).map_or(now, |_| until);
+            self.end_wait_for_objects(hook, start);
         }
         for (queue, trigger) in tasks {
             self.enqueue_hook(queue, HookTask { hook: hook.to_owned(), trigger, awaited: false }, start);
@@ -125,8 +139,8 @@ impl App {
         })
     }
 
-    /// A synchronization run failed: its repetition sees what has changed meanwhile.
-    fn forget_changes(&mut self, hook: &str, bindings: &[String]) {
+    /// A synchronization run has not succeeded: its repetition sees what has changed meanwhile.
+    pub(super) fn forget_changes(&mut self, hook: &str, bindings: &[String]) {
         for queue in self.hooks.values_mut() {
             for entry in queue.iter_mut().filter(|entry| entry.running.is_none() && entry.task.hook == hook) {
                 if let Trigger::Events(changes) = &mut entry.task.trigger {
@@ -170,6 +184,12 @@ impl App {
             while let Some(task) = self.pick_hook(&name, &busy, now) {
                 // A repetition has waited for its pause already.
                 let repeats = self.hooks.get(&name).and_then(Queue::head).is_some_and(|head| head.failures > 0);
+                let slowed_until =
+                    self.runs.slowed_until.get(&task.hook).filter(|it| **it > now && is_for_objects(&task));
+                if let Some((&until, head)) = slowed_until.zip(self.hooks.get_mut(&name).and_then(Queue::head_mut)) {
+                    head.not_before = until;
+                    continue;
+                }
                 if let Some(limit) = self.limit_of(&task).filter(|_| !repeats) {
                     let next = self.runs.paces.get(&task.hook).copied().unwrap_or_default().next(limit, now);
                     if next > now {
@@ -181,12 +201,13 @@ impl App {
                         continue;
                     }
                 }
-                let is_part_of_change = task.awaited && !repeats && self.is_serving_user();
+                let has_waited = self.runs.waiting.contains(&task.hook);
+                let is_part_of_change = task.awaited && !repeats && !has_waited && self.is_serving_user();
                 if !is_part_of_change && self.delays_run(now, out) {
                     break;
                 }
                 // There are only as many first synchronization runs as there are bindings.
-                if repeats || !matches!(task.trigger, Trigger::Synchronization(_)) {
+                if repeats || has_waited || !matches!(task.trigger, Trigger::Synchronization(_)) {
                     self.budget.runs.spend(&task.hook, 1, now);
                 }
                 busy.running.insert(task.hook.clone());
@@ -223,6 +244,10 @@ impl App {
             self.schedules.begin(&task.hook, name);
         }
         let attempt = head.failures.saturating_add(1);
+        if is_for_objects(&task) {
+            self.runs.changed_meanwhile.remove(&task.hook);
+            self.runs.waiting.remove(&task.hook);
+        }
         let limit = self.declaration(&task.hook).and_then(|declaration| declaration.rate_limit);
         if let Some(limit) = limit {
             self.runs.paces.entry(task.hook.clone()).or_default().begun(limit, now);
@@ -365,9 +390,17 @@ impl App {
             for (queue, trigger) in hook.by_queue(Trigger::Synchronization(bindings)) {
                 let awaited =
                     matches!(&trigger, Trigger::Synchronization(names) if names.iter().any(|it| waited.contains(it)));
-                let queue = if awaited { format!("{queue}/sync") } else { queue };
+                let queue = if awaited { queue + SYNCHRONIZATION_QUEUE } else { queue };
                 self.enqueue_hook(queue, HookTask { hook: hook.name.clone(), trigger, awaited }, now);
             }
+        }
+    }
+
+    /// The hook may still be failing in another queue.
+    pub(super) fn forget_failure_of(&mut self, hook: &str) {
+        let mut entries = self.hooks.values().flat_map(Queue::iter);
+        if self.facts.failing_hooks.contains_key(hook) && !entries.any(|it| it.task.hook == hook && it.failures > 0) {
+            self.facts.failing_hooks.remove(hook);
         }
     }
 
@@ -388,6 +421,9 @@ impl App {
             self.probed(&hook, failure_of(answer));
         }
         let failure = failure_of(answer);
+        if failure.as_ref().is_some_and(|it| !dropped && !skipped && self.wait_for_objects(queue_name, it, now)) {
+            return;
+        }
         let next_attempt = failure
             .as_ref()
             .filter(|_| !dropped && !skipped)
@@ -431,16 +467,16 @@ impl App {
                 }
                 if let (false, Trigger::Synchronization(bindings)) = (allowed, &trigger) {
                     self.forget_changes(&hook, bindings);
+                    if matches!(answer, Answer::FailedWithoutBlocking(_)) {
+                        self.stop_awaiting(queue_name);
+                    }
                 }
             }
             None => {
                 queue.pop();
-                // The hook may still be failing in another queue.
-                let mut entries = self.hooks.values().flat_map(Queue::iter);
-                if self.facts.failing_hooks.contains_key(&hook)
-                    && !entries.any(|entry| entry.task.hook == hook && entry.failures > 0)
-                {
-                    self.facts.failing_hooks.remove(&hook);
+                self.forget_failure_of(&hook);
+                if awaited {
+                    self.end_wait_for_synchronization(&hook);
                 }
                 values_changed = matches!(answer, Answer::HookRan { values_changed: true });
             }
@@ -461,7 +497,7 @@ impl App {
 
 /// Adds changes to those that wait: the last one of an object wins, unless it would turn an appearance into a mere
 /// change. Beyond the bound the oldest go: the snapshot has the truth.
-fn merge_changes(waiting: &mut Vec<Change>, new: &[Change]) {
+pub(super) fn merge_changes(waiting: &mut Vec<Change>, new: &[Change]) {
     use crate::hook::WatchEventType::{Added, Modified};
     let key = |change: &Change| (change.binding.clone(), change.namespace.clone(), change.name.clone());
     let mut at: BTreeMap<_, usize> = waiting.iter().enumerate().map(|(index, change)| (key(change), index)).collect();

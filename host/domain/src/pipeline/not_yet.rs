@@ -6,7 +6,7 @@ use super::App;
 use super::task::Task;
 use crate::effect::Effect;
 use crate::event::Failure;
-use crate::queue::{Entry, Time};
+use crate::queue::{Entry, Queue, Time};
 use crate::reason::Code;
 
 /// The hook that the lifecycle waits for.
@@ -46,6 +46,28 @@ impl App {
         true
     }
 
+    /// The same for a synchronization run that the release waits for. Returns its deadline, unless that has passed.
+    pub(super) fn wait_for_synchronization(&mut self, hook: &str, failure: &Failure, now: Time) -> Option<Time> {
+        let earlier = self.facts.waiting.as_ref().filter(|it| self.awaits_synchronization_of(&it.hook));
+        let since = earlier.map_or(now, |it| it.since);
+        let deadline = since.after(self.change_timeout());
+        if earlier.is_none_or(|it| it.hook == hook) {
+            self.facts.waiting = Some(WaitingHook { hook: hook.to_owned(), since, message: failure.message.clone() });
+        }
+        (now < deadline).then_some(deadline)
+    }
+
+    pub(super) fn end_wait_for_synchronization(&mut self, hook: &str) {
+        if self.facts.waiting.as_ref().is_some_and(|it| it.hook == hook) {
+            self.facts.waiting = None;
+        }
+    }
+
+    fn awaits_synchronization_of(&self, hook: &str) -> bool {
+        let mut entries = self.hooks.values().flat_map(Queue::iter);
+        entries.any(|it| it.task.hook == hook && it.task.awaited && !it.cancelled)
+    }
+
     /// The hook at the head of the lifecycle queue has succeeded.
     pub(super) fn end_wait_for_hook(&mut self) {
         if let Some(head) = self.lifecycle.head() {
@@ -59,6 +81,9 @@ impl App {
     /// What the hook at the head of the lifecycle queue waits for.
     pub(crate) fn waiting_hook(&self) -> Option<&str> {
         let waiting = self.facts.waiting.as_ref()?;
+        if self.awaits_synchronization_of(&waiting.hook) {
+            return Some(&waiting.message);
+        }
         let (stage, index) = self.current_operation()?.task.stage()?;
         (self.hooks_at(stage).get(index) == Some(&waiting.hook) && !self.is_skipped(&waiting.hook))
             .then_some(&waiting.message)

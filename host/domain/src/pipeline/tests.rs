@@ -21,6 +21,7 @@ mod budget;
 mod commands;
 mod depends_on;
 mod drift;
+mod event_hooks;
 mod hooks;
 mod input;
 mod input_builder;

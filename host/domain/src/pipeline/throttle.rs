@@ -60,7 +60,7 @@ impl App {
             self.facts.throttled.iter().flat_map(|(throttle, hooks)| hooks.iter().map(move |hook| (throttle, hook)));
         all.filter_map(|(throttle, hook)| match throttle {
             Throttle::Budget(resource) => Some((*resource, hook.as_str())),
-            Throttle::RateLimit | Throttle::DriftChecks => None,
+            Throttle::OwnWrites | Throttle::RateLimit | Throttle::DriftChecks => None,
         })
     }
 
@@ -158,7 +158,8 @@ impl App {
         self.budget.reported_until.values().copied().chain(self.delayed_values_due()).min()
     }
 
-    /// Puts a delay that lasts `until` into the status. The first one of a series for the budget also causes an Event.
+    /// Puts a delay that lasts `until` into the status. The first one of a series that a hook is to blame for also
+    /// causes an Event.
     pub(super) fn report_delay(&mut self, throttle: Throttle, hooks: Vec<String>, until: Time, out: &mut Vec<Effect>) {
         let end = self.budget.reported_until.entry(throttle).or_default();
         *end = until.after(REPORTED_FOR).max(*end);
@@ -171,7 +172,7 @@ impl App {
         }
         // Any write to the facts recomputes the status.
         if known != Some(&named) {
-            if matches!(throttle, Throttle::Budget(_)) {
+            if matches!(throttle, Throttle::Budget(_) | Throttle::OwnWrites) {
                 out.push(Effect::Warn(throttle.describe(&named)));
             }
             self.facts.throttled.insert(throttle, named);

@@ -12,6 +12,8 @@ use crate::reason::Code;
 pub(crate) enum Throttle {
     /// The application's budget.
     Budget(Resource),
+    /// A hook that only its own writes trigger.
+    OwnWrites,
     /// The rate limit that a hook declares.
     RateLimit,
     /// The fixed rate of drift checks.
@@ -35,6 +37,8 @@ impl Throttle {
                 };
                 Code::BudgetExceeded.failure(format!("{noun} {hooks} exceeded {}, so {effect}", resource.limit()))
             }
+            Self::OwnWrites => Code::HookTriggersItself
+                .failure(format!("nothing but own writes keeps triggering {noun} {hooks}, so runs are delayed")),
             Self::RateLimit => {
                 Code::HookRateLimited.failure(format!("runs wait for the declared rate limit of {noun} {hooks}"))
             }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use barbless_cluster::Observation;
 use barbless_domain::declaration::Hook;
 use barbless_domain::event::{Answer, Event, Failure};
+use barbless_domain::hook::own_writes::{ObjectVersion, OwnWrites};
 use barbless_domain::hook::{Change, HookDeclaration, KubernetesBinding, Projection};
 use barbless_domain::limits::{
     CHANGES_PER_RUN, FILTER_PAUSE_FIRST, FILTER_PAUSE_MAX, SYNCHRONISATION_WAIT, WATCH_INTERRUPTED, WATCH_QUIET,
@@ -49,6 +50,8 @@ pub(crate) struct Bindings {
     packages: Arc<Packages>,
     /// By hook and binding.
     snapshots: Mutex<BTreeMap<String, BTreeMap<String, SnapshotStore>>>,
+    /// By hook, for those with watches.
+    own_writes: Mutex<BTreeMap<String, OwnWrites>>,
     running: tokio::sync::Mutex<Option<Running>>,
     /// How many actions had ended when the snapshots were last listed for that reason.
     seen_actions: AtomicU64,
@@ -60,6 +63,7 @@ impl Bindings {
             env,
             packages,
             snapshots: Mutex::default(),
+            own_writes: Mutex::default(),
             running: tokio::sync::Mutex::default(),
             seen_actions: AtomicU64::new(0),
         }
@@ -76,6 +80,11 @@ impl Bindings {
             snapshots.entry(binding.name.clone()).or_insert_with(off);
         }
         snapshots
+    }
+
+    /// `None` for a hook without watches.
+    pub(crate) fn with_own_writes<T>(&self, hook: &str, act: impl FnOnce(&mut OwnWrites) -> T) -> Option<T> {
+        locked(&self.own_writes).get_mut(hook).map(act)
     }
 
     pub(crate) async fn barrier(&self) -> Option<EventBarrier> {
@@ -160,6 +169,7 @@ async fn begin(
             stores.entry(hook.name.clone()).or_default().insert(binding.name.clone(), store);
         }
     }
+    *locked(&bindings.own_writes) = stores.keys().map(|hook| (hook.clone(), OwnWrites::default())).collect();
     *locked(&bindings.snapshots) = stores;
     let all_bytes = Arc::default();
     for (package, Hook { declaration: hook, .. }) in package.all_hooks() {
@@ -446,16 +456,25 @@ impl Watched {
                 self.release_unused_memory();
                 changes.unwrap_or_default()
             }
-            Observation::Applied(object) => self.put(&object, retries).await?,
+            Observation::Applied(object) => {
+                self.note_origin(self.put(&object, retries).await?, ObjectVersion::of(&object))
+            }
             Observation::Deleted(object) => {
                 retries.forget(&object);
                 let (namespace, name) = snapshot::key_of(&object);
                 let change = self.with_store(|store| store.remove(&namespace, &name));
                 self.release_unused_memory();
-                change.flatten().into_iter().collect()
+                self.note_origin(change.flatten().into_iter().collect(), ObjectVersion::of_deleted(&object))
             }
             Observation::Failed { .. } => Vec::new(),
         })
+    }
+
+    fn note_origin(&self, changes: Vec<Change>, version: ObjectVersion) -> Vec<Change> {
+        if !changes.is_empty() {
+            self.bindings.with_own_writes(&self.hook, |it| it.note_change(version));
+        }
+        changes
     }
 
     fn stored_bytes(&self) -> u64 {

@@ -7,13 +7,13 @@
 
 use barbless_domain::action::ActionProgress;
 use barbless_domain::approval::PendingDecision;
-use barbless_domain::event::{Answer, Failure};
+use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::external::Exchange;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::limits::SETTLING;
-use barbless_domain::operation::{Operation, OperationResult, PartialResult};
+use barbless_domain::operation::{AfterFailure, Operation, OperationResult, PartialResult};
 use barbless_domain::outage;
 use barbless_domain::reason::Code;
 use barbless_domain::run::facts::RunTask;
@@ -80,6 +80,14 @@ impl HookRunner {
         Ok((self.of_package(&package), package))
     }
 
+    /// The answer for a failed run.
+    pub(crate) fn failed(&self, hook: &str, trigger: &Trigger, failure: Failure) -> Answer {
+        match self.packages.current() {
+            Ok(package) => AfterFailure::of(&package.owner_of(hook).package.source, hook).answer(trigger, failure),
+            Err(_) => Answer::Failed(failure),
+        }
+    }
+
     fn of_package(&self, package: &LoadedPackage) -> Self {
         let (env, gate) = package.attached.as_ref().map_or((&self.env, &self.gate), |it| (&it.env, &it.gate));
         Self { env: env.clone(), gate: gate.clone(), packages: self.packages.clone(), bindings: self.bindings.clone() }
@@ -140,6 +148,11 @@ pub(crate) async fn run(
         && !Box::pin(actions::needs_run(runner, &package, hook, id)).await?
     {
         return Ok(Answer::HookRan { values_changed: finished_values });
+    }
+    if matches!(trigger, Trigger::Events(_) | Trigger::Synchronization(_))
+        && runner.bindings.with_own_writes(hook, |it| it.begin_run(runner.env.instance.now())) == Some(true)
+    {
+        let _ = runner.env.events.send(Event::HookTriggersItself(hook.to_owned())).await;
     }
     let values = RunValues::new(runner, &package, hook, &trigger).await?;
     let (input, outline) = input_with(runner, &package, hook, (trigger, attempt), values.documents());

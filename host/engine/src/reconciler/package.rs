@@ -11,6 +11,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::operation::appliers::Appliers;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
@@ -94,6 +95,7 @@ pub(crate) struct PackageData {
     pub(crate) failed_revision: Option<RevisionFailure>,
     /// The objects that lifecycle hooks have written since the last successful apply.
     pub(crate) written_by_hooks: BTreeSet<ObjectRef>,
+    pub(crate) appliers: Appliers,
 }
 
 impl Packages {

@@ -416,7 +416,7 @@ impl DryRunPerformer {
             }
             // Its failure stops nothing.
             Some(_) if run.trigger == Trigger::Lifecycle(Stage::OnFailure) => return Answer::Done,
-            Some(failure) => Answer::Failed(failure.clone()),
+            Some(failure) => self.parts.runner.failed(&run.hook, &run.trigger, failure.clone()),
         };
         self.result.runs.push(run);
         answer

@@ -91,8 +91,11 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             let rules = hooks::data_loss::OperationRules::new(env, intent, &hook, &trigger);
             let storage = if deletes || intent.is_uninstalling() { ValueStorage::Memory } else { ValueStorage::Secret };
             let options = hooks::RunOptions { rules, storage, task: intent.task.clone() };
-            let answer =
-                hooks::run(runner, &hook, trigger, attempt, options, stop).await.unwrap_or_else(Answer::Failed);
+            let synchronization = matches!(trigger, Trigger::Synchronization(_)).then(|| trigger.clone());
+            let answer = match (hooks::run(runner, &hook, trigger, attempt, options, stop).await, synchronization) {
+                (Err(failure), Some(trigger)) => runner.failed(&hook, &trigger, failure),
+                (result, _) => result.unwrap_or_else(Answer::Failed),
+            };
             if storage == ValueStorage::Secret && !matches!(answer, Answer::Cancelled) {
                 Box::pin(unrecorded::save(packages)).await;
             }

@@ -1,13 +1,14 @@
 //! Applies the operations of a run in order, within its time limit.
 
-use barbless_cluster::{Cluster, HookWriter};
+use barbless_cluster::{Cluster, HookWrite, HookWriter};
+use barbless_domain::event::Failure;
 use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
-use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
+use barbless_domain::operation::{Action, AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::{foreground, skipped};
+use super::{HookRunner, foreground, skipped};
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::package::jq::JqPatches;
 
@@ -64,11 +65,31 @@ pub(super) trait Perform: Sync {
 
 /// Applies the operations of an application to its cluster.
 pub(super) struct OperationExecutor<'a> {
+    pub(super) runner: &'a HookRunner,
+    pub(super) hook: &'a str,
     pub(super) writer: HookWriter,
     pub(super) admitted: AdmittedOperations,
     pub(super) jq: JqPatches<'a>,
     /// Set if foreground deletions are waited for.
     pub(super) waits_on: Option<&'a Cluster>,
+}
+
+impl OperationExecutor<'_> {
+    /// Keeps what shows whether the hook triggers itself, or erases the fields of another.
+    async fn note(&self, operation: &Operation, write: HookWrite) -> OperationResult {
+        let Self { runner, hook, .. } = *self;
+        if let Some(version) = write.version {
+            runner.bindings.with_own_writes(hook, |it| it.note_write(version));
+        }
+        let is_applied = matches!(write.result, OperationResult::Done | OperationResult::Unchanged);
+        if is_applied && matches!(operation.action, Action::Apply { .. }) {
+            let warning = runner.packages.data().appliers.note(hook, operation, &write.dropped_fields);
+            if let Some(warning) = warning {
+                runner.env.warn_user(warning).await;
+            }
+        }
+        write.result
+    }
 }
 
 impl Perform for OperationExecutor<'_> {
@@ -78,7 +99,10 @@ impl Perform for OperationExecutor<'_> {
 
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
         Box::pin(async move {
-            let result = self.writer.apply(operation, &self.jq, &self.admitted).await;
+            let result = match self.writer.apply(operation, &self.jq, &self.admitted).await {
+                Ok(write) => self.note(operation, write).await,
+                Err(Failure { reason, message, .. }) => OperationResult::Failed { reason, message },
+            };
             if let (Some(cluster), OperationResult::Done) = (self.waits_on, &result) {
                 foreground::wait_until_gone(cluster, operation).await;
             }

@@ -131,7 +131,7 @@ impl<'a> Settlement<'a> {
             answer => self.refused(Refusal::Operation(into_failure(&answer))),
         })?;
         let waits_on = package.follows_addon_operator(hook).then_some(&runner.env.cluster);
-        Ok(Validated { operations, executor: OperationExecutor { writer, admitted, jq, waits_on } })
+        Ok(Validated { operations, executor: OperationExecutor { runner, hook, writer, admitted, jq, waits_on } })
     }
 
     fn denied(&self, index: usize, failure: Failure) -> Unsettled {

@@ -16,6 +16,7 @@ pub(super) enum Flavor {
     /// A schedule stores the time, which no template reads. A watch copies the tenant, which they do read.
     /// That hook also watches a kind of the package's own. Another hook derives the image, and an action runs a Job.
     /// The runs of a further watch have a valid operation, and one that is malformed, not granted, too large or on a foreign object.
+    /// A last watch always answers "not yet".
     WithHooks,
 }
 
@@ -109,6 +110,8 @@ hook("copy", { kubernetes: [source, baskets] }, (ctx) => {
   ctx.values.set("/internal/tenant", data.number);
   ctx.values.set("/internal/unused", data.unused ?? "");
 });
+const changes = { ...source, executeHookOnSynchronization: false };
+hook("wait", { kubernetes: [changes] }, (ctx) => ctx.notYet("it never ends", 3600));
 const events = { ...source, queue: "spoil", allowFailure: true, executeHookOnSynchronization: false };
 hook("spoil", { kubernetes: [events] }, (ctx) => {
   const { number, unused = 0 } = ctx.snapshot("tenant")[0].data;

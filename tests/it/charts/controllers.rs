@@ -1,0 +1,105 @@
+//! Hooks that reconcile objects, one of which waits or is invalid.
+
+use serde_json::{Value, json};
+
+use super::chart;
+use crate::support::{OperatorEnv, TestOperator, condition, eventually};
+
+const PERMISSIONS: &str = "permissions: [{apiGroups: [''], kinds: [ConfigMap, Service], verbs: [watch, apply, patch]}]";
+
+const PRELUDE: &str = r#"import { hook } from "barbless";
+const orders = { name: "orders", apiVersion: "v1", kind: "ConfigMap", labelSelector: { matchLabels: { order: "yes" } } };
+const configMap = (name) => ({ apiVersion: "v1", kind: "ConfigMap", name });
+"#;
+
+async fn installed(manifest: &str, script: &str) -> (OperatorEnv, TestOperator) {
+    let env = OperatorEnv::new().await;
+    let manifest = format!("{PERMISSIONS}\n{manifest}");
+    let script = format!("{PRELUDE}{script}");
+    chart(&env.path("packages"), "web", &[("package.yaml", &manifest), ("hooks/main.js", &script)]);
+    let operator = env.operator(&[]).await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    (env, operator)
+}
+
+async fn order(env: &OperatorEnv, name: &str, data: Value) {
+    let object = json!({"metadata": {"name": name, "labels": {"order": "yes"}}, "data": data});
+    env.send("POST", "api/v1", "configmaps", &object).await.unwrap();
+}
+
+async fn becomes(env: &OperatorEnv, name: &str, state: &str) {
+    eventually(&format!("{name} to be {state}"), async || {
+        let data = env.config_map(name).await["data"].take();
+        (data["state"] == state).then_some(()).ok_or_else(|| data.to_string())
+    })
+    .await;
+}
+
+async fn warning(env: &OperatorEnv, reason: &str) -> String {
+    eventually(reason, async || {
+        let events = env.list("Event", "").await;
+        events.iter().find(|it| it["reason"] == reason).map(|it| it["message"].to_string()).ok_or_else(String::new)
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_that_waits_holds_up_neither_another_object_nor_the_release() {
+    let script = r#"hook("serve", { kubernetes: [orders] }, (ctx) => {
+      for (const it of ctx.snapshot("orders")) {
+        ctx.patches.mergePatch(configMap(it.metadata.name), { data: { state: it.data.slow ? "waiting" : "served" } });
+      }
+      if (ctx.snapshot("orders").some((it) => it.data.slow)) ctx.notYet("an order is slow", 3600);
+    });"#;
+    let (env, _operator) = installed("", script).await;
+    order(&env, "slow", json!({"slow": "yes"})).await;
+    becomes(&env, "slow", "waiting").await;
+    order(&env, "quick", json!({"slow": ""})).await;
+    becomes(&env, "quick", "served").await;
+    env.change("web", json!({"settings": {"a": 1}})).await;
+    env.ready("web").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_continue_after_failure_an_invalid_object_does_not_block_a_restarted_operator() {
+    let script = r#"hook("serve", { kubernetes: [orders] }, (ctx) => {
+      for (const { metadata: { name }, data } of ctx.snapshot("orders")) {
+        ctx.patches.apply({ apiVersion: "v1", kind: "Service", metadata: { name }, spec: { ports: [{ port: +data.port }] } });
+      }
+    });"#;
+    let (env, operator) = installed("continueAfterFailure: [serve]", script).await;
+    operator.stop().await;
+    order(&env, "bad", json!({"port": "70000"})).await;
+    env.change("web", json!({"settings": {"a": 1}})).await;
+    let _operator = env.operator(&[]).await;
+    env.shows("web", "values", r#"{"a":1}"#.into()).await;
+    assert!(env.stalled("web", "HookFailed").await.contains("70000"));
+
+    env.send("PATCH", "api/v1", "configmaps/bad", &json!({"data": {"port": "80"}})).await.unwrap();
+    env.ready("web").await;
+    assert_eq!(env.object("v1", "Service", "bad").await["spec"]["ports"][0]["port"], 80);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_names_a_hook_that_triggers_itself() {
+    let script = r#"hook("count", { kubernetes: [orders] }, (ctx) => {
+      for (const it of ctx.snapshot("orders")) {
+        ctx.patches.mergePatch(configMap(it.metadata.name), { data: { count: String(+it.data.count + 1) } });
+      }
+    });"#;
+    let (env, _operator) = installed("", script).await;
+    order(&env, "own", json!({"count": "0"})).await;
+    env.wait_for_application("web", "throttled", |it| condition(it, "Throttled").starts_with("True/")).await;
+    assert!(warning(&env, "HookTriggersItself").await.contains("'count'"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_apply_that_erases_the_field_of_another_hook_causes_a_warning() {
+    let script = r#"for (const [key, order] of [["first", 1], ["second", 2]]) hook(key, { beforeHelm: order }, (ctx) => {
+      ctx.patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "shared" }, data: { [key]: "set" } });
+    });"#;
+    let (env, _operator) = installed("", script).await;
+    let message = warning(&env, "HookErasesFields").await;
+    assert!(message.contains("hook 'second' has removed .data.first") && message.contains("shared"), "{message}");
+}
