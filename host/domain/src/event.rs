@@ -14,13 +14,15 @@ use crate::attachment::owner;
 use crate::budget::HookUsage;
 use crate::drift::{Correction, DriftReport};
 use crate::health::ApplicationHealth;
-use crate::hook::{Change, HookDeclaration, Stage};
+use crate::hook::{Change, HookDeclaration, Stage, Trigger};
 #[allow(deprecated, reason = "its released path")]
 #[doc(inline)]
 pub use crate::legacy::desired::Desired;
+use crate::operation::AfterFailure;
 use crate::pipeline::{DeletionStep, Turn};
 pub use crate::progress::Recorded;
 use crate::queue::Ticket;
+use crate::reason::Code;
 pub use crate::release::comparison::{Released, Rendered};
 use crate::release::tracking::Tracking;
 pub use crate::request::refused::RefusedRequest;
@@ -231,6 +233,18 @@ impl Answer {
             Self::Failed(failure) | Self::Refused(failure) | Self::FailedWithoutBlocking(failure) => Some(failure),
             Self::NeedsApproval(pending) => Some(&pending.failure),
             _ => None,
+        }
+    }
+
+    /// Internal. The answer for a failed run of a hook.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_failed_run(trigger: &Trigger, after_failure: AfterFailure, failure: Failure) -> Self {
+        match (trigger, after_failure) {
+            (Trigger::Synchronization(_), AfterFailure::Continue) if failure.reason != Code::HookNotYet => {
+                Self::FailedWithoutBlocking(failure)
+            }
+            _ => Self::Failed(failure),
         }
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::{Operation, Subresource};
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::ObjectRef;
 use crate::reason::Code;
 

@@ -2,11 +2,8 @@
 
 use super::{Operation, OperationResult};
 use crate::deckhouse::ignored::manifest_document;
-use crate::event::{Answer, Failure};
 use crate::grant::matches_glob;
-use crate::hook::Trigger;
 use crate::package::PackageSource;
-use crate::reason::Code;
 
 /// What a failed operation does to the later ones of its run. The run fails either way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,18 +24,6 @@ impl AfterFailure {
             patterns.filter_map(|it| it.as_str()).any(|pattern| matches_glob(pattern, hook))
         });
         if listed { Self::Continue } else { Self::Stop }
-    }
-
-    /// Internal. The answer for a failed run of the hook.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn answer(self, trigger: &Trigger, failure: Failure) -> Answer {
-        match (self, trigger) {
-            (Self::Continue, Trigger::Synchronization(_)) if failure.reason != Code::HookNotYet => {
-                Answer::FailedWithoutBlocking(failure)
-            }
-            _ => Answer::Failed(failure),
-        }
     }
 
     /// Whether the next operation is skipped, given the results so far.

@@ -83,7 +83,10 @@ impl HookRunner {
     /// The answer for a failed run.
     pub(crate) fn failed(&self, hook: &str, trigger: &Trigger, failure: Failure) -> Answer {
         match self.packages.current() {
-            Ok(package) => AfterFailure::of(&package.owner_of(hook).package.source, hook).answer(trigger, failure),
+            Ok(package) => {
+                let after_failure = AfterFailure::of(&package.owner_of(hook).package.source, hook);
+                Answer::of_failed_run(trigger, after_failure, failure)
+            }
             Err(_) => Answer::Failed(failure),
         }
     }
