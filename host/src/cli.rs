@@ -186,6 +186,10 @@ pub struct Dev {
     /// With --once, leave out Go and Python hooks that were never built. Default: build them, or fail.
     #[arg(long, requires = "once")]
     pub skip_unbuilt_hooks: bool,
+    /// With --once, repeat the lifecycle of a package with a restart, and with a lost response, after each write of a hook. Fail if
+    /// objects, passwords or Jobs then differ.
+    #[arg(long, requires = "once")]
+    pub accidents: bool,
     /// Namespace of the release.
     #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default")]
     pub namespace: String,

@@ -79,3 +79,61 @@ fn a_switch_for_no_module_is_a_warning() {
     let (_, stderr) = run_once(&platform, 0);
     assert!(stderr.contains("kioskEnabled in") && stderr.contains("did you mean d8KioskEnabled?"), "{stderr}");
 }
+
+/// The summary of `--accidents` for a `beforeHelm` hook with this body.
+#[track_caller]
+fn run_accidents(body: &str, code: i32) -> Value {
+    let manifest = "type: Application\nname: shop\nversion: 1.0.0\npermissions:\n\
+                    - {apiGroups: [''], kinds: [Secret], verbs: [create, apply, delete]}";
+    let script = format!(
+        "import {{ hook }} from 'barbless';\n\
+         const secret = (name, password) => ({{ apiVersion: 'v1', kind: 'Secret', metadata: {{ name }}, stringData: {{ password }} }});\n\
+         hook('login', {{ beforeHelm: 1 }}, (ctx) => {{ const drawn = crypto.randomUUID(); {body} }});\n\
+         hook('cleanup', {{ afterDeleteHelm: 1 }}, (ctx) => {{\n\
+           for (const name of ['a', 'b']) ctx.patches.delete({{ apiVersion: 'v1', kind: 'Secret', name }});\n\
+         }});"
+    );
+    let package = folder(&[("package.yaml", manifest), ("hooks/a.js", &script)]);
+    let path = package.path().to_str().unwrap();
+    let output = barbless(&["dev", path, "--once", "--accidents", "--timeout", "900", "-o", "json"]);
+    assert_eq!(output.status.code(), Some(code), "{}{}", text(&output.stdout), text(&output.stderr));
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+#[test]
+fn accidents_find_a_hook_that_draws_a_new_password_in_each_run() {
+    let summary = run_accidents("ctx.patches.apply(secret('a', drawn));", 1);
+    assert_eq!(summary["error"]["code"], "DiffersAfterAccident");
+    let expected = json!({
+        "accident": "Restart",
+        "hook": "login",
+        "write": "the apply of secrets/a",
+        "differences": ["the key password of Secret/a had 2 values instead of 1"],
+    });
+    assert_eq!(summary["accidents"]["findings"][0], expected);
+}
+
+#[test]
+fn accidents_find_two_secrets_that_get_different_passwords() {
+    let summary =
+        run_accidents("for (const name of ['a', 'b']) ctx.patches.createIfNotExists(secret(name, drawn));", 1);
+    let finding = &summary["accidents"]["findings"][0];
+    assert_eq!(finding["write"], "the creation of secrets/a");
+    assert!(finding["differences"][0].as_str().unwrap().contains("Secret/b lacks the value"), "{finding}");
+}
+
+#[test]
+fn a_password_that_is_kept_in_a_value_survives_all_accidents() {
+    let body = "const password = ctx.values.get('/internal/password') ?? drawn; ctx.values.set('/internal/password', password);\
+                ctx.patches.apply(secret('a', password));";
+    assert_eq!(run_accidents(body, 0)["accidents"], json!({"writes": 2, "played": 4, "findings": []}));
+}
+
+#[test]
+#[ignore = "sweeps: plays a lifecycle for each write"]
+fn the_examples_survive_all_accidents() {
+    for example in ["examples/backup", "examples/minimal", "examples/miniflux"] {
+        let output = barbless(&["dev", example, "--once", "--accidents", "-o", "json"]);
+        assert_eq!(output.status.code(), Some(0), "{example}: {}", text(&output.stdout));
+    }
+}

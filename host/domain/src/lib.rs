@@ -8,6 +8,8 @@
 #![warn(missing_docs)]
 
 #[doc(hidden)]
+pub mod accidents;
+#[doc(hidden)]
 pub mod action;
 pub mod admission;
 #[doc(hidden)]

@@ -42,10 +42,12 @@ use crate::local_package::{
 use crate::local_platform::LocalPlatform;
 use crate::ui::Ui;
 use crate::{local_cluster, output};
+use accidents::AccidentSummary;
 use leftovers::{everything, leftovers, stateful_sets};
 use notices::NoticeReader;
 use permissions::ManifestWriter;
 
+mod accidents;
 mod grant;
 mod hooks;
 mod leftovers;
@@ -81,6 +83,8 @@ struct Summary {
     leftovers: Option<Vec<String>>,
     /// What remains as it would after `helm uninstall`.
     kept: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    accidents: Option<AccidentSummary>,
     seconds: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<Value>,
@@ -201,9 +205,14 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
 
     let exit = if args.once {
         let cluster = session.cluster.clone();
+        let mut accidents = None;
         let life = async {
             let sets = once(&mut session, &script, &mut ui).await?;
-            Ok((!script.change.settings.is_empty(), leftovers(&cluster, &before, &sets).await?))
+            let left = leftovers(&cluster, &before, &sets).await?;
+            if args.accidents && left.unexpected.is_empty() {
+                accidents = Some(Box::pin(accidents::run(args, &session, &script, &ui)).await?);
+            }
+            Ok((!script.change.settings.is_empty(), left))
         };
         let result = tokio::select! {
             result = life => result,
@@ -212,7 +221,7 @@ pub async fn run(args: &Dev) -> Result<Exit, Report> {
             }
         };
         ui.finish();
-        summarise(args, &session, &result, begun)
+        summarise(args, &session, &result, accidents, begun)
     } else {
         let result = stay(args, &mut session, &mut ui, watcher, web.as_ref().map(|it| it.url.as_str())).await;
         ui.finish();
@@ -303,15 +312,7 @@ async fn start(
         ManifestWriter::new(Vec::from_iter(package))
     });
     let (handle, observer) = reconcile(args, &services, &id, &manifest, grants, &dev_grant, writer.as_ref());
-    let mut spec = ApplicationSpec {
-        package_name: manifest.name.clone(),
-        package_version: manifest.version.to_string(),
-        settings: Some(script.settings.clone().into()),
-        integer_settings: script.integers.clone(),
-        ..ApplicationSpec::default()
-    };
-    args.attachments.read()?.unwrap_or_default().write(&mut spec);
-    cluster.put_application(&id, &spec).await?;
+    cluster.put_application(&id, &spec_of(args, &manifest, script)?).await?;
     Ok(Session {
         id,
         manifest,
@@ -327,6 +328,18 @@ async fn start(
         writer,
         _platform: platform,
     })
+}
+
+fn spec_of(args: &Dev, manifest: &Manifest, script: &Script) -> Result<ApplicationSpec, Report> {
+    let mut spec = ApplicationSpec {
+        package_name: manifest.name.clone(),
+        package_version: manifest.version.to_string(),
+        settings: Some(script.settings.clone().into()),
+        integer_settings: script.integers.clone(),
+        ..ApplicationSpec::default()
+    };
+    args.attachments.read()?.unwrap_or_default().write(&mut spec);
+    Ok(spec)
 }
 
 /// Starts the application's reconciler, and the task that passes its spec to it.
@@ -364,15 +377,9 @@ async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<Vec
     let changes = !script.change.settings.is_empty() || !script.change.objects.is_empty();
     if changes {
         // Of a kept cluster the settings may be so already: then there is no newer generation to wait for.
-        let mut generation = session.handle.state().status().observed_generation;
+        let observed = session.handle.state().status().observed_generation;
         ui.heading("changing");
-        make_objects(&session.cluster, &session.id, &script.change.objects).await?;
-        if !script.change.settings.is_empty() {
-            let wanted = Value::Object(script.change.settings.clone());
-            let seen = session.cluster.change_settings(&session.id, &wanted).await;
-            let seen = seen?;
-            generation = generation.max(seen.generation());
-        }
+        let generation = observed.max(change(&session.cluster, &session.id, script).await?);
         wait(session, ui, "changing", move |app| is_installed(app) && app.status().observed_generation >= generation)
             .await?;
     }
@@ -384,18 +391,34 @@ async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<Vec
     Ok(sets)
 }
 
+/// Makes the change of dev.yaml. Returns the generation that has its settings, if it has any.
+async fn change(cluster: &Cluster, id: &ApplicationId, script: &Script) -> Result<i64, Report> {
+    make_objects(cluster, id, &script.change.objects).await?;
+    if script.change.settings.is_empty() {
+        return Ok(0);
+    }
+    Ok(cluster.change_settings(id, &Value::Object(script.change.settings.clone())).await?.generation())
+}
+
+/// The names of all schedules, each after that of its hook.
+fn schedules_of(app: &App) -> Vec<(String, String)> {
+    let hooks = app.loaded().into_iter().flat_map(|loaded| &loaded.hooks);
+    hooks.flat_map(|hook| hook.schedules().map(|schedule| (hook.name.clone(), schedule.name.clone()))).collect()
+}
+
+/// Whether a hook has had such a run since the run `earlier`.
+fn has_run(services: &Services, id: &ApplicationId, earlier: u64, hook: &str, trigger: &Trigger) -> bool {
+    let records = runs_after(services, id, earlier);
+    records.iter().any(|it| it.hook == hook && it.trigger == *trigger && !matches!(it.end, RunEnd::Cancelled { .. }))
+}
+
 /// A short life sees few schedules: those that were not due yet are made due now, so that each hook has run.
 async fn run_schedules(session: &mut Session, ui: &mut Ui) -> Result<(), Report> {
     let (id, earlier) = (session.id.clone(), session.earlier);
     let ran = |services: &Services, hook: &str, schedule: &str| {
-        let due = Trigger::Schedule(schedule.to_owned());
-        let records = runs_after(services, &id, earlier);
-        records.iter().any(|it| it.hook == hook && it.trigger == due && !matches!(it.end, RunEnd::Cancelled { .. }))
+        has_run(services, &id, earlier, hook, &Trigger::Schedule(schedule.to_owned()))
     };
-    let app = session.handle.state();
-    let hooks = app.loaded().map(|loaded| loaded.hooks.as_slice()).unwrap_or_default();
-    let all = hooks.iter().flat_map(|hook| hook.schedules().map(|schedule| (hook.name.clone(), schedule.name.clone())));
-    for (hook, schedule) in all {
+    for (hook, schedule) in session.handle.read(schedules_of) {
         if ran(&session.services, &hook, &schedule) {
             continue;
         }
@@ -495,16 +518,16 @@ fn summarise(
     args: &Dev,
     session: &Session,
     result: &Result<(bool, Leftovers), Report>,
+    accidents: Option<AccidentSummary>,
     begun: Instant,
 ) -> Result<Exit, Report> {
     let records = session.runs();
     let carried_out = |result: &OperationResult| matches!(result, OperationResult::Done | OperationResult::Unchanged);
-    let error = result
-        .as_ref()
-        .err()
-        .map(|report| json!({"code": report.code, "message": report.message, "hint": report.hint}));
+    let finding = accidents.as_ref().and_then(AccidentSummary::failure);
+    let failure = result.as_ref().err().or(finding.as_ref());
+    let error = failure.map(|report| json!({"code": report.code, "message": report.message, "hint": report.hint}));
     let leftovers = result.as_ref().ok().map(|(_, leftovers)| leftovers.unexpected.clone());
-    let ok = leftovers.as_ref().is_some_and(Vec::is_empty);
+    let ok = failure.is_none() && leftovers.as_ref().is_some_and(Vec::is_empty);
     let summary = Summary {
         ok,
         application: session.id.to_string(),
@@ -522,10 +545,12 @@ fn summarise(
         changed_setting: result.as_ref().ok().map(|(changed, _)| *changed),
         leftovers,
         kept: result.as_ref().map(|(_, leftovers)| leftovers.kept.clone()).unwrap_or_default(),
+        accidents,
         seconds: (begun.elapsed().as_secs_f64() * 1000.0).round() / 1000.0,
         error,
     };
-    conclude(args.output, &summary, &table(&summary), result.as_ref().map(|(_, leftovers)| &leftovers.unexpected))
+    let leftovers = result.as_ref().map(|(_, leftovers)| &leftovers.unexpected);
+    conclude(args.output, &summary, &table(&summary), failure.map_or(leftovers, Err))
 }
 
 /// Prints the summary of `--once`, and says how the program ends.
@@ -588,6 +613,9 @@ fn table(summary: &Summary) -> String {
     );
     if !summary.kept.is_empty() {
         row("kept", summary.kept.join("\n"));
+    }
+    if let Some(accidents) = &summary.accidents {
+        row("accidents", accidents.describe());
     }
     row("seconds", format!("{:.2}", summary.seconds));
     format!("{table}\n")

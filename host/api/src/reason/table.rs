@@ -64,6 +64,9 @@ reasons! {
         Interrupted(Interrupted, "The command was interrupted by the user, or a task was stopped from outside."),
         KubeconfigNotWritten(Failed, "The kubeconfig of the development cluster cannot be written.")
             .fix("Pass a new file to `--kubeconfig`.").except("2 if it would overwrite another kubeconfig"),
+        DiffersAfterAccident(Failed,
+            "`barbless dev --once --accidents` found that a restart or a lost response changes the result.")
+            .fix("Let the hook keep what it generates in a value, or read it from the cluster, and name objects after `ctx.task()`."),
         LeftOver(Failed, "`barbless dev --once` found objects that remained after the deletion.")
             .fix("Delete them in an `afterDeleteHelm` hook, or list their kind in `orphanResources`."),
         ListenFailed(Failed, "A server cannot listen on its address.")

@@ -41,6 +41,9 @@ const MANAGER: &str = "barbless-dev";
 
 /// Runs the command.
 pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
+    if args.accidents {
+        return Err(Report::new(Code::BadArguments.as_str(), "--accidents is for a package, and not for a platform"));
+    }
     let begun = Instant::now();
     let ui = Ui::new(args.output != Output::Table);
     let script = script(args)?;
