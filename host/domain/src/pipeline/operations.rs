@@ -71,10 +71,12 @@ impl App {
 
     pub(super) fn retry(&mut self, now: Time, out: &mut Vec<Effect>) {
         self.end_backoff();
-        if self.lifecycle.is_empty() {
+        // A check that is under way may be past the missing object, or look only for edits.
+        let is_checking = self.lifecycle.head().is_some_and(|it| it.task == Task::CheckDrift);
+        if self.current_operation().is_none() {
             self.reschedule(Cause::RetryRequested, now, out);
         }
-        if self.is_change_waiting() {
+        if is_checking || self.is_change_waiting() {
             // The change may go on waiting, and the missing objects must not.
             self.objects_touched(now, out);
         }

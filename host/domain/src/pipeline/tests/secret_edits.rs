@@ -86,3 +86,12 @@ fn an_attempt_that_waits_for_its_objects_looks_for_the_secret_once_and_the_edits
     world.take_log();
     assert_eq!(tick_after(&mut world, 0), [STORE]);
 }
+
+#[test]
+fn a_retry_is_not_lost_while_they_are_stored() {
+    let mut world = installed();
+    assert_eq!(edit(&mut world), [STORE]);
+    world.observe(input_of("1.0.0").edited(|it| it.requests.retry = "1".to_owned()));
+    while world.answer() {}
+    assert!(world.take_log().contains(&"Render".to_owned()));
+}
