@@ -46,6 +46,8 @@ pub mod hook_journal;
 pub mod hook_policy;
 mod identity;
 #[doc(hidden)]
+pub mod incomplete;
+#[doc(hidden)]
 pub mod integers;
 #[doc(hidden)]
 pub mod live_difference;

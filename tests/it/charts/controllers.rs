@@ -12,6 +12,9 @@ const orders = { name: "orders", apiVersion: "v1", kind: "ConfigMap", labelSelec
 const configMap = (name) => ({ apiVersion: "v1", kind: "ConfigMap", name });
 "#;
 
+const FEATURE: &str =
+    "{{ if (.Values.internal).feature }}{apiVersion: v1, kind: ConfigMap, metadata: {name: feature}}{{ end }}";
+
 async fn installed(manifest: &str, script: &str) -> (OperatorEnv, TestOperator) {
     let env = OperatorEnv::new().await;
     let manifest = format!("{PERMISSIONS}\n{manifest}");
@@ -102,4 +105,54 @@ async fn an_apply_that_erases_the_field_of_another_hook_causes_a_warning() {
     let (env, _operator) = installed("", script).await;
     let message = warning(&env, "HookErasesFields").await;
     assert!(message.contains("hook 'second' has removed .data.first") && message.contains("shared"), "{message}");
+}
+
+/// Version 2 has another hook, so it starts without the value that keeps the ConfigMap `feature`.
+async fn upgrading_with_an_invalid_object(template_of_second: &str) -> (OperatorEnv, TestOperator, Value) {
+    let env = OperatorEnv::new().await;
+    for (version, hook, template) in [("1.0.0", "serve", FEATURE), ("2.0.0", "reconcile", template_of_second)] {
+        let metadata = format!("{{apiVersion: v2, name: web, version: {version}}}");
+        let manifest = format!("{PERMISSIONS}\ncontinueAfterFailure: [{hook}]");
+        let script = format!(
+            r#"{PRELUDE}hook("{hook}", {{ kubernetes: [orders] }}, (ctx) => {{
+              if (ctx.snapshot("orders").some((it) => it.data.port === "70000")) throw new Error("an invalid port");
+              if ({}) ctx.values.set("/internal/feature", true);
+            }});"#,
+            !template.is_empty()
+        );
+        let files = [
+            ("Chart.yaml", metadata.as_str()),
+            ("package.yaml", &manifest),
+            ("hooks/main.js", &script),
+            ("templates/feature.yaml", template),
+        ];
+        chart(&env.path("packages/web"), version, &files);
+    }
+    let operator = env.operator(&[]).await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    let uid = env.config_map("feature").await["metadata"]["uid"].take();
+    assert!(uid.is_string());
+
+    order(&env, "bad", json!({"port": "70000"})).await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    let names_cause = |it: &Value| it["status"].to_string().contains("hook 'reconcile' has failed, so its values");
+    env.wait_for_application("web", "waiting for approval", names_cause).await;
+    assert_eq!(env.config_map("feature").await["metadata"]["uid"], uid);
+
+    env.send("PATCH", "api/v1", "configmaps/bad", &json!({"data": {"port": "80"}})).await.unwrap();
+    env.ready("web").await;
+    (env, operator, uid)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_synchronization_does_not_delete_an_object_that_needs_its_value() {
+    let (env, _operator, uid) = upgrading_with_an_invalid_object(FEATURE).await;
+    assert_eq!(env.config_map("feature").await["metadata"]["uid"], uid);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_object_that_the_version_drops_is_deleted_once_the_synchronization_succeeds() {
+    let (env, _operator, _) = upgrading_with_an_invalid_object("").await;
+    assert_eq!(env.config_map("feature").await, Value::Null);
 }

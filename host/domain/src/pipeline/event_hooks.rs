@@ -14,6 +14,15 @@ use crate::queue::{Position, Queue, Time};
 use crate::reason::Code;
 use crate::status::throttled::Throttle;
 
+/// The state of the last run of a hook for its objects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ObjectRun {
+    /// They have changed since it began.
+    Outdated,
+    /// It has answered "not yet".
+    Waiting,
+}
+
 pub(super) fn is_for_objects(task: &HookTask) -> bool {
     matches!(task.trigger, Trigger::Events(_) | Trigger::Synchronization(_))
 }
@@ -34,7 +43,7 @@ impl App {
             due = due.min(deadline);
         }
         // What has changed during the run may be what it waits for.
-        if self.runs.changed_meanwhile.contains(&task.hook) {
+        if self.runs.for_objects.get(&task.hook) == Some(&ObjectRun::Outdated) {
             due = now;
         }
         match &task.trigger {
@@ -47,7 +56,7 @@ impl App {
             head.failure = None;
         }
         self.forget_failure_of(&task.hook);
-        self.runs.waiting.insert(task.hook);
+        self.runs.for_objects.insert(task.hook, ObjectRun::Waiting);
         true
     }
 
@@ -79,7 +88,7 @@ impl App {
                 continue;
             }
             if entry.running.is_some() {
-                self.runs.changed_meanwhile.insert(hook.to_owned());
+                self.runs.for_objects.insert(hook.to_owned(), ObjectRun::Outdated);
             } else if entry.failures == 0 {
                 entry.not_before = entry.not_before.min(start);
             }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::App;
 use super::answers::failure_of;
-use super::event_hooks::is_for_objects;
+use super::event_hooks::{ObjectRun, is_for_objects};
 use super::task::{HookTask, RunAt, Task};
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
@@ -40,10 +40,8 @@ pub(super) struct HookRuns {
     paces: BTreeMap<String, RateLimiter>,
     /// Until when the next change counts as part of a burst.
     bursts: BTreeMap<String, Time>,
-    /// Hooks whose objects have changed since their last run began.
-    pub(super) changed_meanwhile: BTreeSet<String>,
-    /// Hooks whose last run for objects has answered "not yet".
-    pub(super) waiting: BTreeSet<String>,
+    /// A hook without an entry has seen the current state of its objects, and waits for nothing.
+    pub(super) for_objects: BTreeMap<String, ObjectRun>,
     /// When a hook that triggers itself may next run for its objects.
     pub(super) slowed_until: BTreeMap<String, Time>,
 }
@@ -51,8 +49,7 @@ pub(super) struct HookRuns {
 impl HookRuns {
     pub(super) fn package_replaced(&mut self) {
         self.paces.clear();
-        self.changed_meanwhile.clear();
-        self.waiting.clear();
+        self.for_objects.clear();
         self.slowed_until.clear();
         self.missed.clear();
         self.started.clear();
@@ -201,7 +198,7 @@ impl App {
                         continue;
                     }
                 }
-                let has_waited = self.runs.waiting.contains(&task.hook);
+                let has_waited = self.runs.for_objects.get(&task.hook) == Some(&ObjectRun::Waiting);
                 let is_part_of_change = task.awaited && !repeats && !has_waited && self.is_serving_user();
                 if !is_part_of_change && self.delays_run(now, out) {
                     break;
@@ -245,8 +242,7 @@ impl App {
         }
         let attempt = head.failures.saturating_add(1);
         if is_for_objects(&task) {
-            self.runs.changed_meanwhile.remove(&task.hook);
-            self.runs.waiting.remove(&task.hook);
+            self.runs.for_objects.remove(&task.hook);
         }
         let limit = self.declaration(&task.hook).and_then(|declaration| declaration.rate_limit);
         if let Some(limit) = limit {

@@ -80,8 +80,11 @@ impl HookRunner {
         Ok((self.of_package(&package), package))
     }
 
-    /// The answer for a failed run.
+    /// Notes a failed run, and returns its answer.
     pub(crate) fn failed(&self, hook: &str, trigger: &Trigger, failure: Failure) -> Answer {
+        if let Trigger::Synchronization(bindings) = trigger {
+            self.packages.data().failed_synchronizations.insert(hook, bindings);
+        }
         match self.packages.current() {
             Ok(package) => {
                 let after_failure = AfterFailure::of(&package.owner_of(hook).package.source, hook);

@@ -16,6 +16,7 @@ use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::{inherited_values, value_pointers, without_helm_values};
+use barbless_domain::release::incomplete::FailedSynchronizations;
 use barbless_domain::release::object_names::ObjectNames;
 use barbless_domain::release::transition::Transition;
 use barbless_domain::release::{Plan, ReleaseIdentity};
@@ -96,6 +97,7 @@ pub(crate) struct PackageData {
     /// The objects that lifecycle hooks have written since the last successful apply.
     pub(crate) written_by_hooks: BTreeSet<ObjectRef>,
     pub(crate) appliers: Appliers,
+    pub(crate) failed_synchronizations: FailedSynchronizations,
 }
 
 impl Packages {

@@ -9,6 +9,7 @@ use barbless_domain::effect::Effect;
 use barbless_domain::event::Answer;
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::pipeline::DeletionStep;
+use barbless_domain::release::incomplete::FailedSynchronizations;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
 
@@ -84,7 +85,10 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             configure_accepted(packages, intent)
                 .map_ok_or_else(Answer::Failed, |()| settings_bindings::answer(packages)),
         ),
-        Effect::StartBindings { .. } => Box::pin(bindings::start(bindings, &intent.schedules, token)),
+        Effect::StartBindings { .. } => {
+            packages.data().failed_synchronizations = FailedSynchronizations::default();
+            Box::pin(bindings::start(bindings, &intent.schedules, token))
+        }
         Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),
         Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
@@ -94,6 +98,10 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             let synchronization = matches!(trigger, Trigger::Synchronization(_)).then(|| trigger.clone());
             let answer = match (hooks::run(runner, &hook, trigger, attempt, options, stop).await, synchronization) {
                 (Err(failure), Some(trigger)) => runner.failed(&hook, &trigger, failure),
+                (Ok(answer @ Answer::HookRan { .. }), Some(Trigger::Synchronization(names))) => {
+                    packages.data().failed_synchronizations.remove(&hook, &names);
+                    answer
+                }
                 (result, _) => result.unwrap_or_else(Answer::Failed),
             };
             if storage == ValueStorage::Secret && !matches!(answer, Answer::Cancelled) {

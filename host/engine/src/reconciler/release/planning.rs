@@ -12,6 +12,7 @@ use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule, guarded_writ
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
 use barbless_domain::release::cause::RevisionCause;
+use barbless_domain::release::incomplete::IncompleteRender;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::scope::GuardedWrite;
 use barbless_domain::release::spec::is_create_only;
@@ -54,8 +55,7 @@ pub struct Planned {
     pub(super) computed: Option<barbless_domain::values::Computed>,
     /// Whether those are the values of an interrupted attempt, so that another reconciliation has to follow.
     pub(super) has_earlier_values: bool,
-    /// The objects that the plan drops because the package looks incomplete.
-    pub(super) without_template: Vec<ObjectRef>,
+    pub(super) incomplete: Option<IncompleteRender>,
     /// See [`super::passwords::replaced`].
     pub(crate) replaced_passwords: BTreeMap<ObjectRef, BTreeSet<String>>,
     /// What the Helm hooks of earlier attempts mean for its apply.
@@ -151,7 +151,7 @@ impl Planned {
 
             at_risk.narrowed.insert(secret.clone(), (secret.to_string(), keys.iter().cloned().collect()));
         }
-        let incomplete = Vec::from_iter(&self.without_template);
+        let incomplete = Vec::from_iter(self.incomplete.iter().flat_map(|it| &it.dropped));
         // A module has applied its CRDs before its first hook.
         for definition in
             self.plan.definitions.iter().filter(|it| it.target.gvk.is_definition() && !release.env.id.is_module())
@@ -194,10 +194,10 @@ impl Planned {
         rule: DeletionRule,
         at_risk: DataAtRisk,
     ) -> Result<AdmittedPlan, Answer> {
-        let is_incomplete = !self.without_template.is_empty();
         Box::pin(self.proposal.admit(&release.gate, intent, (rule, at_risk))).await.map_err(|mut answer| {
-            if let Some(failure) = answer.failure_mut().filter(|it| it.reason == APPROVAL_REQUIRED && is_incomplete) {
-                failure.message += "; cause: templates are missing from the package (if its folder is incomplete, repair it and restart the operator)";
+            let failure = answer.failure_mut().filter(|it| it.reason == APPROVAL_REQUIRED);
+            if let Some((failure, incomplete)) = failure.zip(self.incomplete.as_ref()) {
+                failure.message = format!("{}; cause: {}", failure.message, incomplete.cause);
             }
             answer
         })
@@ -224,7 +224,9 @@ pub(crate) async fn planned(
     load::follow_approval(&release.packages).await?;
     let package = release.packages.current()?;
     package.attachments.require_current(intent)?;
-    let planner = Planner { release, intent, package: &package, maintenance, take_over };
+    // Read before the values, which a later success would change.
+    let failed_hook = release.packages.data().failed_synchronizations.first_hook(&intent.input.requests.skip_hooks);
+    let planner = Planner { release, intent, package: &package, maintenance, take_over, failed_hook };
     let rendered = Box::pin(planner.render()).await?;
     let proposed = Box::pin(planner.propose(rendered)).await?;
     Box::pin(planner.compare(proposed)).await

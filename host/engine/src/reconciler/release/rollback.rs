@@ -355,7 +355,7 @@ pub(crate) async fn restoration(
         proposal,
         cause,
         maintenance_rules,
-        without_template: Vec::new(),
+        incomplete: None,
         replaced_passwords: Default::default(),
         ..rendered
     })

@@ -14,6 +14,7 @@ use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause};
 use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::HelmHookPolicy;
+use barbless_domain::release::incomplete::IncompleteRender;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
 use barbless_domain::release::revisions::ComparedRender;
@@ -21,8 +22,8 @@ use barbless_domain::release::rules::Actor;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_domain::release::{
-    self, InventoryItem, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, data_loss, history, maintenance,
-    revisions, scope,
+    self, InventoryItem, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, data_loss, history,
+    maintenance, revisions, scope,
 };
 use barbless_domain::values::{Computed, orphan_kinds};
 use barbless_template::ReleaseState;
@@ -43,6 +44,8 @@ pub(super) struct Planner<'a> {
     pub(super) package: &'a Arc<LoadedPackage>,
     pub(super) maintenance: bool,
     pub(super) take_over: bool,
+    /// A hook whose synchronization the release has not waited for.
+    pub(super) failed_hook: Option<String>,
 }
 
 /// A render, and the records that it started from.
@@ -151,7 +154,7 @@ impl Planner<'_> {
     }
 
     pub(super) async fn propose(&self, mut rendered: RenderedRelease) -> Result<ProposedRelease, Failure> {
-        let Self { release, intent, package, maintenance, take_over } = *self;
+        let Self { release, intent, package, maintenance, take_over, .. } = *self;
         let (env, history, made, options) = (&release.env, &rendered.history, &mut rendered.made, rendered.options);
         let adoption = adoption::pending(intent, history);
         let previous = env.cluster.inventory_of(history).await.map_err(cluster_failure)?;
@@ -226,9 +229,6 @@ impl Planner<'_> {
         let released =
             released.zip(last).map(|(it, last)| self.as_requested(it, last, is_rename, is_upgrade_requested));
 
-        let without_template = last
-            .filter(|_| Actor::of(intent).rules().guards_missing_templates)
-            .map(|it| data_loss::without_template(&plan, &package.package, &it.package.1, &it.objects));
         let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
         let pruned_revisions =
             history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
@@ -239,6 +239,7 @@ impl Planner<'_> {
             Some(earlier) => Box::pin(passwords::replaced(&release.env, &plan, &made.generated, &earlier)).await?,
             None => BTreeMap::new(),
         };
+        let incomplete = self.incomplete(&history, &plan);
         let maintenance_rules = maintenance::rules(&stored, &plan, maintenance, cause);
         if maintenance && cause == RevisionCause::Maintenance {
             // The objects get only the label.
@@ -249,7 +250,7 @@ impl Planner<'_> {
             replaced_passwords,
             hook_notes: journal.notes(&work, &plan),
             retries: Retries::of(RetryLimit::new(intent, &work, hook_policy), &plan, last),
-            without_template: without_template.into_iter().flatten().cloned().collect(),
+            incomplete,
             has_earlier_values: made.earlier_values.is_some(),
             computed: rendered.computed,
             chart_values: rendered.chart_values,
@@ -274,6 +275,21 @@ impl Planner<'_> {
             changes: made.changes,
             rendered: rendered.unplanned,
         })
+    }
+
+    fn incomplete(&self, history: &[Record], plan: &Plan) -> Option<IncompleteRender> {
+        let Self { intent, package, .. } = *self;
+        let last = history.last()?;
+        let without_values = self.failed_hook.as_ref().and_then(|hook| {
+            let in_use = recorded_input(stored::deployed(history).unwrap_or(last));
+            let version = package.package.manifest.version.to_string();
+            IncompleteRender::without_values_of(hook, &in_use, &version, &package.attachments.resolved, &plan.prune)
+        });
+        if without_values.is_some() || !Actor::of(intent).rules().guards_missing_templates {
+            return without_values;
+        }
+        let dropped = data_loss::without_template(plan, &package.package, &last.package.1, &last.objects);
+        IncompleteRender::without_templates(dropped)
     }
 
     /// The last revision, changed so that the pipeline applies the plan if a request needs a revision of its own.
