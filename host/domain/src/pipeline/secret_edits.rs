@@ -12,12 +12,17 @@ use crate::reason::Code;
 
 /// The time between two writes of the record.
 const INTERVAL: Duration = Duration::from_secs(2);
+/// After a burst, there is one write in this time: a package may keep editing its Secret, and each write reads all records.
+const SUSTAINED_INTERVAL: Duration = Duration::from_secs(30);
+const BURST: u32 = 10;
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct EditStorage {
     state: State,
     not_before: Time,
+    /// When the whole burst is available again.
+    refilled: Time,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
@@ -37,7 +42,7 @@ impl App {
     }
 
     pub(super) fn edits_wake(&self) -> Option<Time> {
-        let EditStorage { state, not_before } = self.drift.edits;
+        let EditStorage { state, not_before, .. } = self.drift.edits;
         let has_work = match state {
             State::Stored => false,
             State::Due if self.is_attempt_waiting() => true,
@@ -60,7 +65,9 @@ impl App {
             self.put_first(vec![Task::CheckDrift], now);
             State::Storing
         };
-        self.drift.edits = EditStorage { state, not_before: now.after(INTERVAL) };
+        let refilled = now.max(self.drift.edits.refilled).after(SUSTAINED_INTERVAL);
+        let owed = Duration::from_millis(refilled.0 - now.0).saturating_sub(SUSTAINED_INTERVAL * BURST);
+        self.drift.edits = EditStorage { state, not_before: now.after(owed.max(INTERVAL)), refilled };
     }
 
     /// Whether an attempt waits for a Helm hook, or for its objects to become ready.

@@ -39,6 +39,21 @@ fn edits_are_stored_at_intervals_and_do_not_put_off_the_regular_check() {
 }
 
 #[test]
+fn a_secret_that_keeps_changing_is_stored_twice_a_minute() {
+    let mut world = installed();
+    let mut writes_in_a_minute = || {
+        let mut writes = 0;
+        for _ in 0..60 {
+            world.send(Event::SecretChanged);
+            writes += tick_after(&mut world, 1).iter().filter(|it| *it == STORE).count();
+            while world.answer() {}
+        }
+        writes
+    };
+    assert_eq!([(); 3].map(|()| writes_in_a_minute()), [12, 2, 2]);
+}
+
+#[test]
 fn a_failure_is_reported_and_retried() {
     let mut world = installed();
     edit(&mut world);
