@@ -58,6 +58,8 @@ pub(super) struct Player<'a> {
     spec: Inputs,
     last_healthy: Inputs,
     password: Option<Value>,
+    /// When a killed operator was last replaced.
+    replaced_at: Option<Instant>,
     outcome: Outcome,
     log: &'a mut Log,
 }
@@ -94,6 +96,7 @@ impl<'a> Player<'a> {
             spec: Inputs::default(),
             last_healthy: Inputs::default(),
             password: None,
+            replaced_at: None,
             outcome: Outcome::default(),
             log,
         };
@@ -223,6 +226,7 @@ impl<'a> Player<'a> {
                 self.log.coverage.push("kill");
                 self.operator.kill(&self.cluster).await;
                 self.operator.start(&self.cluster).await;
+                self.replaced_at = Some(Instant::now());
             }
             Noise::Restart | Noise::HugeObjects if elapsed >= NOISE_AFTER => {
                 self.operator.stop().await;

@@ -79,6 +79,10 @@ pub(super) enum Accident {
     SecretIsDeletedAfterLastRetry,
     /// The next change waits for a dependency. It needs no automatic rollback either.
     SecretIsDeletedAfterFailedUpgrade,
+    /// It needs `helmHookRetries: 0`. The next change replaces the rollback.
+    SecretIsDeletedAfterFailedRollback,
+    /// An edited password is rotated by an upgrade that then fails. It needs no automatic rollback.
+    RotatedPasswordIsDeletedAfterFailedUpgrade,
     /// The migration of its revert needs the Secret.
     SettingRemovesSecret,
 }

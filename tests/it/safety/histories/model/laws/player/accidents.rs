@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use barbless_domain::request::RETRY;
+use barbless_domain::request::{FIELD_CONFLICTS, RETRY, ROLLBACK_TO, ROTATE_SECRETS};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::super::super::cluster::{APPLICATIONS, collection};
@@ -95,6 +95,21 @@ impl Player<'_> {
                 self.require_repair_while_waiting(noise).await?;
                 self.patch(json!({"spec": {"dependsOn": null}})).await;
             }
+            Accident::SecretIsDeletedAfterFailedRollback => {
+                self.change(next).await;
+                self.reach(Moment::Current, STEP_MAX, noise).await?;
+                self.migrations.ending = Ending::Failure;
+                self.patch(json!({"metadata": {"annotations": {ROLLBACK_TO: "1"}}})).await;
+                self.reach(Moment::RetriesExceeded, STEP_MAX, noise).await?;
+                self.require_repair_while_waiting(noise).await?;
+                self.change(Inputs { word: word + 1, ..self.spec }).await;
+            }
+            Accident::RotatedPasswordIsDeletedAfterFailedUpgrade => {
+                self.rotate_edited_password_and_fail(word, noise).await?;
+                self.delete_secret().await;
+                self.reach(Moment::SecretIsBack, 2 * STEP_MAX, noise).await?;
+                self.change(next).await;
+            }
             Accident::SettingRemovesSecret => {
                 self.spec = next;
                 self.outcome.expected = next;
@@ -125,15 +140,21 @@ impl Player<'_> {
                 self.reach(Moment::SecretIsBack, PROMPTLY, noise).await?;
             }
             Interference::EditPassword => self.edit_password(word).await,
-            Interference::EditPasswordAndDeleteSecret => {
+            Interference::EditPasswordAndDeleteSecret | Interference::EditPasswordRetryAndDeleteSecret => {
+                let recorded = self.live_password().await;
+                let edited_at = Instant::now();
                 self.edit_password(word).await;
+                if interference == Interference::EditPasswordRetryAndDeleteSecret {
+                    self.retry(word).await;
+                    sleep(NOISE_AFTER).await;
+                }
                 self.delete_secret().await;
-            }
-            Interference::EditPasswordRetryAndDeleteSecret => {
-                self.edit_password(word).await;
-                self.retry(word).await;
-                sleep(NOISE_AFTER).await;
-                self.delete_secret().await;
+                self.reach(Moment::SecretIsBack, STEP_MAX, noise).await?;
+                // Only if no operator has lived from the edit until now can the edit exist nowhere.
+                let was_down = self.replaced_at.is_some_and(|at| at + POLL > edited_at);
+                if was_down && self.live_password().await == recorded {
+                    self.password = Some(recorded);
+                }
             }
             Interference::Retry => self.retry(word).await,
             Interference::ForceBackup => {
@@ -145,6 +166,29 @@ impl Player<'_> {
             }
         }
         Ok(())
+    }
+
+    async fn rotate_edited_password_and_fail(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        let mut retired = vec![self.live_password().await];
+        self.edit_password(word).await;
+        retired.push(self.live_password().await);
+        self.reach(Moment::Current, STEP_MAX, noise).await?;
+        self.spec.word = BROKEN_WORD;
+        let annotations = json!({ROTATE_SECRETS: "login/password@1", FIELD_CONFLICTS: "[{object: Secret/login, field: .data.password, do: take}]"});
+        let settings = json!({"word": BROKEN_WORD.to_string()});
+        self.patch(json!({"metadata": {"annotations": annotations}, "spec": {"settings": settings}})).await;
+        self.reach(Moment::BrokenObjects, STEP_MAX, noise).await?;
+        self.reach(Moment::Stalled, STEP_MAX, noise).await?;
+        let rotated = self.live_password().await;
+        if retired.contains(&rotated) {
+            return Err(Violation::new("generated values", "the rotation has kept the password"));
+        }
+        self.password = Some(rotated);
+        Ok(())
+    }
+
+    async fn live_password(&self) -> Value {
+        self.get(&collection("Secret"), "login").await["data"].take()
     }
 
     /// Nothing asks the operator to look, so the Secret returns with a regular check.
