@@ -106,6 +106,7 @@ async fn it_survives_a_rollback_that_keeps_its_secret(mode: Mode) {
     if mode == Mode::Standalone {
         assert!(output.contains("the edited password login/password is not rolled back"), "{output}");
     }
+    assert!(!output.contains("Secret keys that change"), "{output}");
     assert_eq!(fixture.values().await["a"], 1);
     assert_eq!(password(env).await, CHOSEN);
 
@@ -212,4 +213,17 @@ async fn its_rotation_survives_a_failed_upgrade_and_a_deletion() {
     env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
     fixture.upgrade(&format!("{rotation} --set migration=succeed"), 0).await;
     assert_eq!(password(env).await, rotated);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_says_that_it_is_stored_and_does_not_count_it_as_a_change() {
+    let fixture = with_volume(Mode::Standalone).await;
+    fixture.upgrade("", 0).await;
+    choose(&fixture.env).await;
+    let kept = fixture.plan("--set a=1", 3).await;
+    assert!(kept.contains("login is stored in the release record"), "{kept}");
+    assert!(!kept.contains("Secret keys that change"), "{kept}");
+
+    let replaced = fixture.plan("--set password=other --force-conflicts", 3).await;
+    assert!(replaced.contains("Secret keys that change"), "{replaced}");
 }

@@ -360,3 +360,26 @@ async fn a_retry_is_not_saved_up_for_the_failure_of_the_running_migration() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_names_the_repair_during_a_wait() {
+    let fixture = ReleaseFixture::with_inspect_api(Mode::Operator, &[DATABASE, ("package.yaml", SECRETS)]).await;
+    fixture.upgrade("--wait", 0).await;
+    let env = &fixture.env;
+    let first = password(env).await;
+    env.change("web", json!({"paused": true})).await;
+    reaches_state(env, "Paused").await;
+    env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    // On a real control plane, the kubeconfig has no credentials for the operator.
+    if !env.api.is_real() {
+        let plan = fixture.plan_manifest(|it| it["spec"]["settings"] = json!({"a": 1}), 3).await;
+        let note = "login is missing, and is recreated from the release record if the change has to wait";
+        assert!(plan.contains(note), "{plan}");
+    }
+
+    env.change("web", json!({"settings": {"a": 1}, "dependsOn": [{"name": "absent"}], "paused": null})).await;
+    env.wait_for_application("web", "waiting", |it| it["status"]["change"]["phase"] == "Waiting").await;
+    run(env, "retry web", 0).await;
+    password_becomes(env, &first).await;
+    assert_eq!(fixture.values().await["a"], Value::Null);
+}

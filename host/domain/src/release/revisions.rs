@@ -1,6 +1,7 @@
 //! Internal. What the stored revisions imply for a rollback and for maintenance, so that a restart or a retry loses nothing.
 
 use super::history::{self, Revision};
+use super::hook_journal::ObjectStage;
 use super::{Plan, ReleaseIdentity, ReleaseStatus};
 use crate::failure::Failure;
 use crate::release::comparison::Released;
@@ -30,6 +31,19 @@ impl StoredRevision<'_> {
     fn is_deployed(&self) -> bool {
         self.status == ReleaseStatus::Deployed
     }
+}
+
+/// The index of the newest revision whose objects were all applied. It may have failed afterwards.
+#[must_use]
+pub fn last_applied(history: &[StoredRevision<'_>], stage_of: impl Fn(usize) -> ObjectStage) -> Option<usize> {
+    let deployed = history.iter().rposition(StoredRevision::is_deployed);
+    let has_replaced_it = |&index: &usize| {
+        let attempt = &history[index];
+        (attempt.status == ReleaseStatus::Failed || attempt.status.is_pending())
+            && deployed.is_none_or(|it| history[it].digest != attempt.digest)
+            && stage_of(index) == ObjectStage::Applied
+    };
+    (deployed.map_or(0, |it| it + 1)..history.len()).rfind(has_replaced_it).or(deployed)
 }
 
 /// What becomes of a request for a rollback to an existing revision.
@@ -161,6 +175,24 @@ mod tests {
             rollback_of,
             set_aside,
             is_authentic: true,
+        }
+    }
+
+    #[test]
+    fn an_attempt_replaces_the_deployed_revision_once_it_has_applied_other_objects() {
+        use ObjectStage::{Applied, BehindHook, Unknown};
+        use ReleaseStatus::{Deployed, Failed, Superseded};
+        for (history, expected) in [
+            (vec![(Deployed, "a", Applied), (Failed, "b", Applied)], Some(1)),
+            (vec![(Deployed, "a", Applied), (Failed, "b", Applied), (Failed, "c", BehindHook)], Some(1)),
+            (vec![(Deployed, "a", Applied), (Failed, "b", Unknown)], Some(0)),
+            (vec![(Deployed, "a", Applied), (Failed, "a", Applied)], Some(0)),
+            (vec![(Superseded, "a", Applied), (Failed, "b", Applied), (Deployed, "c", Applied)], Some(2)),
+            (vec![(Failed, "a", Applied)], Some(0)),
+            (vec![(Failed, "a", BehindHook)], None),
+        ] {
+            let stored = Vec::from_iter((1..).zip(&history).map(|(number, it)| revision(number, it.0, it.1)));
+            assert_eq!(last_applied(&stored, |index| history[index].2), expected, "{history:?}");
         }
     }
 

@@ -110,6 +110,11 @@ impl SecretEdits {
         self.0.iter().filter(|it| it.data.is_empty() || stored.get(&it.target) != Some(it)).map(|it| &it.target)
     }
 
+    /// The Secrets whose edit is not among the `stored` ones, and is small enough to be kept.
+    pub fn storable_since<'a>(&'a self, stored: &'a Self) -> impl Iterator<Item = &'a ObjectRef> {
+        self.0.iter().filter(|it| !it.data.is_empty() && stored.get(&it.target) != Some(it)).map(|it| &it.target)
+    }
+
     /// Whether one of them is not among the earlier ones.
     #[must_use]
     pub fn has_news_since(&self, earlier: &Self) -> bool {

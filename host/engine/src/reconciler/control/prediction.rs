@@ -3,15 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Foreseen, Record, UnrecordedValues};
+use barbless_cluster::{Cluster, Foreseen, UnrecordedValues};
 use barbless_domain::application::ApplicationInput;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::forecast::surviving_account;
-use barbless_domain::release::hook_journal::ObjectStage;
 use barbless_domain::release::rejection;
-use barbless_domain::release::repair::{has_early_hook, obstructs};
 use barbless_domain::release::scope::ObjectChanges;
 use barbless_domain::release::scope::{GuardedWrite, InputDigests, live_secret_changes, possible_secret_changes};
 use tokio::sync::broadcast;
@@ -21,7 +19,6 @@ use super::dry_run::{DryRun, dry_run};
 use crate::progress::Notice;
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
-use crate::reconciler::release::planning::Planned;
 use crate::redaction::Redactor;
 use crate::redaction::secrets::Secrets;
 use crate::report::Report;
@@ -169,8 +166,13 @@ impl Prediction {
             notes.extend(own.and_then(|it| surviving_account(&rendered.object, it)));
         }
         if let Some(planned) = &run.planned {
-            notes.extend(early_repairs(planned, &foreseen).filter(|_| run.applies));
-            notes.extend(restored_edits(planned, &foreseen));
+            let has_operator = !planned.identity.is_standalone;
+            if run.applies && has_operator {
+                notes.extend(planned.repairs.repair_notes(&planned.plan, &foreseen));
+            }
+            if run.applies || has_operator {
+                notes.extend(planned.repairs.edit_notes(&foreseen));
+            }
             protection::annotate_recreated(planned, &run.corrected, &mut foreseen);
             notes.extend(Box::pin(protection::notes(cluster, planned, run.applies)).await?);
         }
@@ -205,28 +207,6 @@ impl Prediction {
         let possible_secret_changes = possible_secret_changes(live.chain(objects).chain(hooks));
         Ok(Self { review, inputs, run, secrets, possible_secret_changes })
     }
-}
-
-/// A note for each missing object that the operator recreates before the Helm hooks.
-fn early_repairs<'a>(planned: &'a Planned, foreseen: &'a [Foreseen]) -> impl Iterator<Item = String> + 'a {
-    let has_applied =
-        planned.follows_success || planned.last.iter().any(|it| it.hook_journal().objects == ObjectStage::Applied);
-    let is_repaired = has_applied && !planned.identity.is_standalone && has_early_hook(&planned.plan);
-    let deployed = planned.last.iter().filter(move |_| is_repaired).flat_map(|it| &it.objects);
-    let is_missing = |target: &ObjectRef| foreseen.iter().any(|it| it.target == *target && it.before.is_none());
-    deployed.filter(move |it| is_missing(&it.target) && !obstructs(&planned.plan, it)).map(|it| {
-        format!("{} is missing, and is recreated from the release record before the Helm hooks run", it.target)
-    })
-}
-
-/// A note for each missing Secret whose edit the release record has.
-fn restored_edits(planned: &Planned, foreseen: &[Foreseen]) -> Vec<String> {
-    let edits = planned.last.as_ref().map(Record::secret_edits).unwrap_or_default();
-    let edited = BTreeSet::from_iter(edits.secrets().map(|(target, _)| target));
-    let missing = foreseen.iter().filter(|it| it.before.is_none() && edited.contains(&it.target));
-    missing
-        .map(|it| format!("{} was edited before it was deleted, and gets its edited passwords back", it.target))
-        .collect()
 }
 
 /// See [`Review::bookkeeping`]. A hook that the dry run could not run may set values too.

@@ -1,11 +1,14 @@
 //! Keeps a password that somebody has chosen by editing its Secret, for when that Secret is deleted or rolled back.
 
+use std::collections::BTreeSet;
+
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
+use barbless_domain::release::scope::{self, GuardedWrite};
 use barbless_domain::release::secret_edits::{GeneratedKeys, SecretEdits};
-use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
+use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus};
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize as _;
 
@@ -38,7 +41,7 @@ pub(crate) fn watch(env: &Environment, intent: &Intent, identity: Option<&Releas
     }
 }
 
-fn recorded(history: &[Record]) -> SecretEdits {
+pub(crate) fn recorded(history: &[Record]) -> SecretEdits {
     history.last().map(Record::secret_edits).unwrap_or_default()
 }
 
@@ -81,6 +84,27 @@ async fn observe(
     }
     redact(env, &edits);
     Ok(edits)
+}
+
+/// The keys of Secrets that a plan changes, compared with the revision in use. A key that keeps its edit is not among them.
+pub(crate) async fn changed_keys(
+    env: &Environment,
+    history: &[Record],
+    plan: &Plan,
+) -> Result<BTreeSet<GuardedWrite>, Failure> {
+    let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
+    let Some(in_use) = deployed.or(history.last()) else { return Ok(BTreeSet::new()) };
+    let objects = in_use.objects.iter().map(|it| (&it.target, &it.object));
+    let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
+    let changes = scope::secret_changes(plan, objects.chain(hooks));
+    if changes.is_empty() {
+        return Ok(changes);
+    }
+    let edits = current(&env.cluster, env, history).await?;
+    let edited = Vec::from_iter(edits.secrets());
+    let edited = || edited.iter().map(|(target, secret)| (*target, secret));
+    let kept = &scope::possible_secret_changes(edited()) - &scope::secret_changes(plan, edited());
+    Ok(&changes - &kept)
 }
 
 /// What [`record`] has found and done.

@@ -21,6 +21,7 @@ use barbless_domain::release::{self, Plan, ReleaseIdentity, conflict, schema_fie
 use self::planner::Planner;
 use super::Release;
 use super::helm_hooks::Retries;
+use super::repair::preview::RepairPreview;
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal};
 use crate::reconciler::package::{ChartValues, load};
@@ -45,7 +46,9 @@ pub struct Planned {
     /// Those that get the annotations against pruning even if nothing is applied.
     pub(crate) prunable: Vec<ObjectRef>,
     /// Whether the last revision is deployed, so that its objects should exist.
-    pub(crate) follows_success: bool,
+    pub(super) follows_success: bool,
+    /// Empty outside a preview.
+    pub(crate) repairs: RepairPreview,
     /// What the package says to its user.
     pub(crate) notes: String,
     /// What every revision of the release is rendered with, except `chart_values`.

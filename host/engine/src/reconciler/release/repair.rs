@@ -15,7 +15,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::outage::is_outage;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::repair::{has_early_hook, obstructs};
-use barbless_domain::release::{Directives, Plan, ReleaseObject, ReleaseStatus, ResourcePolicy};
+use barbless_domain::release::{Directives, InventoryItem, Plan, ReleaseObject, ReleaseStatus, ResourcePolicy};
 use tokio::sync::watch;
 
 use super::planning::Planned;
@@ -24,6 +24,8 @@ use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal};
 use crate::reconciler::records::edited_secrets::{self, EditFate};
 use crate::reconciler::{health, records};
+
+pub(crate) mod preview;
 
 /// How long a repair may hold up an attempt, whose heartbeat waits meanwhile.
 const INTERRUPTION_MAX: Duration = Duration::from_secs(15);
@@ -36,7 +38,29 @@ pub(crate) enum Occasion {
     Change,
 }
 
-/// The revision to repair. See [`stored::last_applied`].
+/// The record that missing objects come from. See [`stored::last_applied`].
+struct RepairSource<'a> {
+    record: &'a Record,
+    /// Those of its objects that no later attempt may have replaced.
+    items: Arc<[InventoryItem]>,
+    is_being_replaced: bool,
+}
+
+impl<'a> RepairSource<'a> {
+    fn of(history: &'a [Record], applied: Option<u32>) -> Option<Self> {
+        let record = history.iter().find(|it| Some(it.revision) == applied).or_else(|| stored::last_applied(history));
+        let record = record.filter(|it| it.is_authentic() && !it.written_by_helm)?;
+        let attempts = history.iter().filter(|it| it.revision > record.revision && it.digest != record.digest);
+        let journals = Vec::from_iter(attempts.map(Record::hook_journal));
+        let own_journal = record.hook_journal();
+        let mut items = record.inventory();
+        items.retain(|item| journals.iter().all(|it| it.allows_repair(&own_journal, &item.target)));
+        let is_being_replaced = !journals.is_empty() || record.status != ReleaseStatus::Deployed;
+        Some(Self { record, items: lasting(items), is_being_replaced })
+    }
+}
+
+/// The revision to repair.
 struct DeployedRevision {
     history: Vec<Record>,
     number: u32,
@@ -50,24 +74,17 @@ impl DeployedRevision {
     /// `applied` is a running attempt whose record may not say yet that it has applied its objects.
     async fn find(release: &Release, history: Vec<Record>, applied: Option<u32>) -> Result<Option<Self>, Answer> {
         let env = &release.env;
-        let source = history.iter().find(|it| Some(it.revision) == applied).or_else(|| stored::last_applied(&history));
-        let Some(deployed) = source.filter(|it| it.is_authentic() && !it.written_by_helm) else {
+        let Some(RepairSource { record, items, is_being_replaced }) = RepairSource::of(&history, applied) else {
             return Ok(None);
         };
         if release.packages.current().is_err() {
-            env.instance.redactor.add_record(deployed, None);
+            env.instance.redactor.add_record(record, None);
         }
-        let attempts = history.iter().filter(|it| it.revision > deployed.revision && it.digest != deployed.digest);
-        let journals = Vec::from_iter(attempts.map(Record::hook_journal));
-        let mut items = deployed.inventory();
-        let own_journal = deployed.hook_journal();
-        items.retain(|item| journals.iter().all(|it| it.allows_repair(&own_journal, &item.target)));
         if items.is_empty() {
             return Ok(None);
         }
-        let missing = env.cluster.missing_items(&env.id, &lasting(items)).await.map_err(cluster_failure)?;
-        let is_being_replaced = !journals.is_empty() || deployed.status != ReleaseStatus::Deployed;
-        Ok(Some(Self { number: deployed.revision, history, missing, is_being_replaced }))
+        let missing = env.cluster.missing_items(&env.id, &items).await.map_err(cluster_failure)?;
+        Ok(Some(Self { number: record.revision, history, missing, is_being_replaced }))
     }
 
     fn record(&self) -> Option<&Record> {

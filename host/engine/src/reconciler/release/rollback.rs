@@ -21,7 +21,7 @@ use barbless_domain::release::secret_edits::SecretEdits;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{
     Hold, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history,
-    maintenance, rendering, retired, scope,
+    maintenance, rendering, retired,
 };
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
@@ -312,10 +312,8 @@ async fn prepare_rollback<'a>(
         Vec::new(),
     ))
     .await?;
-    let in_use = stored::deployed(history).unwrap_or(last);
-    let objects = in_use.objects.iter().map(|it| (&it.target, &it.object));
-    let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
-    proposal.findings.secret_changes = scope::secret_changes(&proposal.plan, objects.chain(hooks));
+    proposal.findings.secret_changes =
+        Box::pin(edited_secrets::changed_keys(&release.env, history, &proposal.plan)).await?;
     let stored = Vec::from_iter(history.iter().map(Record::stored));
     let cause = cause::of_rollback(intent, &stored, maintenance);
     let hook_policy = HelmHookPolicy::of(intent, identity.as_ref().map(|it| it.helm_hook_defaults).unwrap_or_default());

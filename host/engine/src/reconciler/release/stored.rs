@@ -6,10 +6,8 @@ use std::time::Duration;
 use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
-use barbless_domain::release::hook_journal::ObjectStage;
-use barbless_domain::release::integers;
 use barbless_domain::release::revision::{self, Lineage};
-use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
+use barbless_domain::release::{ReleaseIdentity, ReleaseStatus, integers, revisions};
 use barbless_template::ReleaseState;
 
 use super::{Release, adoption, after_render, generated};
@@ -105,11 +103,8 @@ pub(super) fn deployed(history: &[Record]) -> Option<&Record> {
     history.iter().rfind(|record| record.status == ReleaseStatus::Deployed)
 }
 
-/// The newest revision whose objects were all applied. It may have failed afterwards.
+/// See [`revisions::last_applied`].
 pub(super) fn last_applied(history: &[Record]) -> Option<&Record> {
-    let deployed = deployed(history);
-    let replaces_it = |it: &&Record| deployed.is_none_or(|old| it.revision > old.revision && it.digest != old.digest);
-    let is_attempt = |it: &Record| it.status == ReleaseStatus::Failed || it.status.is_pending();
-    let mut attempts = history.iter().filter(replaces_it);
-    attempts.rfind(|it| is_attempt(it) && it.hook_journal().objects == ObjectStage::Applied).or(deployed)
+    let stored = Vec::from_iter(history.iter().map(Record::stored));
+    history.get(revisions::last_applied(&stored, |index| history[index].hook_journal().objects)?)
 }

@@ -23,7 +23,7 @@ use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_domain::release::{
     self, InventoryItem, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, data_loss, history,
-    maintenance, revisions, scope,
+    maintenance, revisions,
 };
 use barbless_domain::values::{Computed, orphan_kinds};
 use barbless_template::ReleaseState;
@@ -33,8 +33,10 @@ use super::Planned;
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal, permissions, propose};
 use crate::reconciler::package::{ChartValues, LoadedPackage, hold};
+use crate::reconciler::records::edited_secrets;
 use crate::reconciler::release::helm_hooks::Retries;
 use crate::reconciler::release::manifests::{Manifests, ReleaseRenderer};
+use crate::reconciler::release::repair::preview::RepairPreview;
 use crate::reconciler::release::stored::{self, StoredRelease};
 use crate::reconciler::release::{Release, adoption, generated, helm_hooks, lasting, passwords, rename, resumption};
 
@@ -175,11 +177,7 @@ impl Planner<'_> {
         let proposal =
             Box::pin(propose(&release.gate, package.origin(), input, options, take(&mut made.missing))).await;
         let mut proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
-        if let Some(in_use) = deployed.or(last) {
-            let objects = in_use.objects.iter().map(|it| (&it.target, &it.object));
-            let hooks = in_use.hooks.iter().map(|it| (&it.hook.target, &it.hook.object));
-            proposal.findings.secret_changes = scope::secret_changes(&proposal.plan, objects.chain(hooks));
-        }
+        proposal.findings.secret_changes = Box::pin(edited_secrets::changed_keys(env, history, &proposal.plan)).await?;
         Box::pin(rename::add_step(release, intent, package, history, &mut proposal)).await?;
         Box::pin(proposal.authorize(&release.gate)).await?;
 
@@ -239,6 +237,10 @@ impl Planner<'_> {
             Some(earlier) => Box::pin(passwords::replaced(&release.env, &plan, &made.generated, &earlier)).await?,
             None => BTreeMap::new(),
         };
+        let repairs = match release.env.instance.is_preview() {
+            true => Box::pin(RepairPreview::of(&release.env, &history, &plan)).await?,
+            false => RepairPreview::default(),
+        };
         let incomplete = self.incomplete(&history, &plan);
         let maintenance_rules = maintenance::rules(&stored, &plan, maintenance, cause);
         if maintenance && cause == RevisionCause::Maintenance {
@@ -266,6 +268,7 @@ impl Planner<'_> {
             missing,
             prunable: if intent.mode == ReconcileMode::Once { Vec::new() } else { prunable },
             follows_success,
+            repairs,
             notes: made.notes,
             identity,
             has_generated_values: !made.generated.is_empty(),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Foreseen, Record};
-use barbless_domain::application::Intent;
+use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::event::Answer;
 use barbless_domain::gate::{DataAtRisk, DeletionRule, guarded_writes};
@@ -18,6 +18,7 @@ use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate;
 use crate::reconciler::release::Release;
 use crate::reconciler::release::apply::check_rbac;
+use crate::reconciler::release::repair::preview::RepairPreview;
 
 /// A rollback that the gate would admit, or hold for an approval. It is not redacted.
 pub(crate) struct RollbackPreview {
@@ -38,7 +39,7 @@ pub(crate) async fn foresee(
 ) -> Result<RollbackPreview, Answer> {
     let env = &release.env;
     let is_needed = is_needed(release, intent, history, revision)?;
-    let PreparedRollback { proposal, last, maintenance_rules, notes, .. } =
+    let PreparedRollback { proposal, last, maintenance_rules, mut notes, .. } =
         Box::pin(prepare_rollback(release, intent, history, revision, super::Purpose::Revision)).await?;
     let plan = Arc::clone(&proposal.plan);
     let (rule, mut at_risk) = Box::pin(gate::data_at_risk(env, intent, &plan, &[], DataAtRisk::default())).await?;
@@ -61,6 +62,11 @@ pub(crate) async fn foresee(
     let dry_runs = env.cluster.for_dry_runs().with_prune_protection(PruneProtection::of(intent));
     let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false)).await.map_err(cluster_failure)?;
     writes.extend(live_secret_changes(&foreseen));
+    let repairs = Box::pin(RepairPreview::of(env, history, &plan)).await?;
+    if intent.mode == ReconcileMode::Continuous {
+        notes.extend(repairs.repair_notes(&plan, &foreseen));
+    }
+    notes.extend(repairs.edit_notes(&foreseen));
     let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
     let protected = intent.input.observed.healthy_revision.into_iter().chain([revision]);
     let pruned = history::pruned(&recorded, intent.input.release().kept_revisions, protected);
