@@ -28,6 +28,19 @@ pub mod run_inputs {
     wit_bindgen::generate!({ path: "wit", world: "run-inputs", generate_all });
 }
 
+/// What a component with controllers adds.
+pub mod controllers {
+    wit_bindgen::generate!({
+        path: "wit",
+        world: "controller-component",
+        pub_export_macro: true,
+        export_macro_name: "export_controllers",
+        default_bindings_module: "barbless_sdk::bindings::controllers",
+        additional_derives: [PartialEq, Eq],
+        with: { "barbless:hooks/patch-collector@0.2.2": crate::bindings::hooks::barbless::hooks::patch_collector },
+    });
+}
+
 /// The world of a component that judges settings.
 pub mod settings_checker {
     wit_bindgen::generate!({
@@ -38,8 +51,8 @@ pub mod settings_checker {
         default_bindings_module: "barbless_sdk::bindings::settings_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.2.1": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.2.1": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.2.2": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.2.2": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -54,8 +67,8 @@ pub mod enabled_checker {
         default_bindings_module: "barbless_sdk::bindings::enabled_checker",
         additional_derives: [PartialEq, Eq],
         with: {
-            "barbless:hooks/instance@0.2.1": crate::bindings::hooks::barbless::hooks::instance,
-            "barbless:hooks/log@0.2.1": crate::bindings::hooks::barbless::hooks::log,
+            "barbless:hooks/instance@0.2.2": crate::bindings::hooks::barbless::hooks::instance,
+            "barbless:hooks/log@0.2.2": crate::bindings::hooks::barbless::hooks::log,
         },
     });
 }
@@ -69,7 +82,7 @@ pub mod object_filter {
         export_macro_name: "export_object_filter",
         default_bindings_module: "barbless_sdk::bindings::object_filter",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.2.1": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.2.2": crate::bindings::hooks::barbless::hooks::log },
     });
 }
 
@@ -82,6 +95,6 @@ pub mod health_assessor {
         export_macro_name: "export_health_assessor",
         default_bindings_module: "barbless_sdk::bindings::health_assessor",
         additional_derives: [PartialEq, Eq],
-        with: { "barbless:hooks/log@0.2.1": crate::bindings::hooks::barbless::hooks::log },
+        with: { "barbless:hooks/log@0.2.2": crate::bindings::hooks::barbless::hooks::log },
     });
 }

@@ -10,7 +10,7 @@ use crate::patches::Patches;
 use crate::random::Random;
 use crate::snapshot::Snapshot;
 use crate::values::{Settings, Values};
-use crate::{ActionCall, Cause, Error, Plan, Release, Result, RevisionFailure, Trigger, host, object};
+use crate::{ActionCall, Cause, Error, Plan, Release, Result, RevisionFailure, host, object};
 
 pub use crate::bindings::hooks::barbless::hooks::instance::Identity;
 pub use wit::{Change, WatchEventType};
@@ -24,7 +24,8 @@ pub struct Context {
     collector: host::Collector,
     /// Asked for once, because it does not change.
     instance: std::cell::OnceCell<Identity>,
-    trigger: std::cell::OnceCell<Trigger>,
+    #[allow(deprecated, reason = "it serves released code")]
+    trigger: std::cell::OnceCell<crate::Trigger>,
 }
 
 impl Context {
@@ -44,8 +45,9 @@ impl Context {
 
     /// What triggered the run, in the terms of contract 0.1.
     #[deprecated(since = "0.1.3", note = "use `cause`: this reports newer bindings as schedules")]
-    pub fn trigger(&self) -> &Trigger {
-        self.trigger.get_or_init(|| Trigger::of(self.cause().clone()))
+    #[allow(deprecated, reason = "it serves released code")]
+    pub fn trigger(&self) -> &crate::Trigger {
+        self.trigger.get_or_init(|| crate::Trigger::of(self.cause().clone()))
     }
 
     /// The request, in the run of an action.

@@ -34,6 +34,12 @@ pub trait Hook {
         Vec::new()
     }
 
+    /// What the options `for_each`, `owned` and `finalizer` declare.
+    #[doc(hidden)]
+    fn controller() -> Option<crate::__private::Controller> {
+        None
+    }
+
     /// Calls the function of `from_settings`.
     #[doc(hidden)]
     fn bindings_for(_settings: &str) -> Result<Vec<Binding>> {

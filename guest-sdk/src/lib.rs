@@ -7,66 +7,50 @@
 //! ```
 //! use barbless_sdk::prelude::*;
 //!
-//! /// Counts the feeds that users give in ConfigMaps.
-//! #[hook(kubernetes(
-//!     name = "feeds", api_version = "v1", kind = "ConfigMap",
-//!     labels("example.com/feeds" = "true"), fields("/metadata/name", "/data"),
-//! ))]
-//! fn feeds(ctx: &mut Context) -> Result<()> {
-//!     let feeds = ctx.snapshot("feeds")?;
-//!     log::info!(count = feeds.len(), "feeds changed");
-//!     ctx.values().set("/internal/feeds", &feeds.len())
+//! /// Scales the web server up every morning.
+//! #[hook(schedule = "0 7 * * *")]
+//! fn morning(ctx: &mut Context) -> Result<()> {
+//!     let web = ObjectRef::new("apps/v1", "Deployment", "web");
+//!     ctx.patches().merge_patch(&web, &json!({"spec": {"replicas": 3}}))
 //! }
 //!
 //! // At the end of a component: `barbless_sdk::component!();`
 //!
 //! # fn main() {
-//! // And the same function in a unit test, without a cluster and without WebAssembly:
-//! let outcome = TestContext::builder()
-//!     .snapshot("feeds", vec![json!({"/metadata/name": "news", "/data": {"url": "https://example.com/feed"}})])
-//!     .run(feeds);
-//! assert_eq!(outcome.result(), &Ok(()));
-//! assert_eq!(outcome.values()["internal"]["feeds"], 1);
+//! // The same function in a unit test, without a cluster and without WebAssembly:
+//! let outcome = TestContext::builder().run(morning).expect_ok();
+//! assert_eq!(outcome.operations()[0].target(), ObjectRef::new("apps/v1", "Deployment", "web"));
 //! # }
+//! ```
+//!
+//! A [controller] is a hook that runs for one object at a time, and again when that or one of its children changes:
+//!
+//! ```
+//! use barbless_sdk::prelude::*;
+//!
+//! #[hook(
+//!     kubernetes(name = "sites", api_version = "example.com/v1", kind = "Site", for_each),
+//!     kubernetes(name = "pages", api_version = "v1", kind = "ConfigMap", owned),
+//! )]
+//! fn site(ctx: &mut Context) -> Result<()> {
+//!     let site: Value = ctx.object()?;
+//!     let page = ctx.with_owner(&json!({
+//!         "apiVersion": "v1",
+//!         "kind": "ConfigMap",
+//!         "metadata": {"name": site["metadata"]["name"]},
+//!         "data": {"index.html": site["spec"]["title"]},
+//!     }))?;
+//!     ctx.patches().force().apply(&page)?;
+//!     ctx.set_status(&json!({"conditions": [ctx.condition("Ready", true, "Published", "")?]}))
+//! }
 //! ```
 //!
 //! A component is a `cdylib` crate that is built for WebAssembly (`crate-type = ["cdylib", "rlib"]`, so that
 //! its tests run as well) and put into the `hooks/` folder of a package by `barbless build`. Types of your own that are
 //! read from snapshots or settings derive `Deserialize`, for which the crate needs `serde` as a dependency.
 //!
-//! Besides hooks, a component can validate settings ([`check_settings`]), project objects before they are kept
-//! ([`filter`]), decide whether a module runs ([`check_enabled`]) and assess the health of objects ([`assess_health`]):
-//!
-//! ```
-//! use barbless_sdk::prelude::*;
-//!
-//! #[derive(Deserialize)]
-//! struct Settings { replicas: u32 }
-//!
-//! #[check_settings]
-//! fn check(settings: Settings) -> Verdict {
-//!     if settings.replicas % 2 == 1 { Verdict::allow() } else { Verdict::reject("replicas must be odd") }
-//! }
-//!
-//! /// Keeps the phase of a Pod, so that nothing runs when something else changes.
-//! #[filter]
-//! fn phase(_selection: Selection<'_>, pod: Value) -> Result<Value> {
-//!     Ok(pod["status"]["phase"].clone())
-//! }
-//!
-//! #[assess_health]
-//! fn health(object: Value) -> Option<Health> {
-//!     (object["kind"] == "Database").then(|| match object["status"]["ready"].as_bool() {
-//!         Some(true) => Health::new(Status::Healthy, "ready"),
-//!         _ => Health::new(Status::Progressing, "not ready yet"),
-//!     })
-//! }
-//!
-//! # fn main() {
-//! assert_eq!(check(Settings { replicas: 2 }), Verdict::reject("replicas must be odd"));
-//! assert_eq!(health(json!({"kind": "Pod"})), None);
-//! # }
-//! ```
+//! Besides hooks, a component can validate settings, project objects, decide whether a module runs and assess the health of
+//! objects. See [`optional`].
 
 #![warn(missing_docs)]
 // The examples in the documentation show hooks, which are functions that nobody else calls.
@@ -82,6 +66,7 @@ pub mod certificates;
 pub mod clock;
 pub mod cluster;
 mod context;
+pub mod controller;
 pub mod declaration;
 mod error;
 pub mod http;
@@ -118,13 +103,17 @@ pub use declaration::Hook;
 pub use error::{Error, Result, ResultExt};
 pub use release::{ChangeType, ObjectChange, Plan, Release, ReleaseAction, RevisionFailure};
 pub use task::Task;
-pub use trigger::{ActionCall, Cause, Trigger};
+#[allow(deprecated, reason = "released code names it")]
+pub use trigger::Trigger;
+pub use trigger::{ActionCall, Cause};
 
 pub use serde;
 pub use serde_json;
 
 /// What a file with hooks needs.
 pub mod prelude {
+    #[allow(deprecated, reason = "released code names it")]
+    pub use crate::Trigger;
     pub use crate::declaration::Hook;
     pub use crate::optional::{Decision, Health, Selection, Status, Verdict};
     pub use crate::patches::{ObjectRef, Propagation, Subresource};
@@ -132,8 +121,8 @@ pub mod prelude {
     pub use crate::testing::TestContext;
     pub use crate::webhook::Admission;
     pub use crate::{
-        Cause, Change, ChangeType, Context, Error, Identity, ReleaseAction, Result, ResultExt as _, Trigger,
-        WatchEventType, log, object_ref,
+        Cause, Change, ChangeType, Context, Error, Identity, ReleaseAction, Result, ResultExt as _, WatchEventType,
+        log, object_ref,
     };
     pub use crate::{assess_health, check_enabled, check_settings, filter, hook};
     pub use serde::{Deserialize, Serialize};
@@ -149,6 +138,7 @@ macro_rules! component {
         const _: () = {
             use $crate::__private::Component;
     $crate::bindings::hooks::export_hooks!(Component with_types_in $crate::bindings::hooks);
+    $crate::bindings::controllers::export_controllers!(Component with_types_in $crate::bindings::controllers);
         };
     };
 }

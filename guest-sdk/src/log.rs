@@ -15,9 +15,23 @@
 //! assert_eq!(outcome.logs()[1].fields[0], ("application".to_owned(), "blog".to_owned()));
 //! ```
 //!
+//! With the feature `log` or `tracing`, the lines of those crates are kept too, also from your dependencies. Beside the prelude,
+//! name the crate as `::log`.
+//!
+//! ```
+//! use barbless_sdk::prelude::*;
+//!
+//! let outcome = TestContext::builder().run(|_| Ok(tracing::warn!(replicas = 0, "nothing to do")));
+//! assert_eq!(outcome.logs()[0].level, log::Level::Warn);
+//! assert_eq!(outcome.logs()[0].message, "nothing to do replicas=0");
+//! ```
+//!
 //! Limits: 64 KiB per line and 1 MiB per run; the excess is truncated, with a note.
 
 use crate::host;
+
+#[cfg(feature = "log")]
+pub(crate) mod facade;
 
 pub use crate::bindings::hooks::barbless::hooks::log::Level;
 pub use crate::{__log_debug as debug, __log_error as error, __log_info as info, __log_warn as warn};

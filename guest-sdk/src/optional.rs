@@ -1,4 +1,35 @@
 //! The optional parts of a component: validating settings, enabling a module, projecting objects, assessing health.
+//!
+//! ```
+//! use barbless_sdk::prelude::*;
+//!
+//! #[derive(Deserialize)]
+//! struct Settings { replicas: u32 }
+//!
+//! #[check_settings]
+//! fn check(settings: Settings) -> Verdict {
+//!     if settings.replicas % 2 == 1 { Verdict::allow() } else { Verdict::reject("replicas must be odd") }
+//! }
+//!
+//! /// Keeps the phase of a Pod, so that nothing runs when something else changes.
+//! #[filter]
+//! fn phase(_selection: Selection<'_>, pod: Value) -> Result<Value> {
+//!     Ok(pod["status"]["phase"].clone())
+//! }
+//!
+//! #[assess_health]
+//! fn health(object: Value) -> Option<Health> {
+//!     (object["kind"] == "Database").then(|| match object["status"]["ready"].as_bool() {
+//!         Some(true) => Health::new(Status::Healthy, "ready"),
+//!         _ => Health::new(Status::Progressing, "not ready yet"),
+//!     })
+//! }
+//!
+//! # fn main() {
+//! assert_eq!(check(Settings { replicas: 2 }), Verdict::reject("replicas must be odd"));
+//! assert_eq!(health(json!({"kind": "Pod"})), None);
+//! # }
+//! ```
 
 use crate::bindings::{enabled_checker, health_assessor, settings_checker};
 

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use crate::bindings::controllers::barbless::hooks::server_side_apply::Ownership;
 use crate::bindings::hooks::barbless::hooks::patch_collector as wit;
 use crate::{Result, host};
 
@@ -41,6 +42,7 @@ impl ObjectRef {
 }
 
 /// An [`ObjectRef`] with the API version and kind of a k8s-openapi type. The hook's crate must depend on k8s-openapi.
+/// With the feature `kube`, it also takes the types of `#[derive(CustomResource)]`.
 ///
 /// ```
 /// use barbless_sdk::prelude::*;
@@ -59,11 +61,7 @@ impl ObjectRef {
 #[macro_export]
 macro_rules! object_ref {
     ($resource:ty, $name:expr) => {
-        $crate::patches::ObjectRef::new(
-            <$resource as ::k8s_openapi::Resource>::API_VERSION,
-            <$resource as ::k8s_openapi::Resource>::KIND,
-            $name,
-        )
+        $crate::patches::ObjectRef::new($crate::__kind_of!($resource).0, $crate::__kind_of!($resource).1, $name)
     };
 }
 
@@ -105,12 +103,16 @@ impl std::fmt::Display for ObjectRef {
 pub struct Patches<'a> {
     collector: &'a host::Collector,
     options: wit::Options,
+    force: bool,
+    field_manager: Option<&'a str>,
+    /// Set by the options of an apply, so that only a component that uses them needs the contract 0.2.2.
+    apply_with: Option<fn(&host::Collector, &str, wit::Options, &Ownership)>,
 }
 
 impl<'a> Patches<'a> {
     pub(crate) fn new(collector: &'a host::Collector) -> Self {
         let options = wit::Options { subresource: None, ignore_missing_object: false, on_failure: false };
-        Self { collector, options }
+        Self { collector, options, force: false, field_manager: None, apply_with: None }
     }
 
     /// The next operation targets this subresource.
@@ -132,6 +134,18 @@ impl<'a> Patches<'a> {
     pub fn on_failure(mut self) -> Self {
         self.options.on_failure = true;
         self
+    }
+
+    /// The next apply takes the fields of other managers instead of failing. It needs the verb `patch` too.
+    #[must_use]
+    pub fn force(self) -> Self {
+        Self { force: true, apply_with: Some(host::apply_with), ..self }
+    }
+
+    /// The next apply has a field manager of its own, so it leaves what other hooks have applied to the object.
+    #[must_use]
+    pub fn field_manager(self, name: &'a str) -> Self {
+        Self { field_manager: Some(name), apply_with: Some(host::apply_with), ..self }
     }
 
     /// Creates an object; it is an error if it exists.
@@ -162,12 +176,18 @@ impl<'a> Patches<'a> {
         Ok(())
     }
 
-    /// Server-side apply: sets only the specified fields. Conflicts with other managers are errors.
+    /// Server-side apply: sets only the specified fields. Conflicts with other managers are errors, unless it is
+    /// [forced](Patches::force).
     ///
     /// # Errors
     /// As [`Patches::create`].
     pub fn apply<T: Serialize + ?Sized>(self, object: &T) -> Result<()> {
-        self.collector.apply(&serde_json::to_string(object)?, self.options);
+        let object = serde_json::to_string(object)?;
+        let ownership = Ownership { force: self.force, field_manager: self.field_manager.map(str::to_owned) };
+        match self.apply_with {
+            Some(apply) => apply(self.collector, &object, self.options, &ownership),
+            None => self.collector.apply(&object, self.options),
+        }
         Ok(())
     }
 

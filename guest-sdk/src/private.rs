@@ -3,8 +3,29 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub use crate::bindings::controllers::exports::barbless::hooks::controllers::Controller;
 use crate::declaration::Binding;
 use crate::optional::{Decision, Health, Selection, Verdict};
+
+/// The API version and the kind of a type.
+#[cfg(feature = "kube")]
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __kind_of {
+    ($resource:ty) => {
+        (<$resource as ::kube::Resource>::api_version(&()), <$resource as ::kube::Resource>::kind(&()))
+    };
+}
+
+/// The API version and the kind of a type.
+#[cfg(not(feature = "kube"))]
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __kind_of {
+    ($resource:ty) => {
+        (<$resource as ::k8s_openapi::Resource>::API_VERSION, <$resource as ::k8s_openapi::Resource>::KIND)
+    };
+}
 
 /// Answers `check-settings`: settings that do not fit the type are rejected.
 pub fn check_settings<T: DeserializeOwned>(settings: &str, check: impl FnOnce(T) -> Verdict) -> Verdict {
@@ -70,6 +91,7 @@ mod guest {
     use std::ptr;
     use std::sync::atomic::{AtomicPtr, Ordering};
 
+    use crate::bindings::controllers::exports::barbless::hooks::controllers;
     use crate::bindings::hooks::barbless::hooks::{log, patch_collector, types};
     use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
     use crate::declaration::{BindingKind, BindingOptions, FailurePolicy};
@@ -82,6 +104,7 @@ mod guest {
         declaration: fn() -> wit::HookDeclaration,
         binding_options: fn() -> Vec<BindingOptions>,
         bindings_for: fn(&str) -> Result<Vec<wit::Binding>>,
+        controller: fn() -> Option<controllers::Controller>,
         run: fn(&mut Context) -> Result<()>,
         next: AtomicPtr<Registration>,
     }
@@ -95,6 +118,7 @@ mod guest {
                 declaration: H::declaration,
                 binding_options: H::binding_options,
                 bindings_for: H::bindings_for,
+                controller: H::controller,
                 run: H::run,
                 next: AtomicPtr::new(ptr::null_mut()),
             }
@@ -115,6 +139,8 @@ mod guest {
 
     /// Makes a panic tell its message and place before the trap.
     pub fn prepare() {
+        #[cfg(feature = "log")]
+        crate::log::facade::install();
         std::panic::set_hook(Box::new(|panic| {
             let message = panic.payload_as_str().unwrap_or("a panic without a message");
             let location = panic.location().map(ToString::to_string).unwrap_or_default();
@@ -149,6 +175,12 @@ mod guest {
         };
         let allow_failure = options.on_failure == FailurePolicy::Ignore;
         wit::Binding::Queued(wit::QueuedBinding { binding, queue: options.queue.clone(), allow_failure })
+    }
+
+    impl controllers::Guest for Component {
+        fn describe() -> Vec<controllers::Controller> {
+            registrations().filter_map(|it| (it.controller)()).collect()
+        }
     }
 
     impl wit::Guest for Component {

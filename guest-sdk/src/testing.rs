@@ -35,6 +35,7 @@ use serde_json::{Value, json};
 
 use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
 use crate::context::{Change, Identity, WatchEventType};
+use crate::controller::RunFailure;
 use crate::declaration::{BackgroundBinding, Binding, Hook, KubernetesBinding, Projection, QueuedBinding};
 use crate::patches::{ObjectRef, Propagation, Subresource};
 use crate::{Cause, Context, Result, Trigger, host, log};
@@ -192,6 +193,21 @@ impl TestContext {
             Cause::Events(changes) => changes.push(change),
             other => *other = Cause::Events(vec![change]),
         }
+        self
+    }
+
+    /// The previous run of a controller for its object has failed.
+    #[must_use]
+    pub fn last_failure(mut self, reason: &str, message: &str) -> Self {
+        let failure = RunFailure { reason: reason.to_owned(), message: message.to_owned(), operation: None };
+        self.state.last_failure = Some(failure);
+        self
+    }
+
+    /// The application is being deleted.
+    #[must_use]
+    pub fn application_deleting(mut self) -> Self {
+        self.state.is_application_deleting = true;
         self
     }
 
@@ -537,6 +553,8 @@ impl Default for State {
             release: None,
             plan: None,
             failure: None,
+            last_failure: None,
+            is_application_deleting: false,
             // 2025-01-01T00:00:00Z
             now_unix_ms: 1_735_689_600_000,
             random: 1,

@@ -1,4 +1,5 @@
 //! What triggered a run.
+#![allow(deprecated, reason = "it defines the deprecated type")]
 
 use crate::Change;
 use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
@@ -9,6 +10,7 @@ const AFTER_RENDER: &str = "barbless:after-render";
 const READINESS: &str = "readiness";
 
 /// The triggers of contract 0.1. It never gains a variant; [`Cause`] has all of them.
+#[deprecated(since = "0.1.5", note = "use `Cause`, which has every binding")]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trigger {
     /// See [`Cause::OnStartup`].

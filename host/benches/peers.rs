@@ -7,6 +7,8 @@
 
 #[path = "peers/baseline.rs"]
 mod baseline;
+#[path = "peers/controllers.rs"]
+mod controllers;
 #[path = "../../tests/it/support/envtest.rs"]
 mod envtest;
 #[path = "peers/events.rs"]
@@ -48,6 +50,8 @@ enum Work {
         #[arg(long, value_delimiter = ',', default_value = "200,2000,20000")]
         objects: Vec<usize>,
     },
+    /// A hook for each object, beside a native controller.
+    Controllers(controllers::Arguments),
     /// Installs releases of a chart, and changes their values.
     Releases(releases::Arguments),
     /// The cost of a run and of an event, beside another build of Barbless.
@@ -60,6 +64,7 @@ async fn main() {
         match Arguments::parse().work {
             Work::Events { shell_operator } => Box::pin(events::compare(shell_operator.as_deref())).await,
             Work::Snapshots { objects } => Box::pin(events::scale(&objects)).await,
+            Work::Controllers(arguments) => Box::pin(controllers::compare(&arguments)).await,
             Work::Baseline(arguments) => Box::pin(baseline::compare(&arguments)).await,
             Work::Releases(arguments) => Box::pin(releases::compare(&arguments)).await,
         }

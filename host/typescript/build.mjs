@@ -73,8 +73,8 @@ async function buildForSpiderMonkey(main, project) {
   const version = /^package barbless:hooks@(.+);/m.exec(fs.readFileSync(path.join(work, "wit", "world.wit"), "utf8"))?.[1];
   // An interface that is imported must be granted.
   const used = INTERFACES.filter((name) => project.used.includes(`barbless/${name}`));
-  const names = ["base-values", "crds", "instance", "log", "metrics", "outputs", "release", "review", "settings", "snapshots", "task", "values", ...used];
-  const imports = names.map((name) => [name, name.replace(/-(.)/, (_, letter) => letter.toUpperCase())]);
+  const names = ["base-values", "crds", "instance", "log", "metrics", "outputs", "release", "review", "run-state", "server-side-apply", "settings", "snapshots", "task", "values", ...used];
+  const imports = names.map((name) => [name, name.replace(/-(.)/g, (_, letter) => letter.toUpperCase())]);
   const checksSettings = /\bcheckSettings\b/.test(project.code);
   const contents = `
     ${imports.map(([name, key]) => `import * as ${key} from "barbless:hooks/${name}@${version}";`).join("\n")}
@@ -83,11 +83,11 @@ async function buildForSpiderMonkey(main, project) {
     import "barbless:hooks/patch-collector@${version}";
     ${main}
     Object.assign(host, { ${imports.map(([, key]) => key).join()}, projections: projectionsOf(snapshots) });
-    export { hooks, ${checksSettings ? "checkSettings" : ""} } from ${JSON.stringify(file("engine/spidermonkey.ts"))};`;
+    export { hooks, controllers, ${checksSettings ? "checkSettings" : ""} } from ${JSON.stringify(file("engine/spidermonkey.ts"))};`;
   const alias = Object.fromEntries([["barbless", file("sdk/index.ts")], ...MODULES.map((it) => [`barbless/${it}`, file(`sdk/${it}.ts`)])]);
   const { code, table } = await bundle(contents, { alias, external: ["barbless:*"], nodePaths: [installTools(here, tools).modules] });
   const items = names.map((name) => `import ${name};`).concat(checksSettings ? ["export check-settings;"] : []);
-  fs.appendFileSync(path.join(work, "wit", "world.wit"), `world typescript { import patch-collector; export hooks; ${items.join(" ")} }\n`);
+  fs.appendFileSync(path.join(work, "wit", "world.wit"), `world typescript { import patch-collector; export hooks; export controllers; ${items.join(" ")} }\n`);
   fs.writeFileSync(path.join(work, "bundle.js"), code + statementOf(table));
 
   const { load } = installTools(file("spidermonkey"), tools);

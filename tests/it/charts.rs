@@ -57,7 +57,7 @@ const PERMISSIONS: &str = r#"  - {apiGroups: [""], kinds: [Secret], verbs: [watc
 "#;
 
 /// Writes a chart whose ConfigMap `<release>-config` shows its values and files.
-fn chart(parent: &Path, name: &str, files: &[(&str, &str)]) -> PathBuf {
+pub(crate) fn chart(parent: &Path, name: &str, files: &[(&str, &str)]) -> PathBuf {
     let metadata = format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n");
     let folder = parent.join(name);
     for (path, text) in [("Chart.yaml", metadata.as_str()), ("templates/config.yaml", CONFIG)].iter().chain(files) {

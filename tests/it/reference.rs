@@ -335,3 +335,16 @@ async fn metrics() {
     });
     check("metrics.md", &[METRICS_INTRODUCTION.to_owned(), table(["Metric", "Type", "Labels", "Description"], rows)]);
 }
+
+#[test]
+fn the_guide_to_controllers_shows_the_code_of_the_example() {
+    let read = |path: &str| std::fs::read_to_string(crate::support::root().join(path)).unwrap();
+    let files = ["package.yaml", "hooks/sites-hooks/src/lib.rs", "hooks/sites-hooks/src/tests.rs"];
+    let files = files.map(|it| read(&format!("examples/sites/{it}")).replace("#[cfg(test)]\nmod tests;\n\n", ""));
+    let guide = read("docs/guides/write-a-controller.md");
+    let mut blocks = guide.split("```").skip(1).step_by(2).map(|it| it.split_once('\n').unwrap().1);
+    for file in files {
+        let block = blocks.next().unwrap();
+        assert!(file.contains(block), "{block}");
+    }
+}

@@ -160,6 +160,12 @@ spec:
                 description: Packages with only hooks that run beside the package's own.
                 items:
                   properties:
+                    digest:
+                      description: >-
+                        The digest of its manifest in the repository. It may be that of a component in
+                        the Wasm OCI layout.
+                      pattern: ^sha256:[a-f0-9]{64}$
+                      type: string
                     name:
                       description: Unique among the hooks and extensions. Defaults to the name of the package.
                       maxLength: 63
@@ -237,6 +243,11 @@ spec:
                 description: Scripts that run in the sandbox beside the package's own hooks.
                 items:
                   properties:
+                    component:
+                      description: >-
+                        A WebAssembly component in place of `script`, compressed with gzip and in
+                        base64.
+                      type: string
                     fileName:
                       description: >-
                         The name of the script in stack traces. Its extension selects the language.

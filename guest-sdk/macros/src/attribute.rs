@@ -1,5 +1,6 @@
 //! Reads `#[hook(…)]`.
 
+mod controller;
 #[cfg(test)]
 mod tests;
 mod webhook;
@@ -10,6 +11,7 @@ use syn::parse::{Parse, ParseStream, Parser};
 use syn::punctuated::Punctuated;
 use syn::{Error, Ident, LitBool, LitInt, LitStr, Result, Token, parenthesized};
 
+use self::controller::Role;
 use crate::declaration::{
     Action, Binding, BindingOptions, Declaration, Event, FieldRequirement, Kubernetes, LabelOperator, LabelRequirement,
     Labels, Lifecycle, Projection, RateLimit, Source,
@@ -33,6 +35,7 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
     // Lifecycle bindings without an order of their own, by index.
     let mut unordered = Vec::new();
     let mut options = Vec::new();
+    let mut roles = Vec::new();
 
     each(input, |word, input| {
         let span = word.span();
@@ -52,7 +55,12 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
                 let mut own = BindingOptions::default();
                 let binding = match kind {
                     "schedule" => schedule(input, span, &mut own)?,
-                    _ => Binding::Kubernetes(Box::new(kubernetes(input, span, &mut own)?)),
+                    _ => {
+                        let mut role = Role::default();
+                        let binding = kubernetes(input, span, &mut own, &mut role)?;
+                        roles.push((binding.name.clone(), role, span));
+                        Binding::Kubernetes(Box::new(binding))
+                    }
                 };
                 options.extend((own != BindingOptions::default()).then_some((bindings.len(), own)));
                 bindings.push((binding, span));
@@ -113,6 +121,7 @@ fn declaration(input: ParseStream<'_>, function: &Ident) -> Result<Declaration> 
         allow_failure: allow_failure.unwrap_or(false),
         rate_limit,
         options,
+        controller: controller::of(roles)?,
     })
 }
 
@@ -301,7 +310,7 @@ fn crontab(input: ParseStream<'_>) -> Result<String> {
     Ok(text)
 }
 
-fn kubernetes(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) -> Result<Kubernetes> {
+fn kubernetes(input: ParseStream<'_>, span: Span, options: &mut BindingOptions, role: &mut Role) -> Result<Kubernetes> {
     let (mut name, mut api_version, mut kind, mut group) = (None, None, None, None);
     let (mut names, mut labels, mut fields, mut included) = (None, None, None, None);
     let (mut synchronization, mut wait, mut keep_full_objects) = (None, None, None);
@@ -320,6 +329,9 @@ fn kubernetes(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) 
             "resource" => once(&mut resource, &word, source::<syn::Path>(input)?),
             "queue" => once(&mut options.queue, &word, queue_name(input)?),
             "allow_failure" => once(&mut options.allow_failure, &word, flag(input)?),
+            "for_each" => once(&mut role.for_each, &word, flag(input)?),
+            "owned" => once(&mut role.owned, &word, flag(input)?),
+            "finalizer" => once(&mut role.finalizer, &word, filled(input)?),
             "group" => once(&mut group, &word, filled(input)?),
             "names" => once(&mut names, &word, strings(input)?),
             "labels" => once(&mut labels, &word, parse_labels(input)?),
@@ -346,7 +358,8 @@ fn kubernetes(input: ParseStream<'_>, span: Span, options: &mut BindingOptions) 
                 &word,
                 "`name`, `api_version`, `kind`, `names`, `labels`, `field_selector`, `fields`, `jq`, `filter`, \
                  `events`, `synchronization`, `wait`, `keep_full_objects`, `group`, `include_snapshots_from`, \
-                 `namespaces`, `namespace_labels`, `resource`, `queue` or `allow_failure`",
+                 `namespaces`, `namespace_labels`, `resource`, `for_each`, `owned`, `finalizer`, `queue` or \
+                 `allow_failure`",
             )),
         }
     })?;

@@ -10,6 +10,15 @@ pub(crate) struct Declaration {
     pub(crate) rate_limit: Option<RateLimit>,
     /// By index of the binding.
     pub(crate) options: Vec<(usize, BindingOptions)>,
+    pub(crate) controller: Option<Controller>,
+}
+
+/// What the options `for_each`, `owned` and `finalizer` say. It names kubernetes bindings.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Controller {
+    pub(crate) binding: String,
+    pub(crate) owns: Vec<String>,
+    pub(crate) finalizer: Option<String>,
 }
 
 /// What a schedule or kubernetes binding does not take from its hook.

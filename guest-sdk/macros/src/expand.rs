@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use syn::{Error, ItemFn, Result, ReturnType};
 
 use crate::attribute;
-use crate::declaration::{Action, Binding, Declaration, Kubernetes, Labels, Projection, Source};
+use crate::declaration::{Action, Binding, Controller, Declaration, Kubernetes, Labels, Projection, Source};
 
 /// The custom section of the module.
 const SECTION: &str = "barbless-hooks";
@@ -26,6 +26,7 @@ pub(crate) fn hook(attribute: TokenStream, item: TokenStream) -> Result<TokenStr
     let built = build(&declaration);
     let options = options::build(&declaration);
     let from_settings = declaration.bindings.iter().find_map(build_bindings_for);
+    let controller = declaration.controller.as_ref().map(|it| build_controller(name, it));
     let mut line = to_json(&declaration).to_string();
     line.push('\n');
     let (length, bytes) = (line.len(), Literal::byte_string(line.as_bytes()));
@@ -46,6 +47,8 @@ pub(crate) fn hook(attribute: TokenStream, item: TokenStream) -> Result<TokenStr
             #options
 
             #from_settings
+
+            #controller
 
             fn run(ctx: &mut ::barbless_sdk::Context) -> ::barbless_sdk::Result<()> {
                 #ident(ctx)
@@ -206,7 +209,7 @@ fn expect_shape(function: &ItemFn, arguments: usize, shape: &str) -> Result<()> 
 }
 
 fn build(declaration: &Declaration) -> TokenStream {
-    let Declaration { name, bindings, queue, allow_failure, rate_limit, options: _ } = declaration;
+    let Declaration { name, bindings, queue, allow_failure, rate_limit, options: _, controller: _ } = declaration;
     let bindings = bindings.iter().map(build_binding);
     let rate_limit = option(rate_limit.as_ref().map(|limit| {
         let (min_interval_ms, burst) = (limit.min_interval_ms, limit.burst);
@@ -220,6 +223,21 @@ fn build(declaration: &Declaration) -> TokenStream {
             queue: ::std::string::String::from(#queue),
             allow_failure: #allow_failure,
             rate_limit: #rate_limit,
+        }
+    }
+}
+
+fn build_controller(hook: &str, Controller { binding, owns, finalizer }: &Controller) -> TokenStream {
+    let owns = strings(owns);
+    let finalizer = option(finalizer.as_ref().map(|it| quote!(::std::string::String::from(#it))));
+    quote! {
+        fn controller() -> ::core::option::Option<::barbless_sdk::__private::Controller> {
+            ::core::option::Option::Some(::barbless_sdk::__private::Controller {
+                hook: ::std::string::String::from(#hook),
+                binding: ::std::string::String::from(#binding),
+                owns: #owns,
+                finalizer: #finalizer,
+            })
         }
     }
 }
@@ -286,9 +304,9 @@ fn build_kubernetes(binding: &Kubernetes) -> TokenStream {
         namespace_labels,
         resource,
     } = binding;
-    let resource = resource.as_ref().map(|Source(path)| quote!(<#path as ::k8s_openapi::Resource>));
-    let api_version = resource.as_ref().map_or_else(|| quote!(#api_version), |it| quote!(#it::API_VERSION));
-    let kind = resource.as_ref().map_or_else(|| quote!(#kind), |it| quote!(#it::KIND));
+    let resource = resource.as_ref().map(|Source(path)| quote!(::barbless_sdk::__kind_of!(#path)));
+    let api_version = resource.as_ref().map_or_else(|| quote!(#api_version), |it| quote!(#it.0));
+    let kind = resource.as_ref().map_or_else(|| quote!(#kind), |it| quote!(#it.1));
     let namespaces = strings(namespaces);
     let namespace_labels = option(namespace_labels.as_ref().map(build_labels));
     let names = strings(names);

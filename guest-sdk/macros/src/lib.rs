@@ -38,6 +38,9 @@ use proc_macro::TokenStream;
 /// `synchronization = false`, `wait = false`, `keep_full_objects`, `group = "…"`, `include_snapshots_from("other")`. A
 /// module sees all namespaces, or those that `namespaces("a", "b")` and `namespace_labels("team" exists)` both select.
 ///
+/// `for_each` makes the hook a controller, which runs for one object of that binding at a time. With it,
+/// `finalizer = "example.com/name"` adds a run for the cleanup. `owned` limits another binding to what that object owns.
+///
 /// In `validating(…)` and `mutating(…)`: `name = "replicas.example.com"` and at least one
 /// `rule(api_version = "apps/v1", resources("deployments"), operations("CREATE", "UPDATE"))`; `labels(…)`,
 /// `namespace_labels(…)`, `condition("name" = "CEL")`, `ignore_failure`, `timeout_seconds = 10`.

@@ -3,9 +3,11 @@
 use std::mem::ManuallyDrop;
 use std::ops::Deref;
 
+use crate::bindings::controllers::barbless::hooks::server_side_apply::{self, Ownership};
 use crate::bindings::hooks::barbless::hooks as wit;
 use crate::{Plan, Release, ReleaseAction, Result};
 
+pub(crate) use crate::bindings::controllers::barbless::hooks::run_state::{is_application_deleting, last_failure};
 pub(crate) use crate::bindings::external::barbless::hooks::cluster::{get as cluster_get, list as cluster_list};
 pub(crate) use crate::bindings::external::barbless::hooks::http::send as http_send;
 pub(crate) use crate::bindings::run_inputs::barbless::hooks::base_values::get as base_value;
@@ -51,6 +53,20 @@ fn action(action: wit::release::Action) -> ReleaseAction {
 pub(crate) fn set_output(name: &str, value: Option<&str>) -> Result<()> {
     wit::outputs::set_output(name, value);
     Ok(())
+}
+
+pub(crate) fn apply_with(
+    collector: &Collector,
+    object: &str,
+    options: wit::patch_collector::Options,
+    ownership: &Ownership,
+) {
+    server_side_apply::apply(collector, object, options, ownership);
+}
+
+#[cfg(feature = "log")]
+pub(crate) fn has_log() -> bool {
+    true
 }
 
 /// The collector that `run` was lent.

@@ -3,11 +3,14 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use crate::bindings::controllers::barbless::hooks::server_side_apply::Ownership;
 use crate::bindings::external::barbless::hooks::cluster::ReadError;
 use crate::bindings::external::barbless::hooks::http::{HttpError, Request, Response};
+use crate::bindings::hooks::barbless::hooks::patch_collector::Options;
 use crate::bindings::hooks::barbless::hooks::snapshots::SnapshotError;
 use crate::bindings::hooks::barbless::hooks::values::ValuesError;
 use crate::context::Identity;
+use crate::controller::RunFailure;
 use crate::log::Level;
 use crate::testing::MeasurementKind;
 use crate::testing::lifecycle::OUTPUT_PREFIX;
@@ -22,6 +25,8 @@ thread_local! {
 
 /// Makes a state the one of this thread while the guard lives; the one before comes back afterwards.
 pub(crate) fn enter(state: Rc<RefCell<State>>) -> Guard {
+    #[cfg(feature = "log")]
+    crate::log::facade::install();
     Guard { before: CURRENT.replace(Some(state)) }
 }
 
@@ -87,6 +92,25 @@ pub(crate) fn failure() -> Option<RevisionFailure> {
 
 pub(crate) fn task() -> Option<crate::task::TaskIdentity> {
     with(|state| state.task.clone())
+}
+
+pub(crate) fn last_failure() -> Option<RunFailure> {
+    with(|state| state.last_failure.clone())
+}
+
+pub(crate) fn is_application_deleting() -> bool {
+    with(|state| state.is_application_deleting)
+}
+
+/// A test has no field managers.
+pub(crate) fn apply_with(collector: &Collector, object: &str, options: Options, _: &Ownership) {
+    collector.apply(object, options);
+}
+
+/// Whether a hook runs on this thread.
+#[cfg(feature = "log")]
+pub(crate) fn has_log() -> bool {
+    CURRENT.with_borrow(Option::is_some)
 }
 
 pub(crate) fn job(name: &str) -> Result<Option<String>, String> {

@@ -10,6 +10,7 @@ use crate::declaration::{Binding, Hook};
 use crate::{Cause, Result};
 
 mod cluster;
+mod controller;
 mod output;
 mod schema;
 #[cfg(test)]
@@ -41,6 +42,8 @@ mod tests;
 pub struct Scenario {
     context: TestContext,
     outputs: BTreeMap<String, Value>,
+    /// By the names of a controller and its object.
+    last_failures: BTreeMap<(&'static str, String), crate::Error>,
 }
 
 impl Scenario {
@@ -48,7 +51,7 @@ impl Scenario {
     #[must_use]
     pub fn new(mut context: TestContext) -> Self {
         context.state.base_values.get_or_insert_with(|| context.state.values.clone());
-        Self { context, outputs: BTreeMap::new() }
+        Self { context, outputs: BTreeMap::new(), last_failures: BTreeMap::new() }
     }
 
     /// Adds the defaults of a schema to the settings. Pass `include_str!` of `openapi/settings.yaml`.

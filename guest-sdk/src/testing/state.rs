@@ -32,6 +32,8 @@ pub(crate) struct State {
     pub(crate) release: Option<crate::Release>,
     pub(crate) plan: Option<crate::Plan>,
     pub(crate) failure: Option<crate::RevisionFailure>,
+    pub(crate) last_failure: Option<crate::controller::RunFailure>,
+    pub(crate) is_application_deleting: bool,
     pub(crate) now_unix_ms: u64,
     pub(crate) random: u64,
     pub(crate) operations: Vec<Operation>,

@@ -5,28 +5,28 @@ use serde_json::{Value, json};
 use super::{Outcome, State, TestContext, panic_with};
 use crate::optional::Verdict;
 use crate::webhook::{Admission, Allowed, Answer};
-use crate::{Error, Result, Trigger};
+use crate::{Cause, Error, Result};
 
 impl TestContext {
     /// The API server calls the validating binding of this name.
     #[must_use]
     pub fn validating(mut self, binding: impl Into<String>, request: &Admission) -> Self {
         self.state.request = json!(request);
-        self.trigger(Trigger::Validating(binding.into()))
+        self.cause(Cause::Validating(binding.into()))
     }
 
     /// The API server calls the mutating binding of this name.
     #[must_use]
     pub fn mutating(mut self, binding: impl Into<String>, request: &Admission) -> Self {
         self.state.request = json!(request);
-        self.trigger(Trigger::Mutating(binding.into()))
+        self.cause(Cause::Mutating(binding.into()))
     }
 
     /// The API server calls the conversion binding of this name for these objects in `<group>/<version>`.
     #[must_use]
     pub fn conversion(mut self, binding: impl Into<String>, objects: &[Value], api_version: &str) -> Self {
         self.state.request = json!({"desiredAPIVersion": api_version, "objects": objects});
-        self.trigger(Trigger::Conversion(binding.into()))
+        self.cause(Cause::Conversion(binding.into()))
     }
 }
 

@@ -14,7 +14,7 @@ use crate::process::{cpu_seconds, guest, megabytes, write};
 
 const EVENTS: u32 = 200;
 const FIGURES: [&str; 4] = ["CPU time per event, ms", "p50, ms", "p99, ms", "Peak memory, MB"];
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+pub(crate) const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 /// Does what the hook `change` of `tests/guests/labeller` does.
 const BASH_HOOK: &str = r#"#!/bin/bash
 [ "$1" = --config ] && exec echo '{"configVersion": "v1", "kubernetes": [{"apiVersion": "v1", "kind": "ConfigMap",
@@ -43,7 +43,7 @@ pub(crate) async fn scale(counts: &[usize]) {
     }
 }
 
-async fn of_barbless(reads: &str, existing: usize) -> [f64; 4] {
+pub(crate) async fn of_barbless(reads: &str, existing: usize) -> [f64; 4] {
     let plane = Plane::start().await;
     let create = async |number| {
         plane.create(MAPS, &config_map(&format!("old-{number}"), json!({"reads": reads, "owner": "known"}))).await;
@@ -52,7 +52,20 @@ async fn of_barbless(reads: &str, existing: usize) -> [f64; 4] {
     add_labeller(&plane, "labeller.wasm", &guest("labeller.wasm")).await;
     let operator = plane.start_barbless();
     plane.until_ready("deckhouse.io/v1alpha1", "Application", 1).await;
+    until_idle(&operator).await;
     measure(&plane, &operator, reads).await
+}
+
+/// A controller runs for the existing objects after its Application is ready.
+pub(crate) async fn until_idle(program: &Child) {
+    let process = program.id().unwrap().to_string();
+    loop {
+        let before = cpu_seconds(&process);
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        if cpu_seconds(&process) - before < 0.03 {
+            return;
+        }
+    }
 }
 
 /// Creates the package, with this file in `hooks/`, and its Application.
@@ -77,7 +90,7 @@ async fn of_shell_operator(program: &Path) -> [f64; 4] {
     measure(&plane, &operator, "change").await
 }
 
-fn config_map(name: &str, labels: Value) -> Value {
+pub(crate) fn config_map(name: &str, labels: Value) -> Value {
     let mut object = json!({"metadata": {"name": name}});
     object["metadata"]["labels"] = labels;
     object
@@ -87,7 +100,8 @@ pub(crate) async fn measure(plane: &Plane, operator: &Child, reads: &str) -> [f6
     let (process, mut maps) = (operator.id().unwrap().to_string(), plane.watch("v1", "ConfigMap"));
     let mut label = async |name: String| {
         let begun = Instant::now();
-        plane.create(MAPS, &config_map(&name, json!({"reads": reads}))).await;
+        // The native controller selects the second label.
+        plane.create(MAPS, &config_map(&name, json!({"reads": reads, "bench": "yes"}))).await;
         let is_done = |it: &Value| it["metadata"]["name"] == name && it["metadata"]["labels"]["owner"].is_string();
         while !is_done(&maps.next().await.unwrap()) {}
         begun.elapsed()

@@ -209,7 +209,7 @@ impl Scanner {
         }
         let read = match location {
             _ if restored_pin.is_some() => remote.download(id, restored_pin.as_deref(), None).boxed().await,
-            Location::Tag(tag) => remote.read(registry, id.package(), Part::Tag(tag)).boxed().await,
+            Location::Tag(tag) => remote.read(registry, id, Part::Tag(tag)).boxed().await,
             Location::Archive(entry) => remote.read_chart(id, entry).boxed().await,
         };
         let verified = read.as_ref().map(|((_, signer), _)| signer.clone()).map_err(Failure::clone);

@@ -3,7 +3,7 @@
 use std::fmt;
 
 pub(crate) use barbless_domain::error::chain;
-use barbless_domain::grant::policy::hook_manager;
+use barbless_domain::grant::policy::is_hook_manager;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::reason::Code;
@@ -131,8 +131,7 @@ pub struct ConflictingField {
 impl FieldConflict {
     /// The rules by which a release takes fields from the platform, and back from its own hooks and patches.
     pub(crate) fn release_rules(&self, application: &ApplicationId) -> Vec<conflict::Rule> {
-        let manager = hook_manager(application);
-        let is_own = |name: &str| name == manager || name == PATCH_MANAGER;
+        let is_own = |name: &str| is_hook_manager(application, name) || name == PATCH_MANAGER;
         let is_shared = |field: &str| self.fields.iter().any(|it| it.field == field && !is_own(&it.manager));
         let of_hooks = self
             .fields

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::grant::policy::hook_manager;
+use barbless_domain::grant::policy::{hook_manager, is_hook_manager};
 use barbless_domain::grant::{INSTANCE_LABEL, Permission, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::release::rename::is_writable;
@@ -29,8 +29,9 @@ pub fn renamed(former: &[ApplicationId], application: &ApplicationId, target: &O
         // The name of the manager does not tell apart Applications of different namespaces.
         if is_owned || target.namespace == application.namespace() {
             let entries = live.pointer_mut("/metadata/managedFields").and_then(Value::as_array_mut);
-            for entry in entries.into_iter().flatten().filter(|it| it["manager"] == hook_manager(from)) {
-                entry["manager"] = hook_manager(application).into();
+            for entry in entries.into_iter().flatten().filter(|it| is_hook_manager(from, manager_of(it))) {
+                entry["manager"] =
+                    manager_of(entry).replacen(&hook_manager(from), &hook_manager(application), 1).into();
             }
         }
     }
@@ -53,8 +54,12 @@ pub(crate) fn rename_marks(from: &ApplicationId, to: &ApplicationId, object: &mu
 
 /// Whether the hooks of an application have written fields of a live object.
 pub(crate) fn is_written_by_hooks(application: &ApplicationId, live: &Value) -> bool {
-    let manager = hook_manager(application);
-    live["metadata"]["managedFields"].as_array().into_iter().flatten().any(|it| it["manager"] == manager)
+    let mut entries = live["metadata"]["managedFields"].as_array().into_iter().flatten();
+    entries.any(|it| is_hook_manager(application, manager_of(it)))
+}
+
+fn manager_of(entry: &Value) -> &str {
+    entry["manager"].as_str().unwrap_or_default()
 }
 
 impl Cluster {

@@ -123,8 +123,10 @@ impl HookWriter {
         let manager = hook_manager(application);
         let Performed { result, before, after } =
             self.cluster.perform_seen(application, &manager, &operation, jq).await;
-        let dropped_fields = match (&operation.action, &before, &after) {
-            (Action::Apply { .. }, Some(before), Some(after)) => dropped_fields(&manager, &operation, before, after),
+        let dropped_fields = match (&before, &after) {
+            (Some(before), Some(after)) if operation.action.is_apply() => {
+                dropped_fields(&operation.field_manager(&manager), &operation, before, after)
+            }
             _ => Vec::new(),
         };
         let version = after.as_ref().map(ObjectVersion::of).or_else(|| before.as_ref().map(ObjectVersion::of_deleted));
@@ -155,6 +157,8 @@ impl HookWriter {
         if let Action::Create { object }
         | Action::CreateIfNotExists { object }
         | Action::CreateOrUpdate { object }
+        | Action::Update { object }
+        | Action::ApplyWith { object, .. }
         | Action::Apply { object }
         | Action::MergePatch { patch: object } = &mut operation.action
         {

@@ -233,6 +233,8 @@ fn settle(application: &ApplicationId, operation: &mut Operation, scope: Scope) 
         Action::Create { object }
         | Action::CreateIfNotExists { object }
         | Action::CreateOrUpdate { object }
+        | Action::Update { object }
+        | Action::ApplyWith { object, .. }
         | Action::Apply { object } => settle_object(object, target, operation.subresource),
         Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => Ok(()),
     }
@@ -392,7 +394,12 @@ impl Work<'_> {
 
     async fn apply(&self, live: Option<Value>, object: &Value) -> Outcome {
         let subresource = self.operation.subresource.map(Subresource::as_str);
-        match self.cluster.apply_in(&self.target(), subresource, self.manager, false, object).await {
+        let manager = self.operation.field_manager(self.manager);
+        match self
+            .cluster
+            .apply_in(&self.target(), subresource, &manager, self.operation.action.is_forced(), object)
+            .await
+        {
             Ok(applied) => Ok(compared(live, applied)),
             // It went away between look and apply: once more, as a creation.
             Err(error) if live.is_some() && error.is_not_found() => Err(lost_race(&self.operation.target)),

@@ -369,6 +369,7 @@ impl Checker<'_> {
                 Binding::Queued(_) => continue,
                 Binding::Action(action) => ("action", action.name.as_str()),
                 Binding::FromSettings => ("binding", "fromSettings"),
+                Binding::Controller(_) => ("binding", "for each object"),
                 Binding::Lifecycle { stage, .. } => ("stage", stage.as_str()),
                 Binding::Schedule(schedule) => ("schedule", schedule.name.as_str()),
                 Binding::Kubernetes(kubernetes) => ("kubernetes binding", kubernetes.name.as_str()),
@@ -383,6 +384,11 @@ impl Checker<'_> {
             match binding {
                 Binding::Lifecycle { .. } | Binding::Queued(_) | Binding::FromSettings => {}
                 Binding::Action(action) => self.action(&path, action),
+                Binding::Controller(controller) => {
+                    if let Some(why) = controller.problem(declaration) {
+                        self.report(Code::BadValue.as_str(), "bindings", why, None);
+                    }
+                }
                 Binding::Schedule(ScheduleBinding { name, crontab }) => {
                     self.name("schedule", &format!("{path}.name"), name);
                     if let Some(schedule) = self.crontab(&format!("{path}.crontab"), crontab) {

@@ -194,6 +194,9 @@ pub enum Answer {
     /// Internal. A synchronization run has failed, and its hook is listed in `continueAfterFailure`.
     #[doc(hidden)]
     FailedWithoutBlocking(Failure),
+    /// Internal. The object that a controller was to run for is gone.
+    #[doc(hidden)]
+    ObjectGone,
     /// Internal. A used approval was removed, or will be by a later attempt.
     #[doc(hidden)]
     ApprovalCleared,

@@ -49,6 +49,9 @@ pub enum Request {
     /// Internal. The value at this pointer, without what hooks have set.
     #[doc(hidden)]
     BaseValue(String),
+    /// Internal. What the host knows beyond the trigger.
+    #[doc(hidden)]
+    RunState,
 }
 
 /// The objects of one kind.
@@ -139,6 +142,9 @@ pub enum Response {
     /// Internal. At most one value, which may be `null`.
     #[doc(hidden)]
     Values(Vec<Value>),
+    /// Internal. See [`Request::RunState`].
+    #[doc(hidden)]
+    RunState(crate::run::facts::RunState),
 }
 
 /// A request with its response.
@@ -188,7 +194,7 @@ pub fn replay(recorded: &mut Vec<Exchange>, request: &Request) -> Response {
         (old, new) => old == new,
     });
     match position {
-        Some(position) if matches!(request, Request::Task | Request::BaseValue(_)) => {
+        Some(position) if matches!(request, Request::Task | Request::BaseValue(_) | Request::RunState) => {
             recorded[position].response.clone()
         }
         Some(position) => recorded.remove(position).response,
@@ -200,6 +206,7 @@ pub fn replay(recorded: &mut Vec<Exchange>, request: &Request) -> Response {
                 Request::List(it, _) => format!("the list of {}", it.kind),
                 Request::Duration(..) => return Response::Duration(0),
                 Request::Task => return Response::Task(None),
+                Request::RunState => return Response::RunState(Default::default()),
                 Request::Job(name) => format!("the read of Job {name}"),
                 Request::BaseValue(pointer) => format!("the read of the base value {pointer}"),
                 Request::Crds => "the read of crds/".to_owned(),

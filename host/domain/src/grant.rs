@@ -523,6 +523,8 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
         Action::Create { object }
         | Action::CreateIfNotExists { object }
         | Action::CreateOrUpdate { object }
+        | Action::Update { object }
+        | Action::ApplyWith { object, .. }
         | Action::Apply { object } => object::check_given(application, operation, object, cluster),
         Action::MergePatch { patch } => match check_patch(operation) {
             Decision::Allow => object::check_merge(application, operation, patch),
@@ -536,8 +538,10 @@ fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Oper
 fn verbs_of(action: &Action) -> &'static [Verb] {
     match action {
         Action::Create { .. } | Action::CreateIfNotExists { .. } => &[Verb::Create],
-        Action::CreateOrUpdate { .. } => &[Verb::Create, Verb::Patch],
-        Action::Apply { .. } => &[Verb::Apply],
+        Action::CreateOrUpdate { .. } | Action::Update { .. } => &[Verb::Create, Verb::Patch],
+        // It changes the fields of others, as a patch does.
+        Action::ApplyWith { force: true, .. } => &[Verb::Apply, Verb::Patch],
+        Action::Apply { .. } | Action::ApplyWith { .. } => &[Verb::Apply],
         Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } => &[Verb::Patch],
         Action::Delete { .. } => &[Verb::Delete],
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{ActionBinding, ActionCall};
+use crate::controller::ControllerBinding;
 #[doc(inline)]
 pub use crate::json::label_operator::LabelOperator;
 use crate::json::{SelectorOperator, SelectorRequirement};
@@ -146,6 +147,9 @@ pub enum Binding {
     /// Internal. The hook has further bindings, which depend on the settings.
     #[doc(hidden)]
     FromSettings,
+    /// Internal. The hook runs for each object of one of its kubernetes bindings.
+    #[doc(hidden)]
+    Controller(ControllerBinding),
 }
 
 impl Binding {
@@ -161,7 +165,8 @@ impl Binding {
             | Self::Kubernetes(_)
             | Self::Queued(_)
             | Self::Action(_)
-            | Self::FromSettings => None,
+            | Self::FromSettings
+            | Self::Controller(_) => None,
         }
     }
 }
@@ -379,6 +384,16 @@ impl HookDeclaration {
     pub fn actions(&self) -> impl Iterator<Item = &ActionBinding> {
         self.bindings.iter().filter_map(|binding| match binding {
             Binding::Action(action) => Some(action),
+            _ => None,
+        })
+    }
+
+    /// Internal. What makes it run for one object at a time, if it does.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn controller(&self) -> Option<&ControllerBinding> {
+        self.bindings.iter().find_map(|binding| match binding {
+            Binding::Controller(controller) => Some(controller),
             _ => None,
         })
     }

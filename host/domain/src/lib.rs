@@ -23,6 +23,8 @@ pub mod blocking;
 pub mod budget;
 pub mod catalogue;
 pub mod configuration;
+#[doc(hidden)]
+pub mod controller;
 pub mod converge;
 pub mod deckhouse;
 pub mod declaration;

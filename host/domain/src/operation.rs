@@ -11,6 +11,7 @@ use crate::reason::Code;
 
 #[doc(hidden)]
 pub mod appliers;
+mod conditional;
 mod eviction;
 mod failure;
 #[doc(hidden)]
@@ -97,6 +98,22 @@ pub enum Action {
         /// What happens to dependants.
         propagation: Propagation,
     },
+    /// Internal. Replaces an object that still has the `resourceVersion` of this one.
+    #[doc(hidden)]
+    Update {
+        /// The object.
+        object: Value,
+    },
+    /// Internal. Server-side apply with options. A `resourceVersion` in the object is a precondition.
+    #[doc(hidden)]
+    ApplyWith {
+        /// The fields to own.
+        object: Value,
+        /// Whether it takes the fields of other managers.
+        force: bool,
+        /// See [`Operation::field_manager`].
+        manager: Option<String>,
+    },
 }
 
 /// One collected operation.
@@ -130,6 +147,8 @@ impl Operation {
             Action::Create { object }
             | Action::CreateIfNotExists { object }
             | Action::CreateOrUpdate { object }
+            | Action::Update { object }
+            | Action::ApplyWith { object, .. }
             | Action::Apply { object } => {
                 if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
                     metadata.insert("namespace".to_owned(), Value::String(self.target.namespace.clone()));
@@ -156,8 +175,8 @@ impl Operation {
         match self.action {
             Action::Create { .. } => "create",
             Action::CreateIfNotExists { .. } => "create-if-not-exists",
-            Action::CreateOrUpdate { .. } => "create-or-update",
-            Action::Apply { .. } => "apply",
+            Action::CreateOrUpdate { .. } | Action::Update { .. } => "create-or-update",
+            Action::Apply { .. } | Action::ApplyWith { .. } => "apply",
             Action::MergePatch { .. } => "merge-patch",
             Action::JsonPatch { .. } => "json-patch",
             Action::JqPatch { .. } => "jq-patch",

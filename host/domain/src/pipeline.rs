@@ -37,6 +37,7 @@ mod arrival;
 mod bindings;
 mod change;
 mod cleanup;
+mod controllers;
 mod depends_on;
 mod drift;
 mod drift_correction;
@@ -213,6 +214,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             app.schedule_fired(&hook, schedule, Occurrence { due: now, fired: now, next: now }, now)
         }
         Event::ScheduleFired { hook, schedule, occurrence } => app.schedule_fired(&hook, schedule, occurrence, now),
+        Event::ObjectsChanged { hook, changes } if app.is_controller(&hook) => app.objects_due(&hook, changes, now),
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
         Event::Health(health) => {
@@ -247,6 +249,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         }
     }
     app.queue_actions(now);
+    app.queue_objects(now);
     app.pump(now, &mut out);
     app.count_running_hook_for_retry(&mut out);
     app.repair_while_waiting(now);
@@ -347,7 +350,7 @@ impl App {
     /// Whether nothing is under way or waiting.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.lifecycle.is_empty() && self.hooks.values().all(Queue::is_empty)
+        self.lifecycle.is_empty() && self.hooks.values().all(Queue::is_empty) && !self.has_changed_objects()
     }
 
     /// Whether delete or onFailure hooks are running, or have run and the next step is being written down. A process that can choose
@@ -431,6 +434,7 @@ impl App {
             .into_iter()
             .chain(lifecycle)
             .chain(drift)
+            .chain(self.objects_wake())
             .chain(self.edits_wake())
             .chain(self.protection_wake())
             .chain(self.budget_wake())

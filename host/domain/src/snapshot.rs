@@ -214,6 +214,14 @@ impl SnapshotStore {
         self.items.len()
     }
 
+    pub(crate) fn item(&self, key: &Key) -> Option<&Arc<SnapshotItem>> {
+        self.items.get(key)
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.items.keys()
+    }
+
     /// An estimate of the memory that its objects take.
     #[must_use]
     pub fn memory_bytes(&self) -> u64 {

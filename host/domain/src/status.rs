@@ -273,6 +273,7 @@ fn of_lifecycle(app: &App) -> Status {
     conditions.extend(skipped(app));
     conditions.extend(drifted(app));
     conditions.extend(throttled::condition(facts));
+    conditions.extend(failing_objects(facts));
     let mut summary = summary(app, deleting, &blockers);
     let messages = conditions.iter_mut().map(|condition| &mut condition.message);
     messages.chain([&mut summary.message, &mut summary.tip]).for_each(shorten);
@@ -296,6 +297,16 @@ fn shorten(text: &mut String) {
         text.truncate(kept);
         text.push_str(&format!("… ({rest} more bytes)"));
     }
+}
+
+fn failing_objects(facts: &Facts) -> Option<StatusCondition> {
+    let failures = facts.failing_objects.iter().map(|(hook, objects)| format!("hook '{hook}' fails for {objects}"));
+    (!facts.failing_objects.is_empty()).then(|| StatusCondition {
+        kind: "ObjectsFailing".to_owned(),
+        status: "True".to_owned(),
+        reason: Code::ObjectsFailing.as_str().to_owned(),
+        message: Vec::from_iter(failures).join("; "),
+    })
 }
 
 fn drifted(app: &App) -> Option<StatusCondition> {

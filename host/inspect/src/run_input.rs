@@ -105,12 +105,18 @@ fn request(Exchange { request, response }: &Exchange, secrets: &Secrets) -> Hook
         Request::Http(it) => format!("{} {}", it.method, it.url),
         Request::Duration(..) => "duration".to_owned(),
         Request::Task => "read the task".to_owned(),
+        Request::RunState => "read the state of the run".to_owned(),
         Request::Job(name) => format!("get Job/{name}"),
         Request::BaseValue(pointer) => format!("read the base value {pointer}"),
         Request::Crds => "read crds/".to_owned(),
     };
     let mut outcome = match response {
         Response::Task(it) => it.as_ref().map(|it| it.id.clone()).unwrap_or_default(),
+        Response::RunState(it) => {
+            let failure = it.last_failure.iter().map(|it| format!("the last run failed with {}", it.reason));
+            let deletion = it.is_application_deleting.then(|| "the application is being deleted".to_owned());
+            Vec::from_iter(failure.chain(deletion)).join("; ")
+        }
         Response::Objects(it) | Response::Values(it) => format!("{} found", it.len()),
         Response::ApiVersions(it) => format!("{} found", it.len()),
         Response::Kinds(it) => format!("{} found", it.len()),

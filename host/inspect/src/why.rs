@@ -344,6 +344,9 @@ impl Findings {
                 (_, Some(Code::RequirementsUnmet | Code::RequirementsUnknown)) => {
                     (format!("barbless debug scheduler {application}"), "required and available versions")
                 }
+                (_, Some(Code::ObjectsFailing)) => {
+                    (format!("barbless runs {application}"), "the runs for these objects, with their operations")
+                }
                 (_, Some(Code::AwaitingApproval)) => (
                     format!("barbless approve {application}"),
                     "for an administrator: review the permissions and the plan",

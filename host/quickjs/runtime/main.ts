@@ -1,6 +1,6 @@
 /** The entry point of the runtime, which runs at build time: installs the globals, and gives the Rust half its functions. */
 
-import { type Call, bindingsFor, describe, hookCall, settingsCall } from "../../typescript/engine/runner.ts";
+import { type Call, bindingsFor, describe, describeControllers, hookCall, settingsCall } from "../../typescript/engine/runner.ts";
 import { logTrace, summaryOf } from "../../typescript/engine/trace.ts";
 import type { Context } from "../../typescript/sdk/contract/barbless-hooks-hooks.js";
 import { host } from "../../typescript/sdk/host.ts";
@@ -50,6 +50,7 @@ Object.assign(bridge, {
   trackPromise,
   trackRejection,
   describe: () => complete({ run: async () => undefined, succeeded: describe, failed: abort }),
+  describeControllers,
   bindingsFor: ([name, settings]: [string, string]) =>
     complete({ run: async () => undefined, succeeded: () => bindingsFor(name, settings), failed: abort }),
   check: (settings: string) => complete(settingsCall(settings)),

@@ -2,11 +2,11 @@
 
 use rquickjs::{Array, Coerced, Ctx, Error, FromJs, IntoJs, Object, Result, TypedArray, Value};
 
-use crate::barbless::hooks::task;
 use crate::barbless::hooks::{
     certificates, cluster, event_loop, http, instance, log, patch_collector, release, review, snapshots, types, values,
 };
-use crate::exports::barbless::hooks::{check_settings, hooks};
+use crate::barbless::hooks::{run_state, server_side_apply, task};
+use crate::exports::barbless::hooks::{check_settings, controllers, hooks};
 
 pub(crate) trait Wit: Sized {
     fn from_js(value: Value<'_>) -> Result<Self>;
@@ -27,6 +27,18 @@ macro_rules! primitives {
 }
 
 primitives!((), bool, u16, u32, i32, f64, String);
+
+/// An argument that stands for the collector, of which there is only one.
+pub(crate) struct Ignored;
+
+impl Wit for Ignored {
+    fn from_js(_: Value<'_>) -> Result<Self> {
+        Ok(Self)
+    }
+    fn into_js<'js>(self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
+        Ok(Value::new_undefined(ctx.clone()))
+    }
+}
 
 impl Wit for u64 {
     fn from_js(value: Value<'_>) -> Result<Self> {
@@ -128,6 +140,7 @@ records! {
     certificates::KeyPair { certificate, key }
     certificates::Spec { common_name, dns_names, ip_addresses, lifetime_seconds, ca_lifetime_seconds, renew_before_seconds }
     cluster::Kind { name, plural, namespaced }
+    controllers::Controller { hook, binding, owns, finalizer }
     event_loop::Wakeup { elapsed_ms, ended }
     http::Request { method, url, headers, body, timeout_ms }
     http::Response { status, headers, body }
@@ -160,6 +173,8 @@ records! {
     release::RevisionPlan { action, revision, version, changes }
     release::Transition { action, applied, previous_version, previous_settings }
     review::Allowed { warnings, object }
+    run_state::RunFailure { reason, message, operation }
+    server_side_apply::Ownership { force, field_manager }
     task::Identity { id, start_unix_ms }
     types::HookError { code, message, hint, retry_after_ms }
 }

@@ -9,9 +9,9 @@ use crate::barbless::hooks::certificates::{Issued, KeyPair, Spec};
 use crate::barbless::hooks::patch_collector::{ObjectRef, Options, PatchCollector, Propagation};
 use crate::barbless::hooks::{
     base_values, certificates, cluster, crds, event_loop, http, instance, log, metrics, outputs, password_hashes,
-    random, release, review, script, settings, snapshots, task, values,
+    random, release, review, run_state, script, server_side_apply, settings, snapshots, task, values,
 };
-use crate::convert::functions;
+use crate::convert::{Ignored, functions};
 
 /// The handle of the run's collector. Outside a run it is invalid, and a call with it traps.
 static COLLECTOR: AtomicU32 = AtomicU32::new(0);
@@ -120,6 +120,16 @@ pub(crate) fn add_to(bridge: &Object<'_>) -> Result<()> {
         "current"() => release::current();
         "plan"() => release::plan();
         "failure"() => release::failure();
+    });
+    let object = interface("runState")?;
+    functions!(&object, {
+        "isApplicationDeleting"() => run_state::is_application_deleting();
+        "lastFailure"() => run_state::last_failure();
+    });
+    let object = interface("serverSideApply")?;
+    functions!(&object, {
+        "apply"(_patches: Ignored, object: String, options: Options, ownership: server_side_apply::Ownership) =>
+            server_side_apply::apply(&collector(), &object, options, &ownership);
     });
     let object = interface("settings")?;
     functions!(&object, {

@@ -22,6 +22,7 @@ use rquickjs::{CatchResultExt as _, Context, Ctx, Error, FromJs, Function, Modul
 use barbless::hooks::{clock, log};
 use convert::Wit;
 use exports::barbless::hooks::check_settings::{self, Verdict};
+use exports::barbless::hooks::controllers::{self, Controller};
 use exports::barbless::hooks::hooks::{self, Binding, HookDeclaration, Outcome, PatchCollector};
 
 wit_bindgen::generate!({
@@ -29,13 +30,14 @@ wit_bindgen::generate!({
     inline: "
         package barbless:quickjs;
         world quickjs {
-            include barbless:hooks/hook-component@0.2.1;
-            include barbless:hooks/interpreter@0.2.1;
-            include barbless:hooks/external@0.2.1;
-            include barbless:hooks/credentials@0.2.1;
-            include barbless:hooks/script-runtime@0.2.1;
-            include barbless:hooks/run-inputs@0.2.1;
-            export barbless:hooks/check-settings@0.2.1;
+            include barbless:hooks/hook-component@0.2.2;
+            include barbless:hooks/interpreter@0.2.2;
+            include barbless:hooks/external@0.2.2;
+            include barbless:hooks/credentials@0.2.2;
+            include barbless:hooks/script-runtime@0.2.2;
+            include barbless:hooks/run-inputs@0.2.2;
+            include barbless:hooks/controller-component@0.2.2;
+            export barbless:hooks/check-settings@0.2.2;
         }
     ",
     generate_all,
@@ -70,6 +72,12 @@ impl hooks::Guest for Interpreter {
         IS_RUN.store(true, Ordering::Relaxed);
         imports::lend_collector(patches);
         call("run", (hook, context))
+    }
+}
+
+impl controllers::Guest for Interpreter {
+    fn describe() -> Vec<Controller> {
+        call("describeControllers", ())
     }
 }
 

@@ -25,6 +25,7 @@ pub(crate) mod patches;
 mod random;
 mod release;
 mod review;
+mod run_state;
 mod script;
 mod settings;
 pub(crate) mod snapshots;
@@ -76,7 +77,8 @@ fn link(linker: &mut Linker<State>, interface: &str, add: AddToLinker) -> wasmti
 /// The interface whose grant an import needs.
 pub(crate) fn grant_of(import: &str) -> Option<Interface> {
     match import {
-        "release" | "crds" | "task" => Some(Interface::Snapshots),
+        "release" | "crds" | "task" | "run-state" => Some(Interface::Snapshots),
+        "server-side-apply" => Some(Interface::PatchCollector),
         "event-loop" => Some(Interface::Http),
         "outputs" | "base-values" => Some(Interface::Values),
         other => Interface::parse(other).filter(|it| *it != Interface::Wasi),

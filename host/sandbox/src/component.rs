@@ -18,7 +18,7 @@ use crate::compile::{Code, ComponentCompiler};
 use crate::config::Config;
 use crate::contract::{
     self, AssessParams, AssessResults, CheckParams, CheckResults, Contract, EnabledResults, HookComponent,
-    ProjectParams, ProjectResults, v0_1,
+    ProjectParams, ProjectResults, controllers, v0_1,
 };
 use crate::error::{LoadError, PrepareError, SandboxError};
 use crate::jq::Evaluator;
@@ -87,6 +87,8 @@ struct Loaded {
     process_names: Vec<String>,
     /// Also true if none of them has a binding.
     declares_hooks: bool,
+    /// See [`Scan::has_preconditions`](crate::inspect::Scan::has_preconditions).
+    has_preconditions: bool,
     describe_log: Vec<LogLine>,
     compiled: wasmtime::component::Component,
     _code: Code,
@@ -166,7 +168,17 @@ impl Component {
                 .0
                 .imports
                 .iter()
-                .any(|it| ["/crds@", "/task@", "/base-values@"].iter().any(|name| it.contains(name)))
+                .any(|it| ["/crds@", "/task@", "/base-values@", "/run-state@"].iter().any(|name| it.contains(name)))
+    }
+
+    /// Whether the `resourceVersion` of a replaced object is a precondition in the runs of a hook. A script has the contract of its
+    /// interpreter, whenever it was written, so only its controllers get that.
+    pub(crate) fn honours_resource_versions(&self, hook: &str) -> bool {
+        if self.0.script.is_empty() {
+            self.0.has_preconditions
+        } else {
+            self.0.hooks.iter().any(|it| it.name == hook && it.controller().is_some())
+        }
     }
 
     pub(crate) fn process_names(&self) -> &[String] {
@@ -330,6 +342,7 @@ impl Sandbox {
             hooks: Vec::new(),
             process_names: Vec::new(),
             declares_hooks: false,
+            has_preconditions: made.scan.has_preconditions,
             describe_log: Vec::new(),
             compiled: made.compiled,
             _code: made.code,
@@ -421,12 +434,20 @@ impl Sandbox {
                     let component = HookComponent::new(&mut store, &instance).map_err(|error| misfit(&error))?;
                     let described =
                         machine.drive(&clock, component.barbless_hooks_hooks().call_describe(&mut store)).await;
-                    described.map(|hooks| {
+                    let controllers = match exports.controllers {
+                        Some(describe) if described.is_ok() => {
+                            let describe = instance.get_typed_func::<(), controllers::Results>(&mut store, describe);
+                            let describe = describe.map_err(|error| misfit(&error))?;
+                            machine.drive(&clock, describe.call_async(&mut store, ())).await
+                        }
+                        _ => Ok((Vec::new(),)),
+                    };
+                    described.and_then(|hooks| Ok((hooks, controllers?))).map(|(hooks, controllers)| {
                         let hooks = hooks.and_then(|all| all.into_iter().map(contract::declaration).collect());
                         let hooks: Vec<HookDeclaration> =
                             hooks.map_err(|why| LoadError::BadDeclaration { what: shown(&why, 2048) })?;
                         loaded.declares_hooks = !hooks.is_empty();
-                        Ok(without_unbound(hooks))
+                        Ok(without_unbound(controllers::add_to(hooks, controllers)?))
                     })
                 } else {
                     Ok(Ok(Vec::new()))
@@ -480,6 +501,7 @@ fn exports(component: &wasmtime::component::Component) -> Exports {
         contract: interface(World::Hooks.as_str()).map_or(Contract::Current, |(contract, _)| contract),
         bindings_for: find(World::Hooks.as_str(), "bindings-for"),
         run: find(World::Hooks.as_str(), "run"),
+        controllers: find(controllers::INTERFACE, "describe"),
         process_config: find(process::INTERFACE, "config"),
         process_run: find(process::INTERFACE, "run"),
         check: find(World::CheckSettings.as_str(), "check"),

@@ -49,6 +49,7 @@ pub(crate) mod credentials {
     wasmtime::component::bindgen!({ path: "wit", world: "credentials", imports: { default: async | trappable } });
 }
 
+pub(crate) mod controllers;
 pub(crate) mod v0_1;
 
 macro_rules! wit_files {
@@ -64,6 +65,8 @@ macro_rules! wit_files {
 /// The files of `wit/`, for tools that generate bindings.
 pub const WIT_FILES: [(&str, &str); 14] = wit_files!("../wit/", "release");
 
+/// Internal. The files of contract 0.2.1, for sources that name its version.
+pub const WIT_0_2_1_FILES: [(&str, &str); 14] = wit_files!("../wit/released/0.2.1/", "release");
 /// Internal. The files of contract 0.2.0, for sources that name its version.
 pub const WIT_0_2_0_FILES: [(&str, &str); 14] = wit_files!("../wit/released/0.2.0/", "release");
 /// Internal. The files of contract 0.1.2, for sources that were written for it.
@@ -98,7 +101,7 @@ impl Contract {
     /// Its newest version.
     pub(crate) fn version(self) -> semver::Version {
         match self {
-            Self::Current => semver::Version::new(0, 2, 1),
+            Self::Current => semver::Version::new(0, 2, 2),
             Self::V0_1 => semver::Version::new(0, 1, 2),
         }
     }

@@ -41,6 +41,8 @@ pub(crate) struct Scan {
     /// Imports of an interpreter that its program may never call. Without a grant, each call is denied.
     pub(crate) optional: BTreeSet<Interface>,
     pub(crate) worlds: BTreeSet<World>,
+    /// Whether it exports `hooks` of 0.2.2 or later.
+    pub(crate) has_preconditions: bool,
     /// See [`trace`].
     pub(crate) source_lines: String,
 }
@@ -243,6 +245,8 @@ fn classify(imports: Vec<String>, exports: Vec<String>) -> Result<Scan, LoadErro
             Some((_, Spoken::Other)) | None => {}
         }
     }
+    let hooks = exports.iter().filter_map(|it| parts(it)).find(|(_, name, _)| *name == World::Hooks.as_str());
+    scan.has_preconditions = hooks.is_some_and(|(_, _, version)| version >= Version::new(0, 2, 2));
     if scan.worlds.is_empty() {
         return Err(match newer {
             Some(name) => newer_contract(name),
@@ -307,6 +311,7 @@ fn contract_name(name: &str) -> Option<(&str, Spoken)> {
             "cluster" | "http" | process::INTERFACE if version < Version::new(0, 1, 1) => Spoken::Other,
             "release" | "outputs" | "crds" | "event-loop" if version < Version::new(0, 2, 0) => Spoken::Other,
             "task" | "base-values" if version < Version::new(0, 2, 1) => Spoken::Other,
+            "run-state" | "server-side-apply" if version < Version::new(0, 2, 2) => Spoken::Other,
             _ if GRANT_FREE.contains(&interface) && version < Version::new(0, 1, 2) => Spoken::Other,
             _ if known || interface == process::INTERFACE || version <= newest => Spoken::Ours,
             _ => Spoken::Newer,

@@ -45,6 +45,8 @@ pub use crate::config::{Compiler, Config};
 pub use crate::contract::WIT_0_1_FILES;
 #[doc(hidden)]
 pub use crate::contract::WIT_0_2_0_FILES;
+#[doc(hidden)]
+pub use crate::contract::WIT_0_2_1_FILES;
 pub use crate::contract::WIT_FILES;
 pub use crate::error::{CallError, LoadError, PrepareError, SandboxError};
 pub use crate::external::{PendingResponse, Recorded, Responder};

@@ -77,6 +77,7 @@ pub(crate) struct Exports {
     pub(crate) contract: Contract,
     pub(crate) bindings_for: Option<ComponentExportIndex>,
     pub(crate) run: Option<ComponentExportIndex>,
+    pub(crate) controllers: Option<ComponentExportIndex>,
     pub(crate) process_config: Option<ComponentExportIndex>,
     pub(crate) process_run: Option<ComponentExportIndex>,
     pub(crate) check: Option<ComponentExportIndex>,
@@ -269,7 +270,9 @@ impl Prepared {
         if exports.contract == Contract::V0_1 {
             return v0_1::run(store, &instance, run, hook, input).await;
         }
-        store.data_mut().patches.accepts_short_forms = true;
+        let patches = &mut store.data_mut().patches;
+        patches.accepts_short_forms = true;
+        patches.honours_resource_versions = component.honours_resource_versions(hook);
         // Not by the generated bindings: they compare the types of all exports each time, `describe` included.
         let function = instance.get_typed_func::<RunParams<'_>, RunResults>(&mut *store, run)?;
         // `hooks/bindings/` can give a hook the binding, so only a declared schedule of that name is not readiness.

@@ -213,6 +213,12 @@ fn describe(binding: &Binding) -> (String, String) {
             (described, _) => described,
         },
         Binding::Action(action) => ("action".to_owned(), printable(&action.name, false)),
+        Binding::Controller(controller) => {
+            let owns = controller.owns.iter().map(|it| format!("owns {it}"));
+            let finalizer = controller.finalizer.iter().map(|it| format!("finalizer {it}"));
+            let parts = Vec::from_iter([controller.binding.clone()].into_iter().chain(owns).chain(finalizer));
+            ("for each object".to_owned(), printable(&parts.join(", "), false))
+        }
         Binding::FromSettings => {
             ("fromSettings".to_owned(), "schedules and watches that depend on the settings".to_owned())
         }

@@ -1,5 +1,6 @@
 /** Translates the bindings of a script to those of the contract. The host checks their values. */
 
+import type { Controller } from "../sdk/contract/barbless-hooks-controllers.js";
 import type * as wit from "../sdk/contract/barbless-hooks-hooks.js";
 import { Field } from "./field.ts";
 
@@ -20,6 +21,7 @@ const STAGE_KEYS = Object.keys(STAGES) as (keyof typeof STAGES)[];
 const GROUPED = ["name", "group", "includeSnapshotsFrom"] as const;
 /** The last two have no effect, as in shell-operator. */
 const QUEUED = [...GROUPED, "queue", "allowFailure", "mode", "resynchronizationPeriod"] as const;
+const ROLES = ["forEach", "owned", "finalizer"] as const;
 const UNIT_MS: Record<string, number> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 const DURATION_PART = /(\d+\.?\d*|\.\d+)(ns|us|µs|ms|s|m|h)/g;
 
@@ -69,7 +71,7 @@ function schedule(field: Field): wit.QueuedBinding {
 function kubernetes(field: Field): wit.QueuedBinding {
   const it = field.object(
     ...QUEUED, "apiVersion", "kind", "nameSelector", "labelSelector", "fieldSelector", "namespace", "jqFilter", "keepFullObjectsInMemory",
-    "executeHookOnEvent", "watchEvent", "executeHookOnSynchronization", "waitForSynchronization",
+    "executeHookOnEvent", "watchEvent", "executeHookOnSynchronization", "waitForSynchronization", ...ROLES,
   );
   const namespace = it.namespace.optional((selector) => selector.object("nameSelector", "labelSelector"));
   const program = it.jqFilter.string("");
@@ -154,7 +156,23 @@ function background(sections: Record<"schedule" | "kubernetes", Field>): wit.Que
 
 /** The result of `fromSettings`. */
 export function settingsBindingsOf(result: unknown): wit.Binding[] {
-  return background(new Field(result, "fromSettings()").object("schedule", "kubernetes")).map((val) => ({ tag: "queued", val }));
+  const sections = new Field(result, "fromSettings()").object("schedule", "kubernetes");
+  for (const item of sections.kubernetes.items()) {
+    for (const key of ROLES) item.member(key).optional((it) => it.fail("cannot depend on the settings"));
+  }
+  return background(sections).map((val) => ({ tag: "queued", val }));
+}
+
+/** What the kubernetes bindings of a valid declaration say with `forEach`, `owned` and `finalizer`. */
+export function controllerOf(hook: string, declared: unknown): Controller | undefined {
+  const items = new Field(declared ?? {}, "").member("kubernetes").items();
+  const [first, second] = items.filter((it) => it.member("forEach").boolean(false));
+  const owned = items.filter((it) => it.member("owned").boolean(false));
+  const nameOf = (item: Field) => item.member("name").string("kubernetes");
+  second?.fail("a hook can have one binding with forEach");
+  items.find((it) => it !== first && it.member("finalizer").value !== undefined)?.fail("finalizer needs forEach");
+  if (!first) return owned.at(0)?.fail("owned needs another binding with forEach");
+  return { hook, binding: nameOf(first), owns: owned.map(nameOf), finalizer: first.member("finalizer").optional((it) => it.string()) };
 }
 
 export function declarationOf(name: string, declared: unknown): wit.HookDeclaration {

@@ -71,7 +71,7 @@ export class Field {
     return Object.hasOwn(meanings, word) ? meanings[word] : this.fail(`must be one of ${Object.keys(meanings).join(", ")}, not '${word}'`);
   }
 
-  private member(key: string): Field {
+  member(key: string): Field {
     return new Field((this.value as Record<string, unknown>)[key], this.path ? `${this.path}.${key}` : key);
   }
 

@@ -6,6 +6,8 @@ import type * as Instance from "../sdk/contract/barbless-hooks-instance.js";
 import type * as Metrics from "../sdk/contract/barbless-hooks-metrics.js";
 import type * as Outputs from "../sdk/contract/barbless-hooks-outputs.js";
 import type * as Release from "../sdk/contract/barbless-hooks-release.js";
+import type * as RunState from "../sdk/contract/barbless-hooks-run-state.js";
+import type * as ServerSideApply from "../sdk/contract/barbless-hooks-server-side-apply.js";
 import type * as Settings from "../sdk/contract/barbless-hooks-settings.js";
 import type * as Task from "../sdk/contract/barbless-hooks-task.js";
 import type * as Values from "../sdk/contract/barbless-hooks-values.js";
@@ -18,6 +20,8 @@ export interface Imports extends Host {
   metrics: Pick<typeof Metrics, "groupCounterAdd" | "groupGaugeSet" | "groupHistogramObserve" | "groupExpire">;
   outputs: typeof Outputs;
   release: typeof Release;
+  runState: typeof RunState;
+  serverSideApply: typeof ServerSideApply;
   settings: typeof Settings;
   /** `snapshots`, with the JSON text of each item in place of a handle. */
   projections: { open(binding: string): string[]; changed(): string[]; rendered(): string[] | undefined };

@@ -61,7 +61,8 @@ function collect(patches: PatchCollector, it: Operation, text?: string): void {
     case "CreateOrUpdate":
       return patches.createOrUpdate(json(it.object), options);
     case "Apply":
-      return patches.apply(json(it.object), options);
+      if (!it.force && it.fieldManager === undefined) return patches.apply(json(it.object), options);
+      return imports.serverSideApply.apply(patches, json(it.object), options, { force: Boolean(it.force), fieldManager: it.fieldManager });
     case "MergePatch":
       return patches.mergePatch(target, json(it.mergePatch), options);
     case "JSONPatch":
@@ -95,7 +96,7 @@ function measure(it: Measurement): void {
 const opened: Record<string, string[] | undefined> = Object.create(null);
 
 /** What is the same for every run. */
-const shared: Pick<Run, "values" | "snapshot" | "rendered" | "crds" | "release" | "plan" | "failure" | "task" | "job" | "setOutput"> = {
+const shared: Pick<Run, "values" | "snapshot" | "rendered" | "crds" | "release" | "plan" | "failure" | "task" | "job" | "setOutput" | "lastFailure" | "isApplicationDeleting"> = {
   values: {
     get: (pointer) => parse(imports.values.get(pointer && checkPointer(pointer))),
     base: (pointer) => parse(read(`value ${pointer}`, () => imports.baseValues.get(pointer && checkPointer(pointer)))),
@@ -129,6 +130,8 @@ const shared: Pick<Run, "values" | "snapshot" | "rendered" | "crds" | "release" 
     return plan && { ...plan, action: ACTIONS[plan.action], changes: plan.changes.map((it) => ({ ...it, change: CHANGES[it.change] })) };
   },
   failure: () => imports.release.failure(),
+  lastFailure: () => imports.runState.lastFailure(),
+  isApplicationDeleting: () => imports.runState.isApplicationDeleting(),
   setOutput(name, value) {
     // As for a value, an object such as a Date or URL stands for its JSON.
     const text: unknown = parse(toJson(value, `output '${name}'`)) ?? undefined;

@@ -2,12 +2,13 @@
 
 import { contextOf } from "../sdk/context.ts";
 import type { Verdict } from "../sdk/contract/barbless-hooks-check-settings.js";
+import type { Controller } from "../sdk/contract/barbless-hooks-controllers.js";
 import type { Binding, Context, HookDeclaration, Outcome } from "../sdk/contract/barbless-hooks-hooks.js";
 import type { PatchCollector } from "../sdk/contract/barbless-hooks-patch-collector.js";
 import { hooks, settingsChecks } from "../sdk/index.ts";
 import { textOf } from "../sdk/text.ts";
 import { withholdUnknownInputs } from "./attachment.ts";
-import { declarationOf, settingsBindingsOf } from "./declaration.ts";
+import { controllerOf, declarationOf, settingsBindingsOf } from "./declaration.ts";
 import { DeclarationError } from "./field.ts";
 import { imports } from "./imports.ts";
 import { SnapshotError, instanceOf, runOf } from "./run.ts";
@@ -30,12 +31,22 @@ export function describe(): Fallible<HookDeclaration[]> {
     }
     try {
       declarations.push(declarationOf(name, bindings));
+      controllerOf(name, bindings);
     } catch (error) {
       if (!(error instanceof DeclarationError)) throw error;
       return { tag: "err", val: textOf(`hook '${name}': ${error.message}`) };
     }
   }
   return { tag: "ok", val: declarations };
+}
+
+/** It has no result for an error, which `describe` has reported. */
+export function describeControllers(): Controller[] {
+  try {
+    return hooks.flatMap(({ name, bindings }) => controllerOf(name, bindings) ?? []);
+  } catch {
+    return [];
+  }
 }
 
 export function bindingsFor(name: string, settings: string): Fallible<Binding[]> {

@@ -2,7 +2,7 @@
 
 import type * as Snapshots from "../sdk/contract/barbless-hooks-snapshots.js";
 import type { Imports } from "./imports.ts";
-import { type Call, type Fallible, bindingsFor, describe, hookCall, settingsCall } from "./runner.ts";
+import { type Call, type Fallible, bindingsFor, describe, describeControllers, hookCall, settingsCall } from "./runner.ts";
 
 /** The bindings of ComponentizeJS take an error case from the `payload` of an exception. */
 function unwrap<T>(result: Fallible<T>): T {
@@ -38,4 +38,5 @@ export const hooks = {
   bindingsFor: (name: string, settings: string) => unwrap(bindingsFor(name, settings)),
   run: (...parameters: Parameters<typeof hookCall>) => complete(hookCall(...parameters)),
 };
+export const controllers = { describe: describeControllers };
 export const checkSettings = { check: (settings: string) => complete(settingsCall(settings)) };

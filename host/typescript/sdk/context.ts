@@ -1,7 +1,7 @@
 /** Internal. The context of a run, for the engines and for unit tests. */
 
 import { host } from "./host.ts";
-import type { ActionCall, Context, KubernetesObject, Labels, ObjectRef, PatchOptions, Patches, Plan, Release, Review, RevisionFailure, Task } from "./index.ts";
+import type { ActionCall, ApplyOptions, ChangeEvent, Context, KubernetesObject, Labels, ObjectRef, Patches, Plan, Release, Review, RevisionFailure, Task } from "./index.ts";
 import { runJob } from "./job.ts";
 import { differs, fromJson, toJson } from "./json.ts";
 import { RenderedObjects, isData, referenceOf } from "./rendered.ts";
@@ -11,7 +11,7 @@ import { guardedValues, refuseAssignment } from "./values.ts";
 export type Tree = Record<string, unknown>;
 
 /** One call of `ctx.patches`, as unit tests see it. */
-export interface Operation extends Partial<ObjectRef>, PatchOptions {
+export interface Operation extends Partial<ObjectRef>, ApplyOptions {
   operation: string;
   object?: object;
   mergePatch?: object;
@@ -24,7 +24,7 @@ export type Measurement =
   | { action: "add" | "set" | "observe"; name: string; value: number; labels?: Labels; group?: string }
   | { action: "expire"; group: string };
 
-type Unchanged = "trigger" | "attempt" | "dryRun" | "package" | "binding" | "instance" | "settings" | "values" | "setOutput";
+type Unchanged = "trigger" | "attempt" | "dryRun" | "package" | "binding" | "instance" | "settings" | "values" | "setOutput" | "lastFailure" | "isApplicationDeleting";
 
 /** One run, in the host or in a unit test. A function returns `undefined` for what this run does not have. */
 export interface Run extends Pick<Context<unknown>, Unchanged> {
@@ -118,6 +118,12 @@ export function contextOf(run: Run): { ctx: Context<never>; finish(result: unkno
     },
     snapshot: (binding) => required(run.snapshot(binding), `this run has no snapshot '${binding}'`),
     events: run.events as never,
+    object() {
+      const events = run.events() as ChangeEvent<unknown>[];
+      return required(events.length === 1 ? events[0].object : undefined, "only a run for a binding with forEach has an object");
+    },
+    lastFailure: run.lastFailure,
+    isApplicationDeleting: run.isApplicationDeleting,
     rendered: () => objects.copies() as never,
     edit: (target, change, options) => objects.edit(target, change as never, options),
     release: () => required(run.release(), "only an application's onStartup, beforeHelm, beforeApply and afterHelm runs know the release"),

@@ -59,6 +59,12 @@ export interface KubernetesBinding extends Queued {
   waitForSynchronization?: boolean;
   executeHookOnEvent?: ("Added" | "Modified" | "Deleted")[];
   executeHookOnSynchronization?: boolean;
+  /** Makes the hook a controller, which runs for one of these objects at a time. */
+  forEach?: boolean;
+  /** With `forEach`: Barbless keeps it on each object, and removes it when a run with `metadata.deletionTimestamp` succeeds. */
+  finalizer?: string;
+  /** The snapshot has only what the object of the run owns, and a change runs the hook for the owner. */
+  owned?: boolean;
 }
 
 export interface AdmissionBinding {
@@ -121,6 +127,22 @@ export interface PatchOptions {
   ignoreHookError?: boolean;
 }
 
+export interface ApplyOptions extends PatchOptions {
+  /** Takes the fields of other managers instead of failing. It needs the verb `patch` too. */
+  force?: boolean;
+  /** A field manager beside the one that all hooks of the release share. */
+  fieldManager?: string;
+}
+
+/** Why a run has failed. */
+export interface RunFailure {
+  /** A reason code of the API server or of Barbless, such as `Invalid` or `Conflict`. */
+  reason: string;
+  message: string;
+  /** The operation that was refused, such as `apply Service shop/web`. */
+  operation?: string;
+}
+
 /** Operations are applied in order after the hook has returned, if the grant allows all of them. In `afterRender`, they edit the rendered objects. */
 export interface Patches {
   /** Fails if the object exists. */
@@ -129,7 +151,7 @@ export interface Patches {
   /** Replaces the whole object. */
   createOrUpdate(object: KubernetesObject): void;
   /** Server-side apply. */
-  apply(object: KubernetesObject, options?: PatchOptions): void;
+  apply(object: KubernetesObject, options?: ApplyOptions): void;
   mergePatch(target: ObjectRef | KubernetesObject, patch: object, options?: PatchOptions): void;
   jsonPatch(target: ObjectRef | KubernetesObject, patch: { op: string; path: string; value?: unknown; from?: string }[], options?: PatchOptions): void;
   jqPatch(target: ObjectRef | KubernetesObject, program: string, options?: PatchOptions): void;
@@ -241,6 +263,12 @@ export interface Context<Settings = Record<string, Untyped>> {
   snapshot<T = Untyped>(binding: string): T[];
   /** Empty unless a kubernetes binding without a group triggered the run. */
   events<T = Untyped>(): ChangeEvent<T>[];
+  /** The object that a binding with `forEach` runs the hook for. */
+  object<T = KubernetesObject>(): T;
+  /** Why the previous run for that object has failed. */
+  lastFailure(): RunFailure | undefined;
+  /** Whether the application is being deleted. */
+  isApplicationDeleting(): boolean;
   /**
    * In an `afterRender` run, calls `change` for each selected object, and keeps what it changes. A string is a `kind`.
    * It throws if nothing matches, unless `optional` is set. `ctx.patches.delete(object)` drops an object.

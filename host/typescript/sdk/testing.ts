@@ -3,7 +3,7 @@
 import { type Tree, checkPointer, contextOf } from "./context.ts";
 import type { KeyPair } from "./contract/barbless-hooks-certificates.js";
 import { type Host, host } from "./host.ts";
-import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure, Task, Untyped } from "./index.ts";
+import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure, RunFailure, Task, Untyped } from "./index.ts";
 import { hooks, settingsChecks } from "./index.ts";
 import { fromJson, toJson } from "./json.ts";
 import { matches } from "./selector.ts";
@@ -28,6 +28,10 @@ export interface TestInput<Settings = object> extends Partial<Pick<Context<Setti
   /** For each binding, the results of its jqFilter or, without one, the objects. */
   snapshots?: Record<string, unknown[]>;
   events?: ChangeEvent<unknown>[];
+  /** Makes it the run of a controller for this object. */
+  object?: KubernetesObject;
+  lastFailure?: RunFailure;
+  isApplicationDeleting?: boolean;
   /** The objects of an `afterRender` run. */
   rendered?: KubernetesObject[];
   /** Default: an installation that has not been applied. */
@@ -109,7 +113,7 @@ function triggerOf(input: TestInput<unknown>): Context<never>["trigger"] {
   if (input.plan) return "beforeApply";
   if (input.failure) return "onFailure";
   if (input.rendered) return "afterRender";
-  return input.events ? "events" : "beforeHelm";
+  return input.events || input.object ? "events" : "beforeHelm";
 }
 
 const placeholder = (name: string): KeyPair => ({ certificate: `certificate of ${name}`, key: `key of ${name}` });
@@ -158,7 +162,8 @@ export function testContext<Settings = Tree>(input: TestInput<Settings> = {}): {
 }
 
 function start(input: TestInput<unknown>): ReturnType<typeof contextOf> & { result: TestResult } {
-  const { binding = "", instance = { ...INSTANCE }, settings = {}, events = [] } = input;
+  const { binding = "", instance = { ...INSTANCE }, settings = {}, object } = input;
+  const events = input.events ?? (object ? [{ binding, type: "Modified", object }] : []);
   const { attempt = 1, dryRun = false, package: { name, version } = { name: "test-package", version: "0.1.0" } } = input;
   const result: TestResult = { values: structuredClone(input.values ?? {}) as Tree, operations: [], metrics: [], logs: [], requests: [] };
   const values = { ...valuesOf(result.values), base: valuesOf((input.baseValues ?? input.values ?? {}) as Tree).get };
@@ -176,6 +181,8 @@ function start(input: TestInput<unknown>): ReturnType<typeof contextOf> & { resu
     events: () => events,
     rendered: () => input.rendered?.map((it) => toJson(it, "rendered")),
     crds: () => [],
+    lastFailure: () => input.lastFailure,
+    isApplicationDeleting: () => input.isApplicationDeleting ?? false,
     task: () => ({ id: input.action?.id ?? "test", startTime: new Date(0), ...input.task }),
     job: (job) => input.cluster?.find((it) => it.kind === "Job" && it.metadata.name === job),
     release: () => ({ action: input.plan?.action ?? "Install", applied: false, previousVersion: null, previousSettings: null, ...input.release }),

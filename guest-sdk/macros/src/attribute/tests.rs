@@ -31,6 +31,7 @@ fn a_lifecycle_hook_has_the_defaults() {
         queue: "main".to_owned(),
         allow_failure: false,
         rate_limit: None,
+        controller: None,
         options: Vec::new(),
     };
     assert_eq!(good(quote!(before_helm, order = 10)), expected);

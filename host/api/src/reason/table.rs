@@ -385,8 +385,12 @@ reasons! {
         HookRateLimited(Failed, "A run waits for the rate limit that its hook declares."),
         HookTriggersItself(Failed, "Only its own writes keep triggering a hook, so it is slowed down.")
             .fix("Write only what differs, or leave the written fields out of the binding's filter."),
+        ObjectsFailing(Failed, "A controller fails for some of its objects. The others, and the release, go on.")
+            .fix("Correct those objects. Each is retried with its own backoff, and at once when it changes."),
+        CleanupSkipped(Failed, "An uninstall has left an object of a controller without its cleanup, or with its finalizer.")
+            .fix("Remove by hand what the controller has made for it, and the finalizer if it is still there."),
         HookErasesFields(Failed, "The `apply` of a hook has removed fields that another hook has applied.")
-            .fix("Apply the object in one hook, or use `mergePatch`. All hooks of a release share a field manager."),
+            .fix("Give each hook its own `fieldManager`, or use `mergePatch`. By default, all hooks of a release share one."),
         HookNotYet(Failed, "A hook waits for something, and runs again after its delay."),
         HookOperationRefused(Failed, "An operation of the hook failed, and the later ones were skipped.")
             .fix("See the run record for the API server's error."),
@@ -627,7 +631,7 @@ reasons! {
             .fix("Correct the cause and run `barbless retry`, or roll back."),
         RollbackUndoesRotation(Failed,
             "The rollback would restore generated values or secret settings that have since been replaced.")
-            .fix("Set the version and settings of that revision instead."),
+            .fix("Set the version and settings of that revision instead. In the same edit, remove an unfinished rotation from `rotate-secrets`."),
         TakeOverForbidden(Failed, "The user may not read the records of the Helm release to adopt, or they are in a namespace that is not granted.")
             .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant. For another namespace, set `takeOverFrom`.")
             .except("6 in commands that change a release"),
@@ -651,7 +655,7 @@ reasons! {
         BadRequest(Failed,
             "A name cannot be used in a request, or the admission webhook rejected an invalid Application.")
             .except("2 if the API server reports it to a command that queries the operator"),
-        Conflict(Failed, "Another writer kept changing the object, or created or deleted it concurrently."),
+        Conflict(Failed, "Another writer has changed, created or deleted the object meanwhile."),
         KindNotServed(Failed, "The cluster does not serve the kind.")
             .fix("Install its CRD first, or add the CRD to the package.")
             .except("5 if the CRDs of Barbless are missing"),

@@ -14,6 +14,8 @@ use crate::error::Error;
 use crate::release::other_release;
 use crate::request::{Target, label, metadata};
 
+const STALE: &str = "the object has been modified or deleted: metadata.resourceVersion is not its current version";
+
 /// A request that has passed all checks.
 pub(super) enum CheckedWrite<'a> {
     Nothing,
@@ -49,7 +51,15 @@ impl<'a> Work<'a> {
         if let Some(live) = &live {
             self.check_object(live)?;
         }
+        if let Some(version) = self.operation.action.required_version() {
+            match &live {
+                Some(live) if metadata(live, "resourceVersion") == Some(version) => {}
+                None if self.operation.ignore_missing_object => return Ok(CheckedWrite::Nothing),
+                _ => return Err(Refusal::bad(Code::Conflict.as_str(), STALE)),
+            }
+        }
         match (&self.operation.action, live) {
+            (Action::Update { .. }, None) => self.missing(),
             (Action::CreateOrUpdate { .. }, None) if self.operation.subresource.is_some() => self.missing(),
             (Action::Create { object } | Action::CreateIfNotExists { object }, _)
             | (Action::CreateOrUpdate { object }, None) => {
@@ -57,11 +67,13 @@ impl<'a> Work<'a> {
                 self.check_owners(object, None).await?;
                 Ok(CheckedWrite::Create { object })
             }
-            (Action::CreateOrUpdate { object }, Some(live)) => {
+            (Action::CreateOrUpdate { object } | Action::Update { object }, Some(live)) => {
                 self.check_replacement(&live, &live, object).await?;
                 Ok(CheckedWrite::Replace { live, scale: None, after: object.clone() })
             }
-            (Action::Apply { object }, live) => self.prepare_apply(live, object).await,
+            (Action::Apply { object } | Action::ApplyWith { object, .. }, live) => {
+                self.prepare_apply(live, object).await
+            }
             (Action::MergePatch { patch }, live) => self.prepare_patch(live, Patch::Merge(patch)).await,
             (Action::JsonPatch { patch }, live) => self.prepare_patch(live, Patch::Json(patch)).await,
             (Action::JqPatch { program }, live) => self.prepare_patch(live, Patch::Jq(program)).await,
@@ -170,7 +182,8 @@ impl<'a> Work<'a> {
         }
         let mut dry_run = Cluster::new(crate::harmless(self.cluster.client().clone()));
         dry_run.predicted.clone_from(&self.cluster.predicted);
-        match dry_run.apply_in(&self.target(), None, self.manager, false, object).await {
+        let manager = self.operation.field_manager(self.manager);
+        match dry_run.apply_in(&self.target(), None, &manager, self.operation.action.is_forced(), object).await {
             Ok(merged) => self.check_write(live, &merged).await,
             Err(error) if error.is_not_found() => Err(lost_race(&self.operation.target)),
             Err(error) => Err(error.into()),

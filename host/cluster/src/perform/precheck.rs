@@ -68,7 +68,7 @@ impl<'a> ObjectPrecheck<'a> {
     ) -> Result<ObjectState, Refusal> {
         let needs_stored_object = match operation.action {
             // It is checked with a dry run.
-            Action::Apply { .. } => is_checked_as_whole(&operation.target),
+            Action::Apply { .. } | Action::ApplyWith { .. } => is_checked_as_whole(&operation.target),
             // It can read what the API server adds.
             Action::JqPatch { .. } => true,
             _ => false,
@@ -102,7 +102,7 @@ impl<'a> ObjectPrecheck<'a> {
         };
         let exists = live.is_some();
         let write = Box::pin(work.prepare(live.filter(|_| reads_object(&operation)).cloned())).await?;
-        let is_replacement = matches!(operation.action, Action::CreateOrUpdate { .. });
+        let is_replacement = operation.action.is_replacement();
         Ok(match write {
             CheckedWrite::Nothing | CheckedWrite::Replace { scale: Some(_), .. } => state,
             CheckedWrite::Create { .. } if exists => state,

@@ -194,7 +194,7 @@ impl<'a> Draft<'a> {
         let named = self.by_name.get(wanted.name).into_iter().flatten().copied();
         let mut found = Vec::from_iter(named.filter(|index| self.get(*index).is_some_and(is_wanted)));
         // A whole object replaces only the Helm hook for the same events.
-        if let Action::CreateOrUpdate { object } = &operation.action {
+        if let Action::CreateOrUpdate { object } | Action::Update { object } = &operation.action {
             let has_same_events = |index: &usize| self.get(*index).map(hook_events) == Some(hook_events(object));
             if found.iter().any(has_same_events) {
                 found.retain(has_same_events);
@@ -334,6 +334,8 @@ impl<'a> Draft<'a> {
             Action::Create { object }
             | Action::CreateIfNotExists { object }
             | Action::CreateOrUpdate { object }
+            | Action::Update { object }
+            | Action::ApplyWith { object, .. }
             | Action::Apply { object }
                 if found.is_empty() =>
             {
@@ -351,10 +353,13 @@ impl<'a> Draft<'a> {
             match &operation.action {
                 Action::Create { object }
                 | Action::CreateIfNotExists { object }
-                | Action::CreateOrUpdate { object } => {
+                | Action::CreateOrUpdate { object }
+                | Action::Update { object } => {
                     self.replace(index, Ok(Some(object.clone())))?;
                 }
-                Action::Apply { object } => self.edit(index, |old| strategic_merge::apply(old, object))?,
+                Action::Apply { object } | Action::ApplyWith { object, .. } => {
+                    self.edit(index, |old| strategic_merge::apply(old, object))?
+                }
                 Action::MergePatch { patch } => self.edit(index, |mut object| {
                     json_patch::merge(&mut object, patch);
                     Ok(Some(object))

@@ -9,7 +9,7 @@ use super::{Decision, Denial, INSTANCE_LABEL, PACKAGE_LABEL};
 use crate::identity::{ApplicationId, ObjectRef, can_hold_record, is_release_record};
 use crate::limits;
 use crate::manifest::marks::other_release;
-use crate::operation::{Action, Operation, Subresource};
+use crate::operation::{Operation, Subresource};
 use crate::reason::Code;
 
 /// Name and value of the label that the objects of the host itself carry.
@@ -249,8 +249,9 @@ fn given(application: &ApplicationId, operation: &Operation, object: &Value, clu
         );
     }
     // An object that replaces another may be a snapshot of it, with all that the API server wrote.
-    if !matches!(operation.action, Action::CreateOrUpdate { .. })
-        && let Some(field) = SERVER_FIELDS.into_iter().find(|field| metadata.contains_key(*field))
+    let is_precondition = |field: &str| field == "resourceVersion" && operation.action.required_version().is_some();
+    if !operation.action.is_replacement()
+        && let Some(field) = SERVER_FIELDS.into_iter().find(|it| metadata.contains_key(*it) && !is_precondition(it))
     {
         return refuse(
             Code::BadOperation.as_str(),
@@ -319,7 +320,7 @@ pub fn check_result(application: &ApplicationId, operation: &Operation, before: 
 fn result(application: &ApplicationId, operation: &Operation, before: &Value, after: &Value) -> Checked {
     touch(application, operation, before)?;
     touch(application, operation, after)?;
-    let replaces = matches!(operation.action, Action::CreateOrUpdate { .. });
+    let replaces = operation.action.is_replacement();
     let fixed = |field: &str, before: Option<&Value>, after: Option<&Value>| {
         let absent = after.is_none_or(Value::is_null);
         if before == after || (absent && (replaces || before.is_none_or(Value::is_null))) {
@@ -341,7 +342,7 @@ fn result(application: &ApplicationId, operation: &Operation, before: &Value, af
         }
         if field == "resourceVersion" && new.get(field).is_some_and(|it| it.is_string() && old.get(field) != Some(it)) {
             let why = "the object has been modified: metadata.resourceVersion is not its current version".to_owned();
-            return refuse(Code::BadPatch.as_str(), operation, why, "read the object again, or omit the field");
+            return refuse(Code::Conflict.as_str(), operation, why, "read the object again, or omit the field");
         }
         fixed(&format!("metadata.{field}"), old.get(field), new.get(field))?;
     }

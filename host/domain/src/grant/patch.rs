@@ -31,7 +31,9 @@ pub fn check_patch(operation: &Operation) -> Decision {
         Action::Create { .. }
         | Action::CreateIfNotExists { .. }
         | Action::CreateOrUpdate { .. }
+        | Action::Update { .. }
         | Action::Apply { .. }
+        | Action::ApplyWith { .. }
         | Action::Delete { .. } => None,
     };
     match problem {

@@ -531,7 +531,8 @@ fn is_own(application: &ApplicationId, target: &ObjectRef, live: &Value) -> bool
             label == application.label() && *owner == application.to_string()
         }
         Some(label) => label == application.label() && other_owner(application, live).is_none(),
-        None => items(&live["metadata"]["managedFields"]).any(|it| it["manager"] == hook_manager(application)),
+        None => items(&live["metadata"]["managedFields"])
+            .any(|it| is_hook_manager(application, it["manager"].as_str().unwrap_or_default())),
     }
 }
 
@@ -539,6 +540,13 @@ fn is_own(application: &ApplicationId, target: &ObjectRef, live: &Value) -> bool
 #[must_use]
 pub fn hook_manager(application: &ApplicationId) -> String {
     format!("barbless-hooks-{}", application.label())
+}
+
+/// Internal. Whether a field manager is [`hook_manager`], or one that a hook of the application has named.
+#[doc(hidden)]
+#[must_use]
+pub fn is_hook_manager(application: &ApplicationId, manager: &str) -> bool {
+    manager.strip_prefix(&hook_manager(application)).is_some_and(|own| own.is_empty() || own.starts_with('/'))
 }
 
 /// How [`USABLE_BY`] on this object names the application.

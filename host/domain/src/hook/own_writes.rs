@@ -15,6 +15,8 @@ const RUNS_MIN: u32 = 10;
 const DURATION_MIN: Duration = Duration::from_secs(5);
 /// More changes than this between two runs are not from one run.
 const VERSIONS_MAX: usize = 10_000;
+/// The same for a controller, which keeps them for each object.
+const VERSIONS_OF_OBJECT_MAX: usize = 32;
 
 /// One state of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,8 +43,9 @@ impl ObjectVersion {
 }
 
 /// The writes of one hook, and the changes that trigger it.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct OwnWrites {
+    versions_max: usize,
     /// Those of the last run that has written, and of the one before. A watch can lag behind a run.
     written: [BTreeSet<ObjectVersion>; 2],
     /// Since the last run began.
@@ -51,17 +54,29 @@ pub struct OwnWrites {
     series: Option<(Time, u32)>,
 }
 
+impl Default for OwnWrites {
+    fn default() -> Self {
+        Self { versions_max: VERSIONS_MAX, written: Default::default(), changes: BTreeSet::new(), series: None }
+    }
+}
+
 impl OwnWrites {
+    /// Those of a controller's runs for one object.
+    #[must_use]
+    pub fn of_one_object() -> Self {
+        Self { versions_max: VERSIONS_OF_OBJECT_MAX, ..Self::default() }
+    }
+
     /// An operation of the hook has made this version.
     pub fn note_write(&mut self, version: ObjectVersion) {
-        if self.written[0].len() < VERSIONS_MAX {
+        if self.written[0].len() < self.versions_max {
             self.written[0].insert(version);
         }
     }
 
     /// This version triggers the hook. A watch can report it before the write has its response.
     pub fn note_change(&mut self, version: ObjectVersion) {
-        if self.changes.len() <= VERSIONS_MAX {
+        if self.changes.len() <= self.versions_max {
             self.changes.insert(version);
         }
     }

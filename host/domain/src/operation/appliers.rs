@@ -12,10 +12,10 @@ use crate::reason::Code;
 const OBJECTS_MAX: usize = 2_000;
 const FIELDS_NAMED: usize = 5;
 
-/// Which hook has last applied each object.
+/// Which hook has last applied each part of an object, by field manager.
 #[derive(Debug, Default)]
 pub struct Appliers {
-    last: BTreeMap<(ObjectRef, &'static str), String>,
+    last: BTreeMap<(ObjectRef, &'static str, String), String>,
     /// Each pair of hooks causes one warning.
     reported: BTreeSet<(String, String)>,
 }
@@ -24,14 +24,14 @@ impl Appliers {
     /// Notes a successful `apply`, which has made its manager give up the `dropped` fields. Returns a warning if those were of
     /// another hook.
     pub fn note(&mut self, hook: &str, operation: &Operation, dropped: &[String]) -> Option<Failure> {
-        let key = (operation.target.clone(), part_of(operation));
+        let key = (operation.target.clone(), part_of(operation), operation.field_manager(""));
         if self.last.len() >= OBJECTS_MAX && !self.last.contains_key(&key) {
             self.last.pop_first();
         }
         let other = self.last.insert(key, hook.to_owned()).filter(|it| it != hook && !dropped.is_empty())?;
         let message = format!(
             "the apply of hook '{hook}' has removed {} from {}, which hook '{other}' has applied; they share a field manager, \
-             so apply that object in one hook, or use a merge patch",
+             so give each its own, or use a merge patch",
             dropped.join(", "),
             operation.target
         );

@@ -88,6 +88,7 @@ impl App {
             (Task::Requirements, Answer::Requirements(unmet)) => self.requirements_checked(unmet, now),
             (Task::Configure, answer) => {
                 self.rebind(answer);
+                self.follow_settings(now);
                 self.lifecycle.pop();
                 self.facts.settings_are_valid();
                 if self.rollback.restored.is_some() {

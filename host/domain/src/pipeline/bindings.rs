@@ -94,6 +94,7 @@ impl App {
     pub(super) fn bindings_stopped(&mut self) {
         self.bindings = if self.bindings.are_outdated() { Bindings::Outdated(None) } else { Bindings::Stopped };
         self.facts.degraded.clear();
+        self.forget_objects();
     }
 
     fn drop_outdated_runs(&mut self) {

@@ -112,8 +112,11 @@ impl App {
     }
 
     pub(super) fn slow_down(&mut self, hook: String, now: Time, out: &mut Vec<Effect>) {
-        let until = now.after(SELF_TRIGGERED_INTERVAL);
-        self.runs.slowed_until.insert(hook.clone(), until);
+        let until = self.runs.controllers.slow_down(&hook, now).unwrap_or_else(|| {
+            let until = now.after(SELF_TRIGGERED_INTERVAL);
+            self.runs.slowed_until.insert(hook.clone(), until);
+            until
+        });
         self.report_delay(Throttle::OwnWrites, vec![hook], until, out);
     }
 }

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::App;
 use super::answers::failure_of;
+use super::controllers::Controllers;
 use super::event_hooks::{ObjectRun, is_for_objects};
 use super::task::{HookTask, RunAt, Task};
+use crate::controller::Occasion;
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
 use crate::hook::{Change, FailurePolicy, HookDeclaration, RateLimit, Trigger};
@@ -42,6 +44,7 @@ pub(super) struct HookRuns {
     bursts: BTreeMap<String, Time>,
     /// A hook without an entry has seen the current state of its objects, and waits for nothing.
     pub(super) for_objects: BTreeMap<String, ObjectRun>,
+    pub(super) controllers: Controllers,
     /// When a hook that triggers itself may next run for its objects.
     pub(super) slowed_until: BTreeMap<String, Time>,
 }
@@ -204,7 +207,9 @@ impl App {
                     break;
                 }
                 // There are only as many first synchronization runs as there are bindings.
-                if repeats || has_waited || !matches!(task.trigger, Trigger::Synchronization(_)) {
+                let is_free = matches!(task.trigger, Trigger::Synchronization(_))
+                    || self.runs.controllers.attempt_of(&task).is_some_and(|(_, it)| it == Occasion::Change);
+                if repeats || has_waited || !is_free {
                     self.budget.runs.spend(&task.hook, 1, now);
                 }
                 busy.running.insert(task.hook.clone());
@@ -240,7 +245,7 @@ impl App {
         if let Trigger::Schedule(name) = &task.trigger {
             self.schedules.begin(&task.hook, name);
         }
-        let attempt = head.failures.saturating_add(1);
+        let attempt = self.runs.controllers.attempt_of(&task).map_or(head.failures.saturating_add(1), |it| it.0);
         if is_for_objects(&task) {
             self.runs.for_objects.remove(&task.hook);
         }
@@ -318,7 +323,7 @@ impl App {
             self.runs.missed.remove(&hook);
             let Some(declaration) = self.declaration(&hook) else { continue };
             let bindings: Vec<String> = declaration.kubernetes().map(|binding| binding.name.clone()).collect();
-            if self.is_listening() && !bindings.is_empty() {
+            if self.is_listening() && !bindings.is_empty() && declaration.controller().is_none() {
                 self.hook_due(&hook, Trigger::Synchronization(bindings), now);
             }
         }
@@ -364,7 +369,7 @@ impl App {
     pub(super) fn enqueue_synchronization(&mut self, now: Time) {
         self.bindings.synchronise();
         let hooks = self.loaded.as_ref().map(|loaded| loaded.hooks.clone()).unwrap_or_default();
-        let mut ordered: Vec<&HookDeclaration> = hooks.iter().collect();
+        let mut ordered: Vec<&HookDeclaration> = hooks.iter().filter(|it| it.controller().is_none()).collect();
         ordered.sort_by(|a, b| a.name.cmp(&b.name));
         for hook in ordered {
             let names = |wait: bool| -> Vec<String> {
@@ -416,7 +421,11 @@ impl App {
         if policy == FailurePolicy::NotReady && !dropped {
             self.probed(&hook, failure_of(answer));
         }
-        let failure = failure_of(answer);
+        let is_for_one_object = matches!(trigger, Trigger::Events(_)) && self.is_controller(&hook);
+        if is_for_one_object && !dropped {
+            self.object_answered(&hook, answer, now);
+        }
+        let failure = failure_of(answer).filter(|_| !is_for_one_object);
         if failure.as_ref().is_some_and(|it| !dropped && !skipped && self.wait_for_objects(queue_name, it, now)) {
             return;
         }

@@ -61,6 +61,27 @@ impl RunTask {
     }
 }
 
+/// What the host knows beyond the trigger of a run.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RunState {
+    /// A suspension is no deletion.
+    pub is_application_deleting: bool,
+    /// That of a controller's previous run for the same object.
+    pub last_failure: Option<RunFailure>,
+}
+
+/// Why a run has failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunFailure {
+    /// A reason code.
+    pub reason: String,
+    /// The cause, without secrets.
+    pub message: String,
+    /// The operation that was refused.
+    pub operation: Option<String>,
+}
+
 /// What a revision does.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RevisionAction {

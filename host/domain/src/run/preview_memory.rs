@@ -34,6 +34,8 @@ impl PreviewMemory {
             Action::Create { object }
             | Action::CreateIfNotExists { object }
             | Action::CreateOrUpdate { object }
+            | Action::Update { object }
+            | Action::ApplyWith { object, .. }
             | Action::Apply { object } => memory_of(object),
             Action::MergePatch { patch } | Action::JsonPatch { patch } => memory_of(patch),
             Action::JqPatch { program } => program.len(),

@@ -186,6 +186,8 @@ impl Patches {
             Action::Create { object }
             | Action::CreateIfNotExists { object }
             | Action::CreateOrUpdate { object }
+            | Action::Update { object }
+            | Action::ApplyWith { object, .. }
             | Action::Apply { object }
             | Action::MergePatch { patch: object } => Some(object),
             Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => None,

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use barbless_cluster::Observation;
+use barbless_domain::controller::ControlledObjects;
 use barbless_domain::declaration::Hook;
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::hook::own_writes::{ObjectVersion, OwnWrites};
@@ -38,6 +39,7 @@ use super::environment::{Environment, locked};
 use super::package::{LoadedPackage, Packages, settings_bindings};
 use crate::redaction::secrets::output::is_sensitive;
 
+mod controllers;
 mod filter_retries;
 pub(crate) mod listing;
 mod relisting;
@@ -52,6 +54,8 @@ pub(crate) struct Bindings {
     snapshots: Mutex<BTreeMap<String, BTreeMap<String, SnapshotStore>>>,
     /// By hook, for those with watches.
     own_writes: Mutex<BTreeMap<String, OwnWrites>>,
+    /// By hook, for controllers. Lock it after `snapshots`.
+    controlled: Mutex<BTreeMap<String, ControlledObjects>>,
     running: tokio::sync::Mutex<Option<Running>>,
     /// How many actions had ended when the snapshots were last listed for that reason.
     seen_actions: AtomicU64,
@@ -64,6 +68,7 @@ impl Bindings {
             packages,
             snapshots: Mutex::default(),
             own_writes: Mutex::default(),
+            controlled: Mutex::default(),
             running: tokio::sync::Mutex::default(),
             seen_actions: AtomicU64::new(0),
         }
@@ -82,9 +87,12 @@ impl Bindings {
         snapshots
     }
 
-    /// `None` for a hook without watches.
+    /// `None` for a hook without watches. A controller has them for each object.
     pub(crate) fn with_own_writes<T>(&self, hook: &str, act: impl FnOnce(&mut OwnWrites) -> T) -> Option<T> {
-        locked(&self.own_writes).get_mut(hook).map(act)
+        match locked(&self.controlled).get_mut(hook) {
+            Some(objects) => objects.own_writes().map(act),
+            None => locked(&self.own_writes).get_mut(hook).map(act),
+        }
     }
 
     pub(crate) async fn barrier(&self) -> Option<EventBarrier> {
@@ -98,6 +106,7 @@ impl Bindings {
             tasks.shutdown().await;
         }
         locked(&self.snapshots).clear();
+        locked(&self.controlled).clear();
     }
 
     /// The loop has ended. Watches that start at this very moment end by themselves, since nobody receives their events.
@@ -171,6 +180,7 @@ async fn begin(
     }
     *locked(&bindings.own_writes) = stores.keys().map(|hook| (hook.clone(), OwnWrites::default())).collect();
     *locked(&bindings.snapshots) = stores;
+    package.all_hooks().for_each(|(_, hook)| bindings.index_objects(&hook.declaration));
     let all_bytes = Arc::default();
     for (package, Hook { declaration: hook, .. }) in package.all_hooks() {
         for binding in hook.kubernetes() {
@@ -183,6 +193,7 @@ async fn begin(
                 package: Arc::clone(package),
                 hook: hook.name.clone(),
                 binding: binding.clone(),
+                state_bytes: hook.controller().map_or(0, |it| it.state_bytes(&binding.name)),
                 problem,
                 memory: SnapshotMemory::new(&bindings.env, &all_bytes),
             };
@@ -269,6 +280,8 @@ struct Watched {
     package: Arc<LoadedPackage>,
     hook: String,
     binding: KubernetesBinding,
+    /// What a controller keeps for each object of the binding.
+    state_bytes: u64,
     problem: watch::Sender<Trouble>,
     memory: SnapshotMemory,
 }
@@ -399,7 +412,7 @@ impl Watched {
                 // Whatever was told of the watch before this one is over.
                 self.tell_state(None).await;
                 // The synchronization run sees all of this; after a list whose filter failed it would count as new.
-                held.clear();
+                held = self.bindings.follow_first_list(&self.hook, &self.binding.name);
                 // Nobody waits any more if the step was cancelled.
                 let _ = tell.send(());
             }
@@ -410,8 +423,11 @@ impl Watched {
                     self.tell_state(None).await;
                 }
             }
-            let over = held.len().saturating_sub(CHANGES_PER_RUN);
-            held.drain(..over);
+            // A controller runs for each change, and not for the whole snapshot.
+            if self.state_bytes == 0 {
+                let over = held.len().saturating_sub(CHANGES_PER_RUN);
+                held.drain(..over);
+            }
         }
     }
 
@@ -444,7 +460,7 @@ impl Watched {
             }
             Observation::Listed(object) => {
                 if let Some(entry) = self.project(&object, retries).await? {
-                    list.memory_bytes += entry.memory_bytes();
+                    list.memory_bytes += entry.memory_bytes() + self.state_bytes;
                     // The list replaces the snapshot, so only the larger one counts.
                     self.reserve(list.memory_bytes.max(self.stored_bytes()))?;
                     list.objects.push(entry);
@@ -454,31 +470,26 @@ impl Watched {
             Observation::ListEnds => {
                 let changes = self.with_store(|store| store.replace(std::mem::take(list).objects));
                 self.release_unused_memory();
-                changes.unwrap_or_default()
+                self.bindings.follow_changes(&self.hook, changes.unwrap_or_default(), None)
             }
             Observation::Applied(object) => {
-                self.note_origin(self.put(&object, retries).await?, ObjectVersion::of(&object))
+                let changes = self.put(&object, retries).await?;
+                self.bindings.follow_changes(&self.hook, changes, Some(ObjectVersion::of(&object)))
             }
             Observation::Deleted(object) => {
                 retries.forget(&object);
                 let (namespace, name) = snapshot::key_of(&object);
                 let change = self.with_store(|store| store.remove(&namespace, &name));
                 self.release_unused_memory();
-                self.note_origin(change.flatten().into_iter().collect(), ObjectVersion::of_deleted(&object))
+                let changes = Vec::from_iter(change.flatten());
+                self.bindings.follow_changes(&self.hook, changes, Some(ObjectVersion::of_deleted(&object)))
             }
             Observation::Failed { .. } => Vec::new(),
         })
     }
 
-    fn note_origin(&self, changes: Vec<Change>, version: ObjectVersion) -> Vec<Change> {
-        if !changes.is_empty() {
-            self.bindings.with_own_writes(&self.hook, |it| it.note_change(version));
-        }
-        changes
-    }
-
     fn stored_bytes(&self) -> u64 {
-        self.with_store(|store| store.memory_bytes()).unwrap_or(0)
+        self.with_store(|store| store.memory_bytes() + store.len() as u64 * self.state_bytes).unwrap_or(0)
     }
 
     fn reserve(&self, bytes: u64) -> Result<(), OutOfSync> {
@@ -502,7 +513,7 @@ impl Watched {
 
     async fn put(&self, object: &Value, retries: &mut FilterRetries) -> Result<Vec<Change>, OutOfSync> {
         let Some(entry) = self.project(object, retries).await? else { return Ok(Vec::new()) };
-        self.reserve(self.stored_bytes() + entry.memory_bytes())?;
+        self.reserve(self.stored_bytes() + entry.memory_bytes() + self.state_bytes)?;
         let change = self.with_store(|store| store.put(entry));
         self.release_unused_memory();
         Ok(change.flatten().into_iter().collect())

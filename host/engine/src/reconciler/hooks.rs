@@ -6,6 +6,7 @@
 //! `on_failure`, and that passes the same checks.
 
 use barbless_domain::action::ActionProgress;
+use barbless_domain::application::{Intent, Undertaking};
 use barbless_domain::approval::PendingDecision;
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::external::Exchange;
@@ -16,7 +17,7 @@ use barbless_domain::limits::SETTLING;
 use barbless_domain::operation::{AfterFailure, Operation, OperationResult, PartialResult};
 use barbless_domain::outage;
 use barbless_domain::reason::Code;
-use barbless_domain::run::facts::RunTask;
+use barbless_domain::run::facts::{RunState, RunTask};
 use barbless_domain::run::{InputOutline, RunEnd, RunInput, RunOutcome, RunRecord, Usage};
 use barbless_domain::values::Computed;
 use barbless_sandbox::EndedRun;
@@ -26,6 +27,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::time::Instant;
 
+use self::controller::ObjectRun;
 use self::data_loss::OperationRules;
 use self::derived::RunValues;
 use self::execution::{Interruption, Results, Until};
@@ -48,6 +50,7 @@ use crate::run_store::{Circumstances, Inputs, shown};
 
 mod actions;
 pub(crate) mod after_render;
+pub(crate) mod controller;
 pub(crate) mod data_loss;
 pub(crate) mod denial;
 mod derived;
@@ -116,6 +119,21 @@ pub(crate) struct RunOptions {
     pub(crate) rules: OperationRules,
     pub(crate) storage: ValueStorage,
     pub(crate) task: Option<RunTask>,
+    pub(crate) is_application_deleting: bool,
+}
+
+impl RunOptions {
+    /// `env` is that of the application, also for a hook of an attachment.
+    pub(crate) fn new(env: &Environment, intent: &Intent, hook: &str, trigger: &Trigger) -> Self {
+        let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
+        let is_disabling = matches!(intent.undertaking, Undertaking::Disabling);
+        Self {
+            rules: OperationRules::new(env, intent, hook, trigger),
+            storage: if deletes || intent.is_uninstalling() { ValueStorage::Memory } else { ValueStorage::Secret },
+            task: intent.task.clone(),
+            is_application_deleting: intent.input.observed.is_deleting || is_disabling,
+        }
+    }
 }
 
 /// Runs a hook and carries out what it asked for.
@@ -127,7 +145,7 @@ pub(crate) async fn run(
     options: RunOptions,
     stop: &Stop,
 ) -> Result<Answer, Failure> {
-    let RunOptions { ref rules, storage, task } = options;
+    let RunOptions { ref rules, storage, task, is_application_deleting } = options;
     let (runner, package) = runner.of_hook(hook)?;
     let (runner, component) = (&runner, package.component(hook)?);
     let action = match &trigger {
@@ -155,6 +173,7 @@ pub(crate) async fn run(
     {
         return Ok(Answer::HookRan { values_changed: finished_values });
     }
+    let object = ObjectRun::begin(runner, &package, hook, &trigger, rules, stop);
     if matches!(trigger, Trigger::Events(_) | Trigger::Synchronization(_))
         && runner.bindings.with_own_writes(hook, |it| it.begin_run(runner.env.instance.now())) == Some(true)
     {
@@ -162,11 +181,18 @@ pub(crate) async fn run(
     }
     let values = RunValues::new(runner, &package, hook, &trigger).await?;
     let (input, outline) = input_with(runner, &package, hook, (trigger, attempt), values.documents());
+    if let Some(object) = &object
+        && let Some(answer) = Box::pin(object.step_without_hook(&input, finished_values)).await?
+    {
+        return Ok(answer);
+    }
     let kept = (&*package, &**component);
     let input = Arc::new(input);
     let begun = Instant::now();
     let responder = Granted::new(&runner.env, &package);
-    let inputs = RunInputs::new(&runner.packages, &package, task, &responder);
+    let state =
+        RunState { is_application_deleting, last_failure: object.as_ref().and_then(|it| it.last_failure.clone()) };
+    let inputs = RunInputs::new(&runner.packages, &package, task, &responder).with_state(state);
     let EndedRun { outcome, exchanges, memory: _memory } = tokio::select! {
         ran = component.prepared.run_reserved(&input, &inputs) => ran,
         // The store goes with the future; nothing of the run is kept but that it was.
@@ -223,8 +249,8 @@ pub(crate) async fn run(
     };
     let record = record(runner, kept, (&input, exchanges), outline, end, outcome, results);
     let secrets = shown::secrets_of(&record, false);
-    runner.env.notice(Notice::Ran(record));
-    match verdict {
+    runner.env.notice(Notice::Ran(Arc::clone(&record)));
+    let result = match verdict {
         Ok(values_changed) => Ok(Answer::HookRan { values_changed: values_changed || finished_values }),
         Err(refusal) => {
             refusal.into_answer(&secrets).map_err(|it| after_failure(it, is_outage)).inspect_err(|failure| {
@@ -233,6 +259,10 @@ pub(crate) async fn run(
                 }
             })
         }
+    };
+    match object {
+        Some(object) => Box::pin(object.finish(&input, &record, result)).await,
+        None => result,
     }
 }
 
@@ -258,7 +288,7 @@ fn input_with(
     // An attachment is told the package that it is attached to.
     let host = runner.packages.current().ok().filter(|_| package.attached.is_some());
     let host = host.as_ref().map_or(&package.package, |it| &it.package);
-    let mut snapshots = runner.bindings.snapshots_of(package, hook);
+    let mut snapshots = runner.bindings.snapshots_for(package, hook, &trigger);
     if let Trigger::Lifecycle(stage) = trigger
         && !runner.env.id.is_module()
     {

@@ -43,6 +43,8 @@ fn documents(record: &mut RunRecord) -> impl Iterator<Item = &mut Value> {
         Action::Create { object }
         | Action::CreateIfNotExists { object }
         | Action::CreateOrUpdate { object }
+        | Action::Update { object }
+        | Action::ApplyWith { object, .. }
         | Action::Apply { object } => Some(object),
         Action::MergePatch { patch } | Action::JsonPatch { patch } => Some(patch),
         Action::JqPatch { .. } | Action::Delete { .. } => None,

@@ -24,6 +24,8 @@ pub fn operation(operation: &Operation) -> Value {
         Action::Create { object }
         | Action::CreateIfNotExists { object }
         | Action::CreateOrUpdate { object }
+        | Action::Update { object }
+        | Action::ApplyWith { object, .. }
         | Action::Apply { object } => document.insert("object".to_owned(), object.clone()),
         Action::MergePatch { patch } | Action::JsonPatch { patch } => {
             document.insert("patch".to_owned(), patch.clone())
@@ -31,6 +33,12 @@ pub fn operation(operation: &Operation) -> Value {
         Action::JqPatch { program } => document.insert("program".to_owned(), json!(program)),
         Action::Delete { propagation } => document.insert("propagation".to_owned(), json!(propagation)),
     };
+    if operation.action.is_forced() {
+        document.insert("force".to_owned(), json!(true));
+    }
+    if let Action::ApplyWith { manager: Some(manager), .. } = &operation.action {
+        document.insert("fieldManager".to_owned(), json!(manager));
+    }
     if operation.ignore_missing_object {
         document.insert("ignoreMissingObject".to_owned(), json!(true));
     }
@@ -54,6 +62,8 @@ pub fn object_of(operation: &Operation) -> Option<&Value> {
         Action::Create { object }
         | Action::CreateIfNotExists { object }
         | Action::CreateOrUpdate { object }
+        | Action::Update { object }
+        | Action::ApplyWith { object, .. }
         | Action::Apply { object } => Some(object),
         Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => None,
     }

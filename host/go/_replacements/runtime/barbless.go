@@ -133,5 +133,5 @@ func barblessDecimal(buffer []byte, number int) []byte {
 	return buffer[at:]
 }
 
-//go:wasmimport barbless:hooks/log@0.2.1 report-panic
+//go:wasmimport barbless:hooks/log@0.2.2 report-panic
 func barblessReportPanic(message, location string)

@@ -33,7 +33,7 @@ func barblessDropTimer(timer int32)
 //go:wasmimport wasi:random/random@0.2.0 get-random-u64
 func barblessRandom() uint64
 
-//go:wasmimport barbless:hooks/log@0.2.1 write
+//go:wasmimport barbless:hooks/log@0.2.2 write
 func barblessLog(level uint32, text *byte, length uint32, fields, count uint32)
 
 func barblessStart() {

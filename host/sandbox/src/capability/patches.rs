@@ -12,6 +12,7 @@ use wasmtime::component::{HasSelf, Resource};
 
 use super::Capability;
 use crate::contract::barbless::hooks::patch_collector as wit;
+use crate::contract::controllers::barbless::hooks::server_side_apply;
 use crate::contract::full_kind;
 use crate::contract::handles::PatchCollector;
 use crate::outcome::Stop;
@@ -19,7 +20,10 @@ use crate::state::State;
 use crate::text::shown;
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "patch-collector", wit::add_to_linker_instance::<State, HasSelf<State>>),
+    link: |linker| {
+        super::link(linker, "patch-collector", wit::add_to_linker_instance::<State, HasSelf<State>>)?;
+        server_side_apply::add_to_linker::<State, HasSelf<State>>(linker, |state| state)
+    },
     record,
 };
 
@@ -45,6 +49,8 @@ pub(crate) struct Patches {
     bytes: u64,
     /// Whether short kinds and YAML are accepted. Contract 0.1 has neither.
     pub(crate) accepts_short_forms: bool,
+    /// Whether the `resourceVersion` of an object is a precondition.
+    pub(crate) honours_resource_versions: bool,
 }
 
 /// One operation as the guest wrote it.
@@ -61,6 +67,7 @@ enum Act {
     CreateIfNotExists(String),
     CreateOrUpdate(String),
     Apply(String),
+    ApplyWith(String, server_side_apply::Ownership),
     MergePatch(String),
     JsonPatch(String),
     JqPatch(String),
@@ -73,7 +80,7 @@ impl Act {
             Self::Create(_) => "create",
             Self::CreateIfNotExists(_) => "create-if-not-exists",
             Self::CreateOrUpdate(_) => "create-or-update",
-            Self::Apply(_) => "apply",
+            Self::Apply(_) | Self::ApplyWith(..) => "apply",
             Self::MergePatch(_) => "merge-patch",
             Self::JsonPatch(_) => "json-patch",
             Self::JqPatch(_) => "jq-patch",
@@ -88,6 +95,7 @@ impl Act {
             | Self::CreateIfNotExists(text)
             | Self::CreateOrUpdate(text)
             | Self::Apply(text)
+            | Self::ApplyWith(text, _)
             | Self::MergePatch(text)
             | Self::JsonPatch(text) => Some(text),
             Self::JqPatch(_) | Self::Delete(_) => None,
@@ -100,6 +108,7 @@ impl Act {
             | Self::CreateIfNotExists(text)
             | Self::CreateOrUpdate(text)
             | Self::Apply(text)
+            | Self::ApplyWith(text, _)
             | Self::MergePatch(text)
             | Self::JsonPatch(text)
             | Self::JqPatch(text) => text,
@@ -159,7 +168,7 @@ impl State {
         }
         let operation = asked.read(&mut self.memory.output);
         self.memory.output.check()?;
-        Ok(operation)
+        Ok(if self.patches.honours_resource_versions { operation.map(Operation::with_precondition) } else { operation })
     }
 
     /// The document of the next operation, which was given as YAML. It is `null` if that is malformed.
@@ -187,6 +196,18 @@ impl State {
 }
 
 impl wit::Host for State {}
+
+impl server_side_apply::Host for State {
+    fn apply(
+        &mut self,
+        _patches: Resource<PatchCollector>,
+        object: String,
+        options: wit::Options,
+        ownership: server_side_apply::Ownership,
+    ) -> Result<()> {
+        self.ask(None, Act::ApplyWith(object, ownership), options)
+    }
+}
 
 impl wit::HostPatchCollector for State {
     fn create(&mut self, _this: Resource<PatchCollector>, object: String, options: wit::Options) -> Result<()> {
@@ -271,6 +292,10 @@ impl Asked {
                 object(&text, budget).map(|(target, object)| (target, Action::CreateOrUpdate { object }))?
             }
             Act::Apply(text) => object(&text, budget).map(|(target, object)| (target, Action::Apply { object }))?,
+            Act::ApplyWith(text, server_side_apply::Ownership { force, field_manager }) => {
+                let (target, object) = object(&text, budget)?;
+                (target, Action::apply_with(object, force, field_manager)?)
+            }
             Act::MergePatch(text) => {
                 let patch = json("patch", &text, budget)?;
                 if !patch.is_object() {

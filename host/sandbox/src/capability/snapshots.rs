@@ -25,6 +25,7 @@ pub(super) const CAPABILITY: Capability = Capability {
         super::release::link(linker)?;
         super::crds::link(linker)?;
         super::task::link(linker)?;
+        super::run_state::link(linker)?;
         super::link(linker, "snapshots", snapshots::add_to_linker_instance::<State, HasSelf<State>>)
     },
     record: |_, _| {},

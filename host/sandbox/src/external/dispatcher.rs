@@ -63,7 +63,12 @@ impl<'a> Dispatcher<'a> {
     pub(crate) fn ask(&self, request: Request) -> PendingResponse<'a> {
         let denial = match request {
             Request::Http(_) => self.denied.get(&Interface::Http),
-            Request::Crds | Request::Duration(..) | Request::Task | Request::Job(_) | Request::BaseValue(_) => None,
+            Request::Crds
+            | Request::Duration(..)
+            | Request::Task
+            | Request::RunState
+            | Request::Job(_)
+            | Request::BaseValue(_) => None,
             Request::Get(..) | Request::List(..) | Request::ApiVersions | Request::Kinds(_) => {
                 self.denied.get(&Interface::Cluster)
             }

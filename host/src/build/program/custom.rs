@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use barbless_sandbox::{WIT_0_1_FILES, WIT_0_2_0_FILES, WIT_FILES};
+use barbless_sandbox::{WIT_0_1_FILES, WIT_0_2_0_FILES, WIT_0_2_1_FILES, WIT_FILES};
 use serde::Deserialize;
 
 use super::{BUILD_FILE, Job, Report, folders_below};
@@ -28,6 +28,8 @@ enum Contract {
     V0_2_0,
     #[serde(rename = "0.2.1")]
     V0_2_1,
+    #[serde(rename = "0.2.2")]
+    V0_2_2,
 }
 
 impl Contract {
@@ -35,7 +37,8 @@ impl Contract {
         let files: &[_] = match self {
             Self::V0_1 => &WIT_0_1_FILES,
             Self::V0_2_0 => &WIT_0_2_0_FILES,
-            Self::V0_2_1 => &WIT_FILES,
+            Self::V0_2_1 => &WIT_0_2_1_FILES,
+            Self::V0_2_2 => &WIT_FILES,
         };
         std::fs::create_dir(folder)?;
         files.iter().try_for_each(|(name, text)| std::fs::write(folder.join(name), text))

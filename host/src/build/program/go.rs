@@ -21,8 +21,8 @@ const WORLDS: &str = "
 package barbless:go;
 
 world hooks {
-    include barbless:hooks/process-component@0.2.1;
-    include barbless:hooks/external@0.2.1;
+    include barbless:hooks/process-component@0.2.2;
+    include barbless:hooks/external@0.2.2;
     import wasi:clocks/wall-clock@0.2.0;
     import wasi:clocks/monotonic-clock@0.2.0;
     import wasi:random/random@0.2.0;
@@ -30,7 +30,7 @@ world hooks {
 
 world hooks-with-settings-check {
     include hooks;
-    export barbless:hooks/check-settings@0.2.1;
+    export barbless:hooks/check-settings@0.2.2;
 }
 
 package wasi:io@0.2.0 {

@@ -59,6 +59,7 @@ impl<'a> CaseResponder<'a> {
                 self.http.respond(request).await
             }
             Request::Task => Response::Task(self.task.clone()),
+            Request::RunState => Response::RunState(Default::default()),
             Request::BaseValue(pointer) => {
                 Response::Values(Vec::from_iter(self.base_values.get(pointer).or(self.base.pointer(pointer)).cloned()))
             }

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/base-values@0.2.1 **/
+/** @module Interface barbless:hooks/base-values@0.2.2 **/
 /**
  * JSON text of the value at a JSON pointer, if there is one.
  *

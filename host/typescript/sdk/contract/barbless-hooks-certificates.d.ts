@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/certificates@0.2.1 **/
+/** @module Interface barbless:hooks/certificates@0.2.2 **/
 /**
  * Returns `existing` if it is still good, and otherwise creates or renews what is needed.
  *

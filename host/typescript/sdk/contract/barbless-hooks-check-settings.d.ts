@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/check-settings@0.2.1 **/
+/** @module Interface barbless:hooks/check-settings@0.2.2 **/
 /**
  * Validates settings (JSON text, with defaults applied).
  */

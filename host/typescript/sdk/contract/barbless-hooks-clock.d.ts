@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/clock@0.2.1 **/
+/** @module Interface barbless:hooks/clock@0.2.2 **/
 /**
  * Milliseconds since 1970-01-01T00:00:00Z.
  */

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/cluster@0.2.1 **/
+/** @module Interface barbless:hooks/cluster@0.2.2 **/
 /**
  * An object (JSON text), if it exists. An empty namespace is that of the application or module.
  *

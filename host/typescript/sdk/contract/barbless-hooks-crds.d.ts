@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/crds@0.2.1 **/
+/** @module Interface barbless:hooks/crds@0.2.2 **/
 /**
  * The objects (JSON text), in an `after-render` run. The operations of that run can edit and drop them.
  *

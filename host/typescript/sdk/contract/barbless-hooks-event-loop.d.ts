@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/event-loop@0.2.1 **/
+/** @module Interface barbless:hooks/event-loop@0.2.2 **/
 /**
  * Starts a request, and returns its number. It proceeds during `wait`, with at most five others.
  */

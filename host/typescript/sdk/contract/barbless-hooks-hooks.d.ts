@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/hooks@0.2.1 **/
+/** @module Interface barbless:hooks/hooks@0.2.2 **/
 /**
  * The hooks of this component, or what is wrong with them. Called once after loading, when only the `log` import
  * works. Must always return the same result.

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/http@0.2.1 **/
+/** @module Interface barbless:hooks/http@0.2.2 **/
 /**
  * Sends a request and waits for the response.
  *

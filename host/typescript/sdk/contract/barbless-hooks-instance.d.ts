@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/instance@0.2.1 **/
+/** @module Interface barbless:hooks/instance@0.2.2 **/
 /**
  * The application of this run.
  */

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/log@0.2.1 **/
+/** @module Interface barbless:hooks/log@0.2.2 **/
 /**
  * Writes a line with fields.
  */

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/metrics@0.2.1 **/
+/** @module Interface barbless:hooks/metrics@0.2.2 **/
 /**
  * Adds to a counter; a negative or non-finite value aborts the run.
  */

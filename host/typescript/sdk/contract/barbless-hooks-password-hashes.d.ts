@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/password-hashes@0.2.1 **/
+/** @module Interface barbless:hooks/password-hashes@0.2.2 **/
 /**
  * Returns `existing` if it is a hash of `password`, and otherwise a new hash with a cost of 10.
  *

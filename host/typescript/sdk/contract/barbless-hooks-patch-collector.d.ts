@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/patch-collector@0.2.1 **/
+/** @module Interface barbless:hooks/patch-collector@0.2.2 **/
 /**
  * The subresource that an operation targets.
  * # Variants
@@ -71,7 +71,8 @@ export interface Options {
 * one is malformed or not granted, none is applied. They are then applied in order, stopping at the first that the
 * API server rejects. The result of each is kept in the run record.
 * 
-* An object or a patch that is a JSON string is read as YAML.
+* An object or a patch that is a JSON string is read as YAML. Since 0.2.2, an operation whose object has a
+* `metadata.resourceVersion` fails with `Conflict` unless that is the current one.
 * 
 * Limits: 1 000 operations of at most 1 MiB each and 8 MiB together. A call beyond that aborts the run.
 */

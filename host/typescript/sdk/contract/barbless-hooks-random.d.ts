@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/random@0.2.1 **/
+/** @module Interface barbless:hooks/random@0.2.2 **/
 /**
  * The next 64 bits.
  */

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/release@0.2.1 **/
+/** @module Interface barbless:hooks/release@0.2.2 **/
 /**
  * Set in the `on-startup`, `before-helm`, `before-apply` and `after-helm` runs of an application.
  */

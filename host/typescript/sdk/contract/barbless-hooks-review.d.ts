@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/review@0.2.1 **/
+/** @module Interface barbless:hooks/review@0.2.2 **/
 /**
  * The field `request` of the AdmissionReview or ConversionReview, as JSON text. All objects of a conversion have
  * the same version, and the binding declares the step from it to `desiredAPIVersion`.

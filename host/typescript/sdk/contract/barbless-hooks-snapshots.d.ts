@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/snapshots@0.2.1 **/
+/** @module Interface barbless:hooks/snapshots@0.2.2 **/
 /**
  * The objects whose changes triggered this run, one per change and in the same order: their current state or, if
  * deleted, their last known state. An object with no known state has the projection `null`. Empty for other

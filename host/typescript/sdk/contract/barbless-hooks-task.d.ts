@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/task@0.2.1 **/
+/** @module Interface barbless:hooks/task@0.2.2 **/
 /**
  * Not set for a module, or in a run for events, synchronization, readiness or `after-render`.
  */

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/types@0.2.1 **/
+/** @module Interface barbless:hooks/types@0.2.2 **/
 /**
  * Why a hook failed. Shown to users verbatim.
  */

@@ -1,4 +1,4 @@
-/** @module Interface barbless:hooks/values@0.2.1 **/
+/** @module Interface barbless:hooks/values@0.2.2 **/
 /**
  * JSON text of the value at a path, if there is one.
  */

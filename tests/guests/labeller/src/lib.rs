@@ -1,4 +1,4 @@
-//! Two ways to give each ConfigMap the label `owner`.
+//! Three ways to give each ConfigMap the label `owner`.
 
 use barbless_sdk::prelude::*;
 
@@ -16,6 +16,18 @@ fn change(ctx: &mut Context) -> Result<()> {
 fn snapshot(ctx: &mut Context) -> Result<()> {
     let all = ctx.snapshot("maps")?;
     label(ctx, &all)
+}
+
+/// Runs for each object. It fails for one with the label `bad`.
+#[hook(kubernetes(name = "maps", api_version = "v1", kind = "ConfigMap", labels("reads" = "object"), for_each))]
+fn object(ctx: &mut Context) -> Result<()> {
+    let one = ctx.snapshot("maps")?;
+    for map in one.iter() {
+        if map.get::<String>("/metadata/labels/bad")?.is_some() {
+            return Err(Error::new("Bad", "the object has the label `bad`"));
+        }
+    }
+    label(ctx, &one)
 }
 
 fn label(ctx: &mut Context, maps: &barbless_sdk::snapshot::Snapshot) -> Result<()> {

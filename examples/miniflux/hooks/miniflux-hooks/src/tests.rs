@@ -22,7 +22,7 @@ fn feed_list(name: &str, data: &Value) -> Value {
 
 #[test]
 fn startup_reads_nothing_and_records_the_version() {
-    let outcome = blog().trigger(Trigger::OnStartup).run_hook::<startup>().expect_ok();
+    let outcome = blog().cause(Cause::OnStartup).run_hook::<startup>().expect_ok();
     assert_eq!(outcome.values(), &json!({"internal": {"hooksVersion": env!("CARGO_PKG_VERSION")}}));
     assert!(outcome.operations().is_empty());
 }
@@ -113,7 +113,7 @@ fn without_feed_lists_the_list_is_empty_and_stays_quiet() {
 
 #[test]
 fn the_heartbeat_has_the_time_of_the_run() {
-    let outcome = blog().now(1_700_000_000_000).trigger(Trigger::Schedule("beat".to_owned()));
+    let outcome = blog().now(1_700_000_000_000).cause(Cause::Schedule("beat".to_owned()));
     let outcome = outcome.run_hook::<heartbeat>().expect_ok();
     let [Operation::Apply { object: beat, .. }] = outcome.operations() else { panic!("one apply") };
     assert_eq!(beat["metadata"]["name"], "d8a-blog-heartbeat");
@@ -134,7 +134,7 @@ fn service(cluster_ip: Option<&str>) -> Value {
 #[test]
 fn the_endpoint_is_waited_for() {
     for objects in [vec![], vec![service(None)], vec![service(Some(""))]] {
-        let outcome = blog().trigger(Trigger::AfterHelm).objects("services", objects).run_hook::<endpoint>();
+        let outcome = blog().cause(Cause::AfterHelm).objects("services", objects).run_hook::<endpoint>();
         let error = outcome.expect_error();
         assert_eq!(error.code(), "ServiceNotReady");
         assert_eq!(error.retry_after_duration(), Some(Duration::from_secs(1)));
@@ -165,7 +165,7 @@ fn a_snapshot_that_is_not_synchronised_is_no_empty_one() {
 #[test]
 fn the_backup_marker_names_the_volume() {
     let outcome = blog()
-        .trigger(Trigger::BeforeDeleteHelm)
+        .cause(Cause::BeforeDeleteHelm)
         .values(json!({"internal": {"feeds": [{"title": "a"}]}}))
         .run_hook::<backup>()
         .expect_ok();
@@ -177,7 +177,7 @@ fn the_backup_marker_names_the_volume() {
 
 #[test]
 fn cleanup_removes_what_the_other_hooks_made_but_not_the_passwords() {
-    let outcome = blog().trigger(Trigger::AfterDeleteHelm).run_hook::<cleanup>().expect_ok();
+    let outcome = blog().cause(Cause::AfterDeleteHelm).run_hook::<cleanup>().expect_ok();
     let targets: Vec<String> = outcome.operations().iter().map(|operation| operation.target().to_string()).collect();
     assert_eq!(targets, ["v1 ConfigMap d8a-blog-heartbeat", "v1 ConfigMap d8a-blog-backup-marker"]);
 }

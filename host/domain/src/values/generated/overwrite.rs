@@ -182,6 +182,8 @@ pub fn keep_previous(outcome: &RunOutcome, overwrites: &[Overwrite], document: &
             Action::Create { object }
             | Action::CreateIfNotExists { object }
             | Action::CreateOrUpdate { object }
+            | Action::Update { object }
+            | Action::ApplyWith { object, .. }
             | Action::Apply { object } => substitute(object, &texts),
             Action::MergePatch { patch } | Action::JsonPatch { patch } => substitute(patch, &texts),
             Action::JqPatch { program } => *program = substituted(program, &texts),

@@ -38,6 +38,7 @@ pub(crate) async fn snapshots(bindings: &Bindings) -> Result<(), Failure> {
         }
     }
     *locked(&bindings.snapshots) = stores;
+    package.all_hooks().for_each(|(_, hook)| bindings.index_objects(&hook.declaration));
     Ok(())
 }
 
@@ -54,9 +55,41 @@ pub(crate) async fn follow_predicted_writes(
         if is_started && Gvk::parse(&binding.api_version, &binding.kind).is_ok_and(|gvk| writes.has_kind(&gvk)) {
             let store = listed(bindings, package, hook, binding).await?;
             locked(&bindings.snapshots).entry(hook.name.clone()).or_default().insert(binding.name.clone(), store);
+            bindings.index_objects(hook);
         }
     }
     Ok(())
+}
+
+/// Fills the snapshots of one controller after an uninstall, which may have deleted their CRDs. Only the list of its own objects
+/// has to succeed: a cleanup learns of the others when it reads them.
+pub(crate) async fn of_controller(
+    bindings: &Bindings,
+    package: &Arc<LoadedPackage>,
+    hook: &HookDeclaration,
+) -> Result<(), Failure> {
+    let mut stores = BTreeMap::new();
+    for binding in hook.kubernetes() {
+        let mut store = SnapshotStore::new(binding);
+        if is_served(&bindings.env, binding).await {
+            match listed(bindings, package, hook, binding).await {
+                Ok(listed) => store = listed,
+                Err(failure) if hook.controller().is_some_and(|it| it.binding == binding.name) => return Err(failure),
+                Err(failure) => store.fail(failure.message),
+            }
+        } else {
+            store.replace(Vec::new());
+        }
+        stores.insert(binding.name.clone(), store);
+    }
+    locked(&bindings.snapshots).insert(hook.name.clone(), stores);
+    bindings.index_objects(hook);
+    Ok(())
+}
+
+async fn is_served(env: &Environment, binding: &KubernetesBinding) -> bool {
+    let Ok(gvk) = Gvk::parse(&binding.api_version, &binding.kind) else { return true };
+    !matches!(env.cluster.resolve(&gvk).await, Err(barbless_cluster::Error::KindNotServed { .. }))
 }
 
 /// The snapshot of a binding with what is there now.
@@ -115,6 +148,5 @@ async fn is_not_installed_yet(env: &Environment, package: &Package, binding: &Ku
     let Ok(gvk) = Gvk::parse(&binding.api_version, &binding.kind) else { return false };
     let defines =
         |it: &Rendered| it.object["spec"]["group"] == gvk.group && it.object["spec"]["names"]["kind"] == gvk.kind;
-    matches!(env.cluster.resolve(&gvk).await, Err(barbless_cluster::Error::KindNotServed { .. }))
-        && read_crds(package).is_ok_and(|(definitions, _)| definitions.iter().any(defines))
+    !is_served(env, binding).await && read_crds(package).is_ok_and(|(definitions, _)| definitions.iter().any(defines))
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use barbless_cluster::PredictedWrites;
-use barbless_domain::application::ApplicationInput;
+use barbless_domain::application::{ApplicationInput, ReconcileMode};
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::attachment::Resolved;
 use barbless_domain::effect::Effect;
@@ -43,6 +43,7 @@ use crate::reconciler::release::{crds, drift, repair, revision_hooks, rollback};
 use crate::reconciler::webhooks;
 use crate::state::{Changes, State};
 
+mod controllers;
 pub(super) mod hooks_only;
 mod late_hooks;
 mod uninstall;
@@ -297,6 +298,9 @@ impl DryRunPerformer {
             }
             Effect::StartBindings { .. } => match listing::snapshots(&parts.bindings).await {
                 Err(failure) if goal == Goal::Survey => self.note_gap(failure.message),
+                Ok(()) if goal == Goal::Survey || (goal == Goal::Plan && intent.mode == ReconcileMode::Continuous) => {
+                    done(Box::pin(self.run_controllers(&intent)).await)
+                }
                 listed => done(listed),
             },
             Effect::SetWebhooks { registered, .. } => {

@@ -92,9 +92,8 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),
         Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
-            let rules = hooks::data_loss::OperationRules::new(env, intent, &hook, &trigger);
-            let storage = if deletes || intent.is_uninstalling() { ValueStorage::Memory } else { ValueStorage::Secret };
-            let options = hooks::RunOptions { rules, storage, task: intent.task.clone() };
+            let options = hooks::RunOptions::new(env, intent, &hook, &trigger);
+            let storage = options.storage;
             let synchronization = matches!(trigger, Trigger::Synchronization(_)).then(|| trigger.clone());
             let answer = match (hooks::run(runner, &hook, trigger, attempt, options, stop).await, synchronization) {
                 (Err(failure), Some(trigger)) => runner.failed(&hook, &trigger, failure),
@@ -160,7 +159,10 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             Box::pin(removal::uninstall(release, intent, skip_hooks, token).and_then(discard).map(done))
         }
         Effect::AwaitRemoval { .. } => Box::pin(remaining::wait(release, intent, token).map(done)),
-        Effect::Purge { .. } => Box::pin(removal::purge(release, intent).map(done)),
+        Effect::Purge { .. } => {
+            let released = hooks::controller::uninstall::release_objects(runner, intent, stop);
+            Box::pin(released.and_then(|()| removal::purge(release, intent)).map(done))
+        }
         Effect::Undeploy { .. } => Box::pin(async move {
             bindings.stop().await;
             release.cache().planned = None;

@@ -235,7 +235,7 @@ struct AfterRenderCase<'a> {
 impl Responder for AfterRenderCase<'_> {
     fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
         match request {
-            Request::BaseValue(_) | Request::Task => self.case.respond(request),
+            Request::BaseValue(_) | Request::Task | Request::RunState => self.case.respond(request),
             _ => self.crds.respond(request),
         }
     }

@@ -4,7 +4,7 @@ use barbless_cluster::{Cluster, HookWrite, HookWriter};
 use barbless_domain::event::Failure;
 use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
-use barbless_domain::operation::{Action, AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
+use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
@@ -82,7 +82,7 @@ impl OperationExecutor<'_> {
             runner.bindings.with_own_writes(hook, |it| it.note_write(version));
         }
         let is_applied = matches!(write.result, OperationResult::Done | OperationResult::Unchanged);
-        if is_applied && matches!(operation.action, Action::Apply { .. }) {
+        if is_applied && operation.action.is_apply() {
             let warning = runner.packages.data().appliers.note(hook, operation, &write.dropped_fields);
             if let Some(warning) = warning {
                 runner.env.warn_user(warning).await;

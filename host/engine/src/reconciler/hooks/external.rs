@@ -185,6 +185,7 @@ impl Responder for Granted<'_> {
                 | Request::Kinds(_)
                 | Request::Duration(..)
                 | Request::Task
+                | Request::RunState
                 | Request::BaseValue(_) => self.ask(request).await,
                 Request::Job(name) => {
                     let jobs = Collection {

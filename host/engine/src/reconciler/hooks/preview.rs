@@ -8,7 +8,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::external::{Request, Response};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::operation::{Operation, OperationResult};
-use barbless_domain::run::facts::RunTask;
+use barbless_domain::run::facts::{RunState, RunTask};
 use barbless_domain::run::{LogLine, PreviewMemory, RunEnd, RunInput};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -100,7 +100,11 @@ pub(crate) async fn run(
     let input = Arc::new(input);
     let responder = Granted { dry_run: true, ..Granted::new(&runner.env, &package) };
     let task = RunTask::of(&trigger, PLAN_ID, runner.env.instance.now()).filter(|_| !runner.env.id.is_module());
-    let inputs = RunInputs::new(&runner.packages, &package, task, &responder);
+    // No suspension has a preview.
+    let is_application_deleting =
+        matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
+    let state = RunState { is_application_deleting, last_failure: None };
+    let inputs = RunInputs::new(&runner.packages, &package, task, &responder).with_state(state);
     let (outcome, exchanges) = component.prepared.run_with(&input, &inputs).await;
     let mut outcome = Cow::Owned(outcome);
     let derived = Box::pin(values.finish(&input, &exchanges, &mut outcome)).await;

@@ -1,9 +1,9 @@
-//! Answers the requests for the task of a run and for its base values.
+//! Answers the requests for the task and the state of a run, and for its base values.
 
 use std::sync::{Arc, OnceLock};
 
 use barbless_domain::external::{Request, Response};
-use barbless_domain::run::facts::RunTask;
+use barbless_domain::run::facts::{RunState, RunTask};
 use barbless_sandbox::{PendingResponse, Responder};
 use serde_json::Value;
 
@@ -15,6 +15,7 @@ pub(crate) struct RunInputs<'a> {
     packages: &'a Packages,
     package: &'a LoadedPackage,
     task: Option<RunTask>,
+    state: Option<RunState>,
     others: &'a dyn Responder,
     base: OnceLock<Option<Arc<Value>>>,
 }
@@ -26,7 +27,11 @@ impl<'a> RunInputs<'a> {
         task: Option<RunTask>,
         others: &'a dyn Responder,
     ) -> Self {
-        Self { packages, package, task, others, base: OnceLock::new() }
+        Self { packages, package, task, state: None, others, base: OnceLock::new() }
+    }
+
+    pub(crate) fn with_state(self, state: RunState) -> Self {
+        Self { state: Some(state), ..self }
     }
 
     /// The base values, as the hook may see them.
@@ -41,9 +46,10 @@ impl<'a> RunInputs<'a> {
 
 impl Responder for RunInputs<'_> {
     fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
-        Box::pin(std::future::ready(match request {
-            Request::Task => Response::Task(self.task.clone()),
-            Request::BaseValue(pointer) => {
+        Box::pin(std::future::ready(match (request, &self.state) {
+            (Request::Task, _) => Response::Task(self.task.clone()),
+            (Request::RunState, Some(state)) => Response::RunState(state.clone()),
+            (Request::BaseValue(pointer), _) => {
                 Response::Values(Vec::from_iter(self.base().and_then(|it| it.pointer(pointer)).cloned()))
             }
             _ => return self.others.respond(request),

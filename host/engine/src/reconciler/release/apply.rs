@@ -239,6 +239,9 @@ pub(super) async fn deploy(
     if release.gate.fence.as_ref().is_some_and(|it| it.is_overtaken()) {
         return Err(scope::overtaken().into());
     }
+    if result.as_ref().is_err_and(|it| !it.is_cancelled()) {
+        Box::pin(edited_secrets::record_after_failure(&release.env, intent, identity)).await;
+    }
     let applied = result.map_err(deploy_failure)?;
     release.env.set_release_access(ReleaseAccess::Own);
     Box::pin(unrecorded::note_recorded(&release.packages, content.patches)).await;

@@ -55,6 +55,8 @@ impl RunOutput {
                 Action::Create { object }
                 | Action::CreateIfNotExists { object }
                 | Action::CreateOrUpdate { object }
+                | Action::Update { object }
+                | Action::ApplyWith { object, .. }
                 | Action::Apply { object } => said.document(object),
                 Action::MergePatch { patch } | Action::JsonPatch { patch } => said.document(patch),
                 Action::JqPatch { program } => said.add(program),

@@ -9,6 +9,7 @@
 mod accidents;
 mod backups;
 mod migrations;
+mod orders;
 mod package;
 mod player;
 mod pruning;
@@ -50,6 +51,7 @@ const SUITE: Suite = Suite {
         "live object bound",
         "chosen password",
         "accident",
+        "controller",
     ],
     required_features: features::LAW_HISTORIES,
 };

@@ -40,7 +40,7 @@ mod tests {
         for (second, enabled) in [("a", false), ("b", true)] {
             let found =
                 TestContext::builder().snapshot("nodes", vec![json!("a"), json!(second)]).run(zones).expect_ok();
-            let context = TestContext::builder().values(found.values().clone()).trigger(Trigger::BeforeAll);
+            let context = TestContext::builder().values(found.values().clone()).cause(Cause::BeforeAll);
             assert_eq!(context.run_hook::<switches>().expect_ok().values()["headroomEnabled"], enabled);
         }
     }

@@ -15,6 +15,7 @@ use super::{DryRun, DryRunLoop, DryRunPerformer, Goal};
 use crate::reconciler::bindings::listing;
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
+use crate::reconciler::hooks::controller;
 use crate::reconciler::release::removal::preview::RemovalPreview;
 use crate::state::Changes;
 
@@ -82,7 +83,10 @@ impl DryRunPerformer {
             Effect::Uninstall { skip_hooks, .. } => {
                 Box::pin(self.uninstall.preview.add_uninstall(&parts.env, &intent, *skip_hooks)).await?;
             }
-            Effect::Purge { .. } => Box::pin(self.uninstall.preview.add_purge(&parts.release, &intent)).await?,
+            Effect::Purge { .. } => {
+                self.uninstall.preview.notes.extend(Box::pin(controller::uninstall::notes(&parts.runner)).await);
+                Box::pin(self.uninstall.preview.add_purge(&parts.release, &intent)).await?;
+            }
             _ => return Box::pin(self.answer(effect, state)).await,
         }
         Ok(Some(Answer::Done))

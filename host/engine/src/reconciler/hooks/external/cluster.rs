@@ -65,6 +65,7 @@ pub(super) async fn read(
         | Request::Duration(..)
         | Request::Crds
         | Request::Task
+        | Request::RunState
         | Request::Job(_)
         | Request::BaseValue(_) => Response::Failed("this is not a request to the cluster".to_owned()),
     })

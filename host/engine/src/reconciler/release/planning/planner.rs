@@ -321,9 +321,11 @@ impl Planner<'_> {
 fn source_of<'a>(release: &Release, package: &'a Arc<LoadedPackage>) -> RevisionSource<'a> {
     let has_hook = |stage| package.all_hooks().any(|(_, it)| it.declaration.order_at(stage).is_some());
     let has_orphans = || orphan_kinds(&release.packages.documents().values).is_ok_and(|it| !it.is_empty());
+    let has_finalizers =
+        package.all_hooks().any(|(_, it)| it.declaration.controller().is_some_and(|it| it.finalizer.is_some()));
     let uninstall_work = if has_hook(Stage::BeforeDeleteHelm) || has_hook(Stage::AfterDeleteHelm) {
         UninstallWork::DeleteHooks
-    } else if has_orphans() {
+    } else if has_orphans() || has_finalizers {
         UninstallWork::Purge
     } else {
         UninstallWork::Nothing

@@ -16,7 +16,7 @@ pub(super) enum Flavor {
     /// A schedule stores the time, which no template reads. A watch copies the tenant, which they do read.
     /// That hook also watches a kind of the package's own. Another hook derives the image, and an action runs a Job.
     /// The runs of a further watch have a valid operation, and one that is malformed, not granted, too large or on a foreign object.
-    /// A last watch always answers "not yet".
+    /// A last watch always answers "not yet". A controller with a finalizer keeps a ledger of orders.
     WithHooks,
 }
 
@@ -110,6 +110,15 @@ hook("copy", { kubernetes: [source, baskets] }, (ctx) => {
   ctx.values.set("/internal/tenant", data.number);
   ctx.values.set("/internal/unused", data.unused ?? "");
 });
+const orders = { name: "orders", apiVersion: "v1", kind: "ConfigMap", labelSelector: { matchLabels: { order: "yes" } } };
+const receipts = { ...source, name: "receipts", nameSelector: { matchNames: ["receipt"] }, owned: true };
+hook("serve", { kubernetes: [{ ...orders, forEach: true, finalizer: "example.com/ledger" }, receipts] }, (ctx) => {
+  const { metadata: { name, uid, deletionTimestamp }, data } = ctx.object();
+  if (!data.number) throw new Error("it has no number");
+  ctx.patches.mergePatch({ apiVersion: "v1", kind: "ConfigMap", name: "ledger" }, { data: { [name]: deletionTimestamp ? null : "open" } });
+  const metadata = { name: "receipt", ownerReferences: [{ apiVersion: "v1", kind: "ConfigMap", name, uid }] };
+  if (name === "order") ctx.patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata, data }, { force: true });
+});
 const changes = { ...source, executeHookOnSynchronization: false };
 hook("wait", { kubernetes: [changes] }, (ctx) => ctx.notYet("it never ends", 3600));
 const events = { ...source, queue: "spoil", allowFailure: true, executeHookOnSynchronization: false };
@@ -129,7 +138,8 @@ hook("spoil", { kubernetes: [events] }, (ctx) => {
 pub(super) fn permissions() -> serde_json::Value {
     json!([
         {"apiGroups": [""], "kinds": ["Secret", "ConfigMap"], "verbs": ["watch"]},
-        {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["patch"], "names": ["tenant", "foreign"]},
+        {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["patch"]},
+        {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["apply"], "names": ["receipt"]},
         {"apiGroups": ["batch"], "kinds": ["Job"], "verbs": ["create", "watch"]},
         {"apiGroups": ["example.com"], "kinds": ["Basket"], "verbs": ["watch"]},
         {"apiGroups": ["apiextensions.k8s.io"], "kinds": ["CustomResourceDefinition"], "verbs": ["apply"], "cluster": true},

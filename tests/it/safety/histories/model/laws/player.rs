@@ -19,6 +19,7 @@ use super::super::process::ModelOperator;
 use super::super::runner::{Log, Violation};
 use super::backups::Backups;
 use super::migrations::Migrations;
+use super::orders;
 use super::package::{self, Flavor};
 use super::pruning::Pruning;
 use super::steps::{Action, AutoRollback, Inputs, Noise, Script, SettingsSize, Step};
@@ -266,6 +267,9 @@ impl<'a> Player<'a> {
                 return Err(Violation::new(TRUE_SUCCESS, "the Application is gone, and its objects stay"));
             }
 
+            if application.is_null() {
+                orders::require_released(&self.cluster).await?;
+            }
             return Ok((!application.is_null()).then(|| Violation::new(ENDS, "the Application still exists")));
         }
 
@@ -296,8 +300,13 @@ impl<'a> Player<'a> {
             Some(Violation::new(NO_TRACE, format!("{state:?} runs instead of {expected:?}, or lacks its Secret")))
         } else if !expected.is_broken() && !shows_settings {
             Some(Violation::new(NO_TRACE, format!("the status shows the setting {applied:?} for {expected:?}")))
+        } else if let Some((kind, name)) = unprotected {
+            Some(Violation::new(NO_TRACE, format!("Argo CD can prune {kind}/{name}")))
+        } else if self.script.flavor == Flavor::WithHooks && !self.pruning.is_in_maintenance {
+            self.log.coverage.push("controller");
+            Box::pin(orders::unfinished(&self.cluster, self.spec.tenant, &application)).await
         } else {
-            unprotected.map(|(kind, name)| Violation::new(NO_TRACE, format!("Argo CD can prune {kind}/{name}")))
+            None
         })
     }
 
@@ -348,6 +357,9 @@ impl<'a> Player<'a> {
         self.cluster.send("POST", &collection("ConfigMap"), &tenant).await;
         let foreign = json!({"metadata": {"name": "foreign", "labels": {grant::INSTANCE_LABEL: "another"}}});
         self.cluster.send("POST", &collection("ConfigMap"), &foreign).await;
+        if self.script.flavor == Flavor::WithHooks {
+            orders::begin(&self.cluster, inputs.tenant).await;
+        }
         let mut spec = json!({
             "packageName": self.script.flavor.package_name(),
             "packageVersion": version_name(inputs.version),
@@ -385,6 +397,7 @@ impl<'a> Player<'a> {
     }
 
     async fn change_tenant(&mut self, tenant: u8) {
+        orders::change(&self.cluster, self.spec.tenant, tenant).await;
         for inputs in [&mut self.spec, &mut self.outcome.expected, &mut self.last_healthy] {
             inputs.tenant = tenant;
         }

@@ -1,0 +1,2 @@
+objects:
+  - {apiVersion: example.com/v1, kind: Site, metadata: {name: blog}, spec: {title: Blog, port: 80}}

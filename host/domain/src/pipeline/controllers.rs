@@ -1,0 +1,131 @@
+//! Hooks that run for one object at a time. Each has at most one such run in its queue, and that is never retried there.
+
+use std::collections::BTreeMap;
+
+use super::App;
+use super::answers::failure_of;
+use super::task::HookTask;
+use crate::controller::{ObjectQueue, Occasion, RunResult};
+use crate::event::Answer;
+use crate::hook::{Change, HookDeclaration, Trigger};
+use crate::queue::{Queue, Time};
+use crate::reason::Code;
+use crate::values::digest;
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Controllers {
+    /// By hook. They last as long as the watches.
+    queues: BTreeMap<String, ObjectQueue>,
+    /// The digest of the settings that their runs get.
+    settings: String,
+}
+
+impl Controllers {
+    pub(super) fn end_backoff(&mut self) {
+        self.queues.values_mut().for_each(ObjectQueue::hurry);
+    }
+
+    /// The number of the attempt and its occasion, if a task is the run for an object.
+    pub(super) fn attempt_of(&self, task: &HookTask) -> Option<(u32, Occasion)> {
+        self.queues.get(&task.hook).filter(|_| matches!(task.trigger, Trigger::Events(_)))?.attempt()
+    }
+
+    /// Delays the object that a hook runs for, and returns until when. `None` if it is no controller.
+    pub(super) fn slow_down(&mut self, hook: &str, now: Time) -> Option<Time> {
+        self.queues.get_mut(hook)?.slow_down(now)
+    }
+}
+
+impl App {
+    pub(super) fn is_controller(&self, hook: &str) -> bool {
+        self.declaration(hook).is_some_and(|it| it.controller().is_some())
+    }
+
+    /// Changes are kept even while the hook may not run, because no synchronization follows.
+    pub(super) fn objects_due(&mut self, hook: &str, changes: Vec<Change>, now: Time) {
+        let controller = self.declaration(hook).and_then(HookDeclaration::controller);
+        let Some(binding) = controller.map(|it| it.binding.clone()).filter(|_| self.bindings.phase().is_some()) else {
+            return;
+        };
+        let queue = self.runs.controllers.queues.entry(hook.to_owned()).or_default();
+        if changes.iter().any(|it| it.binding != binding) {
+            queue.repeat_all(now);
+        }
+        for change in changes.into_iter().filter(|it| it.binding == binding) {
+            queue.schedule(&(change.namespace, change.name), now, Occasion::Change);
+        }
+    }
+
+    /// The settings have been accepted. Other ones may give other results for every object.
+    pub(super) fn follow_settings(&mut self, now: Time) {
+        if !self.loaded.iter().flat_map(|it| &it.hooks).any(|it| it.controller().is_some()) {
+            return;
+        }
+        let settings = self.input().map(|it| digest(it.settings())).unwrap_or_default();
+        let controllers = &mut self.runs.controllers;
+        if controllers.settings != settings {
+            controllers.settings = settings;
+            controllers.queues.values_mut().for_each(|it| it.repeat_all(now));
+        }
+    }
+
+    pub(super) fn forget_objects(&mut self) {
+        self.runs.controllers.queues.clear();
+        self.facts.failing_objects.clear();
+    }
+
+    fn may_run_for_objects(&self, hook: &str) -> bool {
+        self.bindings.trigger_runs() && !self.is_skipped(hook)
+    }
+
+    fn has_run_for_object(&self, hook: &str) -> bool {
+        let mut entries = self.hooks.values().flat_map(Queue::iter);
+        entries.any(|it| it.task.hook == hook && matches!(it.task.trigger, Trigger::Events(_)))
+    }
+
+    /// Gives each controller's next object to its queue.
+    pub(super) fn queue_objects(&mut self, now: Time) {
+        for hook in Vec::from_iter(self.runs.controllers.queues.keys().cloned()) {
+            if self.has_run_for_object(&hook) {
+                continue;
+            }
+            let may_run = self.may_run_for_objects(&hook);
+            let Some(queue) = self.runs.controllers.queues.get_mut(&hook) else { continue };
+            // The hook's queue may have dropped the run.
+            queue.put_back();
+            let Some(key) = may_run.then(|| queue.take(now)).flatten() else { continue };
+            let runs = self.declaration(&hook).and_then(|it| Some(it.by_queue(it.controller()?.trigger(key))));
+            for (queue, trigger) in runs.into_iter().flatten() {
+                self.enqueue_hook(queue, HookTask { hook: hook.clone(), trigger, awaited: false }, now);
+            }
+        }
+    }
+
+    pub(super) fn objects_wake(&self) -> Option<Time> {
+        let queues = self.runs.controllers.queues.iter();
+        let free = queues.filter(|(hook, _)| self.may_run_for_objects(hook) && !self.has_run_for_object(hook));
+        free.filter_map(|(_, queue)| queue.wake()).min()
+    }
+
+    pub(super) fn has_changed_objects(&self) -> bool {
+        self.runs.controllers.queues.iter().any(|(hook, queue)| queue.has_changes() && self.may_run_for_objects(hook))
+    }
+
+    /// Takes the answer of a run for an object that was not cancelled.
+    pub(super) fn object_answered(&mut self, hook: &str, answer: &Answer, now: Time) {
+        let result = match failure_of(answer) {
+            Some(failure) if failure.reason == Code::HookNotYet => RunResult::Waiting(failure.retry_after_ms),
+            Some(failure) => RunResult::Failed(failure),
+            None if *answer == Answer::ObjectGone => RunResult::Gone,
+            None => RunResult::Succeeded,
+        };
+        let Some(queue) = self.runs.controllers.queues.get_mut(hook) else { return };
+        queue.finish(result, now, self.intervals.hooks);
+        // Any write to the facts recomputes the status.
+        match queue.describe_failures() {
+            failures if failures.as_ref() == self.facts.failing_objects.get(hook) => {}
+            Some(failures) => _ = self.facts.failing_objects.insert(hook.to_owned(), failures),
+            None => _ = self.facts.failing_objects.remove(hook),
+        }
+    }
+}

@@ -1,0 +1,275 @@
+//! Hooks with `forEach`.
+
+use futures::StreamExt as _;
+
+use super::*;
+use crate::charts::standalone::run;
+
+const PERMISSIONS: &str =
+    "permissions: [{apiGroups: [''], kinds: [ConfigMap, Service], verbs: [watch, apply, patch, create]}]";
+
+/// Gives each order a Service, and an entry in the ConfigMap `index`.
+const SERVE: &str = r#"
+const services = { name: "services", apiVersion: "v1", kind: "Service", owned: true };
+hook("serve", { kubernetes: [{ ...orders, forEach: true, finalizer: "example.com/index" }, services] }, (ctx) => {
+  const { metadata: { name, uid, deletionTimestamp }, data } = ctx.object();
+  const note = (key, text) => ctx.patches.mergePatch(configMap("index"), { data: { [key]: text } });
+  if (deletionTimestamp && data.cleanup === "fail") throw new Error("the cleanup fails");
+  if (deletionTimestamp) return note(name, ctx.isApplicationDeleting() ? "removed at the end" : "removed");
+  const failure = ctx.lastFailure();
+  if (failure) note(`${name}.failure`, `${failure.reason} of ${failure.operation?.split(" ", 2)}`);
+  const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name, uid }];
+  const spec = { ports: [{ port: Number(data.port) }], selector: { word: ctx.settings.word ?? "none" } };
+  ctx.patches.apply({ apiVersion: "v1", kind: "Service", metadata: { name, ownerReferences }, spec }, { force: true });
+  note(name, `${ctx.snapshot("orders").length} ${ctx.snapshot("services").map((it) => it.metadata.name)}`);
+});"#;
+
+async fn installed(script: &str) -> (OperatorEnv, TestOperator) {
+    let env = OperatorEnv::new().await;
+    env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "index"}})).await.unwrap();
+    publish(&env, script);
+    let operator = env.operator(&[]).await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    (env, operator)
+}
+
+fn publish(env: &OperatorEnv, script: &str) {
+    let script = format!("{PRELUDE}{script}");
+    chart(&env.path("packages"), "web", &[("package.yaml", PERMISSIONS), ("hooks/main.js", &script)]);
+}
+
+async fn has(env: &OperatorEnv, kind: &str, name: &str, pointer: &str, expected: Value) {
+    eventually(&format!("{pointer} of {name} to be {expected}"), async || {
+        let object = env.object("v1", kind, name).await;
+        (*object.pointer(pointer).unwrap_or(&Value::Null) == expected).then_some(()).ok_or_else(|| object.to_string())
+    })
+    .await;
+}
+
+async fn is_noted(env: &OperatorEnv, key: &str, text: &str) {
+    has(env, "ConfigMap", "index", &format!("/data/{key}"), text.into()).await;
+}
+
+async fn edit(env: &OperatorEnv, path: &str, patch: Value) {
+    env.send("PATCH", "api/v1", path, &patch).await.unwrap();
+}
+
+async fn delete(env: &OperatorEnv, path: &str) {
+    env.send("DELETE", "api/v1", path, &json!({})).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rejected_object_learns_why_and_stops_neither_others_nor_the_release() {
+    let (env, operator) = installed(SERVE).await;
+    let _server = env.serve(env.api.router()).await;
+    order(&env, "bad", json!({"port": "70000"})).await;
+    is_noted(&env, "bad.failure", "Invalid of apply,Service").await;
+    order(&env, "good", json!({"port": "80"})).await;
+    is_noted(&env, "good", "1 good").await;
+
+    operator.stop().await;
+    let _operator = env.operator(&[]).await;
+    env.change("web", json!({"settings": {"word": "new"}})).await;
+    has(&env, "Service", "good", "/spec/selector/word", json!("new")).await;
+    let names_it =
+        |it: &Value| it["status"].to_string().contains("1 object: ") && condition(it, "Ready") == "True/Ready";
+    env.wait_for_application("web", "naming the object", names_it).await;
+    let why = run(&env, "why web", 0).await;
+    assert!(why.contains("/bad (") && why.contains("70000") && !why.contains("/good"), "{why}");
+
+    edit(&env, "configmaps/bad", json!({"data": {"port": "81"}})).await;
+    is_noted(&env, "bad", "1 bad").await;
+    env.wait_for_application("web", "without failures", |it| !condition(it, "ObjectsFailing").starts_with("True"))
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owned_object_is_forced_back_and_created_again() {
+    let (env, _operator) = installed(SERVE).await;
+    order(&env, "a", json!({"port": "80"})).await;
+    is_noted(&env, "a", "1 a").await;
+    edit(&env, "services/a", json!({"spec": {"selector": {"word": "edited"}}})).await;
+    has(&env, "Service", "a", "/spec/selector/word", json!("none")).await;
+    delete(&env, "services/a").await;
+    has(&env, "Service", "a", "/spec/selector/word", json!("none")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_finalizer_waits_for_the_cleanup_and_leaves_other_finalizers() {
+    let (env, operator) = installed(SERVE).await;
+    order(&env, "a", json!({"port": "80", "cleanup": "fail"})).await;
+    is_noted(&env, "a", "1 a").await;
+    edit(&env, "configmaps/a", json!({"metadata": {"finalizers": ["example.com/index", "example.com/other"]}})).await;
+    operator.stop().await;
+    delete(&env, "configmaps/a").await;
+
+    let _operator = env.operator(&[]).await;
+    env.wait_for_application("web", "failing", |it| it["status"].to_string().contains("the cleanup fails")).await;
+    assert_eq!(env.config_map("a").await["metadata"]["finalizers"][0], "example.com/index");
+    edit(&env, "configmaps/a", json!({"data": {"cleanup": null}})).await;
+    has(&env, "ConfigMap", "a", "/metadata/finalizers", json!(["example.com/other"])).await;
+    is_noted(&env, "a", "removed").await;
+    edit(&env, "configmaps/a", json!({"metadata": {"finalizers": null}})).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_and_a_removed_label_take_the_finalizer_without_a_cleanup() {
+    let (env, _operator) = installed(SERVE).await;
+    for name in ["stays", "leaves", "deleted"] {
+        order(&env, name, json!({"port": "80"})).await;
+        is_noted(&env, name, &format!("1 {name}")).await;
+    }
+    edit(&env, "configmaps/leaves", json!({"metadata": {"labels": null}})).await;
+    has(&env, "ConfigMap", "leaves", "/metadata/finalizers", Value::Null).await;
+
+    env.change("web", json!({"paused": true})).await;
+    env.wait_for_application("web", "paused", |it| it["status"]["summary"]["state"] == "Paused").await;
+    delete(&env, "configmaps/deleted").await;
+    env.send("DELETE", "apis/deckhouse.io/v1alpha1", "applications/web", &json!({})).await.unwrap();
+    env.change("web", json!({"paused": null})).await;
+    env.wait_for_application("web", "gone", Value::is_null).await;
+
+    let index = env.config_map("index").await["data"].take();
+    assert_eq!(index, json!({"stays": "1 stays", "leaves": "1 leaves", "deleted": "removed at the end"}));
+    let stays = env.config_map("stays").await;
+    assert!(stays.is_object() && stays["metadata"]["finalizers"].is_null(), "{stays}");
+    assert_eq!(env.config_map("deleted").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_object_is_repeated_after_its_delay_while_another_waits_for_an_hour() {
+    let script = r#"hook("count", { kubernetes: [{ ...orders, forEach: true }] }, (ctx) => {
+      const { metadata: { name }, data } = ctx.object();
+      if (Date.now() < Number(data.until)) return ctx.notYet("it is too early", Number(data.delay));
+      ctx.patches.mergePatch(configMap(name), { data: { state: "due" } });
+    });"#;
+    let (env, _operator) = installed(script).await;
+    let until = (jiff::Timestamp::now().as_millisecond() + 2000).to_string();
+    order(&env, "late", json!({"until": "9e15", "delay": "3600"})).await;
+    order(&env, "soon", json!({"until": until, "delay": "1"})).await;
+    becomes(&env, "soon", "due").await;
+    assert!(env.config_map("late").await["data"]["state"].is_null());
+    assert!(!condition(&env.ready("web").await, "ObjectsFailing").starts_with("True"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_write_with_a_stale_version_is_a_conflict() {
+    let script = r#"hook("write", { kubernetes: [{ ...orders, forEach: true }] }, (ctx) => {
+      const { metadata: { name }, data } = ctx.object();
+      const failure = ctx.lastFailure();
+      if (data.state) return;
+      if (failure) return ctx.patches.mergePatch(configMap(name), { data: { state: failure.reason } });
+      const stale = { metadata: { name: "index", resourceVersion: data.version }, data: { [name]: "written" } };
+      if (data.method === "mergePatch") ctx.patches.mergePatch(configMap("index"), stale);
+      else ctx.patches[data.method]({ apiVersion: "v1", kind: "ConfigMap", ...stale });
+      ctx.patches.mergePatch(configMap(name), { data: { state: "written" } });
+    });"#;
+    let (env, _operator) = installed(script).await;
+    let version = async || env.config_map("index").await["metadata"]["resourceVersion"].take();
+    for method in ["mergePatch", "apply", "createOrUpdate"] {
+        let (stale, current) = (format!("stale-{}", method.to_lowercase()), method.to_lowercase());
+        let old = version().await;
+        edit(&env, "configmaps/index", json!({"data": {"edit": method}})).await;
+        order(&env, &stale, json!({"method": method, "version": old})).await;
+        becomes(&env, &stale, "Conflict").await;
+        assert!(env.config_map("index").await["data"][&stale].is_null(), "{method}");
+        order(&env, &current, json!({"method": method, "version": version().await})).await;
+        // After a lost response, the version is stale too.
+        is_noted(&env, &current, "written").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hooks_with_their_own_field_managers_keep_each_other_s_fields() {
+    let script = r#"for (const name of ["first", "second"]) hook(name, { beforeHelm: 1 }, (ctx) => ctx.patches.apply(
+      { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "shared" }, data: { [name]: "set" } }, { fieldManager: name }));"#;
+    let (env, _operator) = installed(script).await;
+    assert_eq!(env.config_map("shared").await["data"], json!({"first": "set", "second": "set"}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_object_that_triggers_itself_is_slowed_down_alone() {
+    let script = r#"hook("count", { kubernetes: [{ ...orders, forEach: true }] }, (ctx) => {
+      const { metadata: { name }, data } = ctx.object();
+      ctx.patches.mergePatch(configMap(name), { data: data.count ? { count: `${Number(data.count) + 1}` } : { state: "done" } });
+    });"#;
+    let (env, _operator) = installed(script).await;
+    order(&env, "loop", json!({"count": "1"})).await;
+    let is_named = |it: &Value| condition(it, "Throttled").starts_with("True/");
+    env.wait_for_application("web", "throttled", is_named).await;
+    let count = async || env.config_map("loop").await["data"]["count"].as_str().unwrap().parse::<u32>().unwrap();
+    let before = count().await;
+    for name in ["a", "b", "c", "d", "e"] {
+        order(&env, name, json!({"other": "yes"})).await;
+        becomes(&env, name, "done").await;
+    }
+    assert!(count().await < before + 5);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "sweeps: has more objects than a run has operations"]
+async fn more_than_a_thousand_objects_are_served_and_released() {
+    let env = OperatorEnv::new().await;
+    let script = r#"hook("mark", { kubernetes: [{ ...orders, forEach: true, finalizer: "example.com/mark" }] }, (ctx) =>
+      ctx.patches.mergePatch(configMap(ctx.object().metadata.name), { metadata: { labels: { marked: "yes" } } }));"#;
+    publish(&env, script);
+    let create = async |number| order(&env, &format!("order-{number}"), json!({})).await;
+    futures::stream::iter(0..1001).for_each_concurrent(8, create).await;
+    let _operator = env.operator(&[]).await;
+    env.install("web", "web", json!({})).await;
+    for count in (1..=1001).step_by(100) {
+        eventually("the labels", async || {
+            let marked = env.list("ConfigMap", "marked").await.len();
+            (marked >= count).then_some(()).ok_or_else(|| marked.to_string())
+        })
+        .await;
+    }
+    env.delete("web").await;
+    let orders = env.list("ConfigMap", "marked").await;
+    assert_eq!(orders.iter().filter(|it| it["metadata"]["finalizers"].is_null()).count(), 1001);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_shows_the_runs_for_objects_and_writes_nothing() {
+    let script = format!("{PRELUDE}{SERVE}");
+    let files = [("package.yaml", PERMISSIONS), ("hooks/main.js", &script)];
+    let fixture = ReleaseFixture::start(Mode::Operator, &files).await;
+    let env = &fixture.env;
+    env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "index"}})).await.unwrap();
+    order(env, "bad", json!({"port": "70000"})).await;
+    order(env, "good", json!({"port": "80"})).await;
+    let plan = fixture.plan("", 3).await;
+    for text in ["apply Service", "good: the finalizer is added", "bad: the run fails with Invalid"] {
+        assert!(plan.contains(text), "{text}: {plan}");
+    }
+    assert!(env.config_map("good").await["metadata"]["finalizers"].is_null());
+    assert_eq!(env.object("v1", "Service", "good").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_example_installs_its_crd_and_reports_each_site_in_its_status_and_events() {
+    let env = OperatorEnv::new().await;
+    env.publish(&barbless::bundle::read(&crate::support::built("examples/sites")).unwrap());
+    let _operator = env.operator(&[]).await;
+    env.cluster.create_application(&env.id("web"), "sites", "0.1.0", &json!({})).await.unwrap();
+    env.ready("web").await;
+    for (name, port, reason) in [("bad", 70000, "Invalid"), ("blog", 80, "Published")] {
+        let spec = json!({"title": name, "port": port});
+        let site = json!({"apiVersion": "example.com/v1", "kind": "Site", "metadata": {"name": name}, "spec": spec});
+        env.send("POST", "apis/example.com/v1", "sites", &site).await.unwrap();
+        eventually(reason, async || {
+            let site = env.object("example.com/v1", "Site", name).await;
+            (site["status"]["conditions"][0]["reason"] == reason).then_some(()).ok_or_else(|| site.to_string())
+        })
+        .await;
+    }
+    assert!(warning(&env, "Invalid").await.contains("70000"));
+    has(&env, "ConfigMap", "d8a-web-directory", "/data", json!({"blog": "blog"})).await;
+
+    env.send("DELETE", "apis/example.com/v1", "sites/blog", &json!({})).await.unwrap();
+    has(&env, "ConfigMap", "d8a-web-directory", "/data/blog", Value::Null).await;
+    env.delete("web").await;
+    let site = env.object("example.com/v1", "Site", "bad").await;
+    assert!(site.is_object() && site["metadata"]["finalizers"].is_null(), "{site}");
+}
