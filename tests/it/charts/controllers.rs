@@ -1,8 +1,11 @@
 //! Hooks that reconcile objects, one of which waits or is invalid.
 
+mod per_object;
+
 use serde_json::{Value, json};
 
 use super::chart;
+use super::upgrade::{Mode, ReleaseFixture};
 use crate::support::{OperatorEnv, TestOperator, condition, eventually};
 
 const PERMISSIONS: &str = "permissions: [{apiGroups: [''], kinds: [ConfigMap, Service], verbs: [watch, apply, patch]}]";
@@ -155,4 +158,19 @@ async fn a_failed_synchronization_does_not_delete_an_object_that_needs_its_value
 async fn an_object_that_the_version_drops_is_deleted_once_the_synchronization_succeeds() {
     let (env, _operator, _) = upgrading_with_an_invalid_object("").await;
     assert_eq!(env.config_map("feature").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_does_without_the_values_of_a_synchronization_whose_operation_fails() {
+    let manifest = format!("{PERMISSIONS}\ncontinueAfterFailure: [serve]");
+    let script = format!(
+        r#"{PRELUDE}hook("serve", {{ kubernetes: [orders] }}, (ctx) => {{
+          ctx.patches.mergePatch(configMap("absent"), {{ data: {{ a: "b" }} }});
+          ctx.values.set("/internal/feature", true);
+        }});"#
+    );
+    let files = [("package.yaml", manifest.as_str()), ("hooks/main.js", &script), ("templates/feature.yaml", FEATURE)];
+    let fixture = ReleaseFixture::start(Mode::Operator, &files).await;
+    let said = fixture.plan("", 1).await;
+    assert!(said.contains("there is no such object") && !said.contains("ConfigMap/feature"), "{said}");
 }

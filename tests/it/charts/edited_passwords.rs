@@ -1,5 +1,7 @@
 //! A password that somebody has chosen by editing its Secret.
 
+use barbless_cluster::SIGN_RECORDS;
+use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use serde_json::{Value, json};
 
 use super::standalone::run;
@@ -53,6 +55,11 @@ in_both_modes!(
     it_survives_a_rollback_that_removes_its_secret,
     it_survives_a_rollback_that_keeps_its_secret,
     it_survives_an_uninstall,
+    it_survives_a_withdrawn_rotation_and_a_deletion,
+    it_is_rotated_by_the_retry_after_a_deletion,
+    a_rollback_that_fails_before_its_objects_is_retried_with_it_in_every_key,
+    so_is_one_that_fails_after_them,
+    a_key_that_contains_it_does_not_stop_a_new_installation,
     it_survives_an_edit_during_the_migration_of_a_forced_upgrade,
 );
 
@@ -226,4 +233,130 @@ async fn a_plan_says_that_it_is_stored_and_does_not_count_it_as_a_change() {
 
     let replaced = fixture.plan("--set password=other --force-conflicts", 3).await;
     assert!(replaced.contains("Secret keys that change"), "{replaced}");
+}
+
+const ROTATION: &str = "--annotation packages.deckhouse.io/rotate-secrets=login/password@1 --force-conflicts";
+
+/// Chooses a password, requests its rotation in an upgrade whose migration fails, and deletes the Secret.
+async fn deleted_before_its_rotation(mode: Mode) -> (ReleaseFixture, Value) {
+    let fixture = ReleaseFixture::start(mode, &[DATABASE, MIGRATION, ("package.yaml", SECRETS)]).await;
+    fixture.upgrade("--wait", 0).await;
+    let first = password(&fixture.env).await;
+    choose(&fixture.env).await;
+    fixture.upgrade(&format!("{ROTATION} --set migration=fail --wait"), 1).await;
+    fixture.env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
+    if mode == Mode::Operator {
+        password_becomes(&fixture.env, &json!(CHOSEN)).await;
+    }
+    (fixture, first)
+}
+
+async fn it_survives_a_withdrawn_rotation_and_a_deletion(mode: Mode) {
+    let (fixture, _) = deleted_before_its_rotation(mode).await;
+    fixture.upgrade("--annotation packages.deckhouse.io/rotate-secrets= --set migration=succeed --wait", 0).await;
+    assert_eq!(password(&fixture.env).await, CHOSEN);
+}
+
+async fn it_is_rotated_by_the_retry_after_a_deletion(mode: Mode) {
+    let (fixture, first) = deleted_before_its_rotation(mode).await;
+    fixture.upgrade(&format!("{ROTATION} --set migration=succeed --wait"), 0).await;
+    let rotated = password(&fixture.env).await;
+    assert!(rotated.is_string() && rotated != first && rotated != CHOSEN, "{rotated}");
+}
+
+const WITH_URL: (&str, &str) = (
+    "templates/database.yaml",
+    r#"{{- $password := randAlphaNum 20 }}
+{{- with lookup "v1" "Secret" .Release.Namespace "login" }}{{ $password = b64dec .data.password }}{{ end }}
+{apiVersion: v1, kind: Secret, metadata: {name: login}, data: {password: {{ b64enc $password }}}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: url}, data: {url: {{ printf "pg://app:%s@db" $password | b64enc }}}}"#,
+);
+const CHOSEN_URL: &str = "cGc6Ly9hcHA6Y2hvc2VuQGRi";
+
+async fn url(env: &OperatorEnv) -> Value {
+    env.object("v1", "Secret", "url").await["data"]["url"].take()
+}
+
+async fn a_rollback_that_fails_before_its_objects_is_retried_with_it_in_every_key(mode: Mode) {
+    retry_a_failed_rollback(mode, "pre-rollback").await;
+}
+
+async fn so_is_one_that_fails_after_them(mode: Mode) {
+    retry_a_failed_rollback(mode, "post-rollback").await;
+}
+
+async fn retry_a_failed_rollback(mode: Mode, event: &str) {
+    let migration = MIGRATION.1.replace("pre-upgrade", event);
+    let fixture = ReleaseFixture::start(mode, &[WITH_URL, (MIGRATION.0, &migration), ("package.yaml", SECRETS)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set migration=hang --wait", 0).await;
+    let revision = fixture.deployed_revision().await;
+    fixture.upgrade("--set migration=succeed --wait", 0).await;
+    choose(env).await;
+
+    let command = format!("rollback web {revision} --wait --yes");
+    let first_run = async {
+        let uid = running_migration(env).await;
+        let fail = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "fail"}}});
+        env.send("PATCH", "api/v1", "pods/migrate", &fail).await.unwrap();
+        uid
+    };
+    let (_, failed) = tokio::join!(run(env, &command, 1), first_run);
+    let second_run = async {
+        eventually("the second migration", async || {
+            let uid = super::unrequested::migration(env).await;
+            (uid.is_string() && uid != failed).then_some(()).ok_or_else(String::new)
+        })
+        .await;
+        finish_migration(env).await;
+    };
+    match mode {
+        Mode::Operator => second_run.await,
+        _ => _ = tokio::join!(run(env, &command, 0), second_run),
+    }
+    eventually("the URL", async || (url(env).await == CHOSEN_URL).then_some(()).ok_or_else(String::new)).await;
+    assert_eq!(password(env).await, CHOSEN);
+}
+
+async fn a_key_that_contains_it_does_not_stop_a_new_installation(mode: Mode) {
+    let kept = CLAIM.1.replace("annotations: {", "annotations: {helm.sh/resource-policy: keep, ");
+    let fixture = ReleaseFixture::start(mode, &[WITH_URL, (CLAIM.0, &kept), ("package.yaml", SECRETS)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--wait", 0).await;
+    choose(env).await;
+    run(env, "uninstall web --wait --yes", 0).await;
+    fixture.upgrade("--wait", 0).await;
+    assert_eq!((password(env).await, url(env).await), (json!(CHOSEN), json!(CHOSEN_URL)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_takes_the_password_that_a_command_has_saved_once_that_is_signed() {
+    let kept = CLAIM.1.replace("annotations: {", "annotations: {helm.sh/resource-policy: keep, ");
+    let files = [DATABASE, (CLAIM.0, &kept), ("package.yaml", SECRETS)];
+    let fixture = ReleaseFixture::start(Mode::Standalone, &files).await;
+    let env = &fixture.env;
+    fixture.upgrade("", 0).await;
+    let first = password(env).await;
+    run(env, "uninstall web --wait --yes", 0).await;
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true}]));
+    env.cluster.establish_crds().await.unwrap();
+    let key = async || env.object("v1", "Secret", RECORD_KEY_SECRET).await;
+    let is_signed = async || {
+        let key = key().await;
+        (key.is_object() && key["metadata"]["annotations"][SIGN_RECORDS].is_null())
+            .then_some(())
+            .ok_or_else(String::new)
+    };
+    let operator = env.operator(&[]).await;
+    eventually("the key", is_signed).await;
+    operator.stop().await;
+
+    let request = json!({"metadata": {"annotations": {SIGN_RECORDS: format!("{}/web", env.api.namespace())}}});
+    env.send("PATCH", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &request).await.unwrap();
+    let _operator = env.operator(&[]).await;
+    eventually("the signature", is_signed).await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    assert_eq!(password(env).await, first);
 }

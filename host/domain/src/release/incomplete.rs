@@ -59,10 +59,10 @@ impl FailedSynchronizations {
         self.0.remove(&(hook.to_owned(), bindings.to_vec()));
     }
 
-    /// One of their hooks. To skip a hook is a decision to do without it.
+    /// One of their hooks. A hook that was skipped since has not set its values either.
     #[must_use]
-    pub fn first_hook(&self, skipped: &[String]) -> Option<String> {
-        self.0.iter().map(|(hook, _)| hook).find(|it| !skipped.contains(it)).cloned()
+    pub fn first_hook(&self) -> Option<String> {
+        self.0.first().map(|(hook, _)| hook.clone())
     }
 }
 
@@ -87,15 +87,14 @@ mod tests {
     }
 
     #[test]
-    fn a_hook_counts_until_each_of_its_runs_has_succeeded_or_it_is_skipped() {
+    fn a_hook_counts_until_each_of_its_runs_has_succeeded() {
         let [first, second] = [["a".to_owned()], ["b".to_owned()]];
         let mut failed = FailedSynchronizations::default();
         failed.insert("serve", &first);
         failed.insert("serve", &second);
         failed.remove("serve", &first);
-        assert_eq!(failed.first_hook(&[]).as_deref(), Some("serve"));
-        assert_eq!(failed.first_hook(&["serve".to_owned()]), None);
+        assert_eq!(failed.first_hook().as_deref(), Some("serve"));
         failed.remove("serve", &second);
-        assert_eq!(failed.first_hook(&[]), None);
+        assert_eq!(failed.first_hook(), None);
     }
 }

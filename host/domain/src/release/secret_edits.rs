@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::rendering::{carry_over, overwritten_keys, with_edited_data};
+use super::rendering::{carry_over, overwritten_keys, secret_data, with_edited_data};
 use super::{Plan, ReleaseAction, ReleaseObject, Rendered};
 use crate::identity::ObjectRef;
 use crate::json::memory_of;
@@ -17,6 +17,8 @@ mod tests;
 
 /// How much edited data a record keeps.
 pub const EDITS_BYTES_MAX: usize = 64 << 10;
+/// A shorter password may occur in another key by chance.
+const DISTINCTIVE_BYTES: usize = 8;
 /// How much memory the deleted Secrets of a release may take.
 const DELETED_BYTES_MAX: usize = 256 << 10;
 
@@ -53,6 +55,32 @@ pub fn with_late_edits(manifest: &Value, unchanged: &BTreeSet<String>, live: &Va
     let edited = overwritten_keys(manifest, live).into_iter().filter(|key| unchanged.contains(*key));
     let data = BTreeMap::from_iter(edited.map(|key| (key, &live["data"][key])));
     (!data.is_empty()).then(|| with_edited_data(manifest, &json!({"data": data})))
+}
+
+/// Whether the failed attempts since the deployed revision have left a Secret alone. `written` is its entry of [`WrittenSecrets`],
+/// and `attempts` are all their manifests of it. The live Secret may be edited or gone.
+#[must_use]
+pub fn is_untouched_by(attempts: &[&Value], deployed: &Value, written: &[&Value], live: Option<&Value>) -> bool {
+    let is_live = |manifest: &Value| live.is_some_and(|it| overwritten_keys(manifest, it).is_empty());
+    is_live(deployed) || (written == [deployed] && !attempts.iter().any(|it| is_live(it)))
+}
+
+/// The text of a `SECRET/KEY` entry.
+fn text_of<'a>(entry: &str, objects: impl IntoIterator<Item = &'a Value>) -> Option<String> {
+    let (name, key) = entry.split_once('/')?;
+    let mut secrets = objects.into_iter().filter(|it| it["kind"] == "Secret" && it["metadata"]["name"] == name);
+    String::from_utf8(secrets.find_map(|it| secret_data(it).remove(key))?).ok()
+}
+
+/// Replaces passwords inside a `SECRET/KEY` entry, such as a URL. Returns whether it had one.
+fn replace_within(entry: &str, objects: &mut [Rendered], passwords: &[(String, String)]) -> bool {
+    let before = text_of(entry, objects.iter().map(|it| &it.object));
+    let Some(((name, key), before)) = entry.split_once('/').zip(before) else { return false };
+    let contained =
+        passwords.iter().filter(|(old, _)| old.len() >= DISTINCTIVE_BYTES && before.matches(old).count() == 1);
+    let after = contained.fold(before.clone(), |text, (old, new)| text.replacen(old, new, 1));
+    let secret = json!({"kind": "Secret", "metadata": {"name": name}, "stringData": {key: after}});
+    after != before && carry_over(entry, objects, [&secret])
 }
 
 impl Edit {
@@ -143,11 +171,16 @@ impl SecretEdits {
         Some(with_edited_data(&manifest.object, &self.get(&manifest.target)?.secret()))
     }
 
-    /// Gives the objects of a rollback each password that only an edit has. `rotated` has the `SECRET/KEY` entries whose values
-    /// have changed since their revision. Those that are kept this way are taken from it, and returned.
+    /// Gives the objects of a rollback each password that only an edit has, also inside other keys. `rotated` has the `SECRET/KEY`
+    /// entries whose values have changed since their revision. Those that get an edit are taken from it. Returns the edited ones.
     pub fn keep_in_rollback(&self, objects: &mut [Rendered], rotated: &mut Vec<String>) -> Vec<String> {
         let edited = Vec::from_iter(self.0.iter().map(Edit::secret));
-        rotated.extract_if(.., |entry| carry_over(entry, objects, &edited)).collect()
+        let old_and_new =
+            |entry: &String| text_of(entry, objects.iter().map(|it| &it.object)).zip(text_of(entry, &edited));
+        let passwords = Vec::from_iter(rotated.iter().filter_map(old_and_new));
+        let kept = rotated.extract_if(.., |entry| carry_over(entry, objects, &edited)).collect();
+        rotated.retain(|entry| !replace_within(entry, objects, &passwords));
+        kept
     }
 }
 

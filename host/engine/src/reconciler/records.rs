@@ -32,8 +32,10 @@ pub fn signing_name(id: &ApplicationId) -> String {
 pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
     let id = &env.id;
     let message = format!("Secret sh.helm.release.v1.{}.{suffix} was not signed by this operator", id.release_name());
+    // Helm knows only revisions.
+    let viewer = if suffix.starts_with('v') { "helm get all" } else { "kubectl get secret -o yaml" };
     Code::RecordNotAuthentic.failure(message).hint(format!(
-        "restore the record, or the operator's key; to trust the record, review it with `helm get all`, run `kubectl \
+        "restore the record, or the operator's key; to trust the record, review it with `{viewer}`, run `kubectl \
          annotate secret {RECORD_KEY_SECRET} {SIGN_RECORDS}={}` in the operator's namespace, and restart the operator",
         signing_name(id)
     ))

@@ -112,6 +112,7 @@ async fn try_load(shared: &Shared) -> Result<Option<Releases>, Error> {
             tracing::info!(application = entry, "trusting the release records as they are");
         } else {
             tracing::warn!(entry, "{SIGN_RECORDS} names no application; write NAMESPACE/NAME or module/NAME");
+            releases.extend(uninstalled(shared, entry));
         }
     }
     Box::pin(skip_without_records(shared, &mut releases)).await;
@@ -120,6 +121,12 @@ async fn try_load(shared: &Shared) -> Result<Option<Releases>, Error> {
     }
     shared.being_signed.send_replace(releases.iter().map(|(id, _)| id.clone()).collect());
     Ok(Some(releases))
+}
+
+/// A release without an Application. Its uninstall may have saved values, which a new installation needs signed.
+fn uninstalled(shared: &Shared, entry: &str) -> Option<(ApplicationId, Cluster)> {
+    let (namespace, name) = entry.split_once('/').filter(|(namespace, _)| *namespace != "module")?;
+    Some((ApplicationId::new(namespace, name).ok()?, shared.services.cluster.clone()))
 }
 
 /// Leaves out the releases of namespaces that have nothing to sign, as on a new cluster. If one list cannot tell, all stay.

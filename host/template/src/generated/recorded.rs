@@ -32,10 +32,10 @@ pub(super) fn render(input: &Input<'_>, options: &Options, state: &ReleaseState)
         if restored.is_empty() {
             // Until a revision succeeds, a deletion of the Secret would bring back the old value.
             let is_pending = |it: &&Replacement| {
-                let deployed = state.deployed.iter().find(|object| ObjectId::of(object, namespace) == it.secret);
+                let recorded = state.deployed.iter().chain(&state.edited);
                 live.get(&it.secret)
                     .into_iter()
-                    .chain(deployed)
+                    .chain(recorded.filter(|object| ObjectId::of(object, namespace) == it.secret))
                     .any(|secret| as_served(secret.clone())["data"][&it.key] == it.old)
             };
             output.values.replacements = state.values.replacements.iter().filter(is_pending).cloned().collect();

@@ -46,6 +46,12 @@ pub struct Password<'a> {
 }
 
 impl Password<'_> {
+    /// Whether the earlier values had it for this key, and `other` is the same password in a key that had it unchanged.
+    pub fn is_known_from(&self, other: &Self, content_of_other: impl FnOnce() -> Option<Vec<u8>>) -> bool {
+        let same = self.text.filter(|it| !self.is_new && other.text == Some(it));
+        same.is_some_and(|text| content_of_other().is_some_and(|it| it == text.as_bytes()))
+    }
+
     /// Whether it takes the place of another password in the old content of its key. It may also be a new line of a file.
     pub fn replaces(&self, old: &[u8]) -> bool {
         let old = String::from_utf8_lossy(old);

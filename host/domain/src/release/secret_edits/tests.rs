@@ -121,3 +121,41 @@ fn a_rollback_keeps_only_the_rotated_values_that_an_edit_has() {
     assert_eq!(rotated, ["login/user"]);
     assert_eq!(objects[0].object, login("bmV3").object);
 }
+
+#[test]
+fn a_rollback_puts_an_edited_password_into_the_keys_that_contain_it_once() {
+    let object = |name: &str, text: &str| Rendered {
+        object: json!({"kind": "Secret", "metadata": {"name": name}, "stringData": {"text": text}}),
+        source: String::new(),
+    };
+    let deployed = login("cG9zdGdyZXM=");
+    let mut edits = SecretEdits::default();
+    edits.observe(&deployed.target, &[&deployed.object], &login("bmV3").object);
+    let mut objects = [
+        Rendered { object: deployed.object, source: String::new() },
+        object("url", "pg://app:postgres@db"),
+        object("ambiguous", "postgres://app:postgres@db"),
+        object("unrelated", "postgres"),
+    ];
+    let mut rotated = ["ambiguous/text", "login/password", "url/text"].map(str::to_owned).to_vec();
+    assert_eq!(edits.keep_in_rollback(&mut objects, &mut rotated), ["login/password"]);
+    assert_eq!(rotated, ["ambiguous/text"]);
+    let texts = Vec::from_iter(objects[1..].iter().map(|it| it.object["stringData"]["text"].as_str().unwrap()));
+    assert_eq!(texts, ["pg://app:new@db", "postgres://app:postgres@db", "postgres"]);
+}
+
+#[test]
+fn a_secret_is_untouched_if_it_has_the_deployed_value_or_no_attempt_has_reached_it() {
+    let [deployed, attempt, edited] = ["b2xk", "dHJ5", "bmV3"].map(|it| login(it).object);
+    let (behind_hook, reached) = (&[&deployed][..], &[&deployed, &attempt][..]);
+    for (written, live, expected) in [
+        (behind_hook, None, true),
+        (behind_hook, Some(&edited), true),
+        (behind_hook, Some(&attempt), false),
+        (reached, Some(&deployed), true),
+        (reached, None, false),
+        (reached, Some(&edited), false),
+    ] {
+        assert_eq!(is_untouched_by(&[&attempt], &deployed, written, live), expected, "{written:?} {live:?}");
+    }
+}

@@ -7,7 +7,7 @@ use barbless_cluster::ForeseenOperation;
 use barbless_domain::event::Failure;
 use barbless_domain::external::{Request, Response};
 use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::operation::{AfterFailure, Operation, OperationResult};
 use barbless_domain::run::facts::{RunState, RunTask};
 use barbless_domain::run::{LogLine, PreviewMemory, RunEnd, RunInput};
 use serde_json::Value;
@@ -74,6 +74,12 @@ pub enum PredictedResult {
     Denied(Failure),
 }
 
+impl PredictedResult {
+    fn is_failure(&self) -> bool {
+        matches!(self, Self::Foreseen(it) if matches!(it.result, OperationResult::Failed { .. }))
+    }
+}
+
 /// Runs a hook, keeps its values, and foresees its operations.
 pub(crate) async fn run(
     runner: &HookRunner,
@@ -120,6 +126,14 @@ pub(crate) async fn run(
     Box::pin(data_check.examine(runner, &package, hook, &effects.operations)).await;
     operations.extend(Box::pin(predict_all(runner, &package, hook, &effects.operations, memory)).await?);
     let is_refused = derived.is_err();
+    // The release goes on without the values of this run, so the plan does too.
+    if let Trigger::Synchronization(bindings) = &trigger
+        && AfterFailure::of(&package.package.source, hook) == AfterFailure::Continue
+        && operations.iter().any(|(_, it)| it.is_failure())
+    {
+        runner.packages.data().failed_synchronizations.insert(hook, bindings);
+        effects.values = &[];
+    }
     let mut failure = derived.clone().err().or(effects.failure).or_else(|| {
         let checked = check_placeholders(&runner.env, &package, hook, &outcome);
         checked.and_then(|()| commit_values(&runner.packages, hook, effects.values, derived?.as_ref()).map(drop)).err()
@@ -182,10 +196,7 @@ async fn finish_interrupted(
     let wanted = Vec::from_iter(&outcome.operations);
     data_check.examine(runner, package, hook, &wanted).await;
     let mut operations = predict_all(runner, package, hook, &wanted, memory).await?;
-    let succeeds = |predicted: &PredictedResult| match predicted {
-        PredictedResult::Foreseen(it) => !matches!(it.result, OperationResult::Failed { .. }),
-        PredictedResult::Denied(_) => false,
-    };
+    let succeeds = |it: &PredictedResult| matches!(it, PredictedResult::Foreseen(_)) && !it.is_failure();
     if operations.iter().all(|(_, it)| succeeds(it))
         && commit_values(&runner.packages, hook, &run.values, run.derived.as_ref()).is_ok()
     {

@@ -1,11 +1,13 @@
 //! Keeps a password that somebody has chosen by editing its Secret, for when that Secret is deleted or rolled back.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
+use barbless_domain::release::rendering::rotation_target;
 use barbless_domain::release::scope::{self, GuardedWrite};
 use barbless_domain::release::secret_edits::{GeneratedKeys, SecretEdits};
 use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus};
@@ -137,11 +139,26 @@ pub(crate) async fn record(
     Ok(RecordedEdits { has_news, write: Ok(()) })
 }
 
-/// Tells a render what the Secrets that are gone last had: the data of the `applied` revision, with the known edits.
+/// Stores the edits that a failed command has not applied. An operator does that in its next check.
+pub(crate) async fn record_after_failure(env: &Environment, intent: &Intent, identity: Option<&ReleaseIdentity>) {
+    /// The failure may have been that of the connection.
+    const PATIENCE: Duration = Duration::from_secs(5);
+    if intent.mode == ReconcileMode::Continuous || identity.is_none_or(|it| generated_keys(it).is_empty()) {
+        return;
+    }
+    let store = async { record(env, &mut super::history(env, intent).await?, EditFate::Kept).await?.write };
+    if !matches!(tokio::time::timeout(PATIENCE, Box::pin(store)).await, Ok(Ok(()))) {
+        tracing::debug!(application = %env.id, "cannot check the Secrets for edits after the failure");
+    }
+}
+
+/// Tells a render what the Secrets that are gone last had: the data of the `applied` revision, with the known edits. An edit
+/// does not replace the new value of a rotation that is still to be written.
 pub(crate) async fn restore(
     env: &Environment,
     history: &[Record],
     applied: Option<&Record>,
+    unwritten_rotations: &[String],
     state: &mut ReleaseState,
 ) -> Result<(), Failure> {
     let edits = known(env, history);
@@ -152,7 +169,13 @@ pub(crate) async fn restore(
     // The attempt may lack a Secret that it has not got to prune.
     state.edited.extend(deployed.iter().flat_map(|it| &it.objects).filter_map(|it| edits.applied_to(it)));
     let mut gone = Vec::new();
-    for (target, secret) in edits.secrets() {
+    for (target, mut secret) in edits.secrets() {
+        let rotations = unwritten_rotations.iter().map(|it| rotation_target(it));
+        for (_, rotated) in rotations.filter(|(name, _)| *name == target.name) {
+            if let Some(data) = secret["data"].as_object_mut() {
+                data.retain(|key, _| rotated.is_some_and(|it| it != key));
+            }
+        }
         if env.cluster.get(target).await.map_err(cluster_failure)?.is_none() {
             gone.push(secret);
         }

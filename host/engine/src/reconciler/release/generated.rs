@@ -7,6 +7,7 @@ use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::release::secret_edits::is_untouched_by;
 use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, lost_values, rendering};
 use barbless_domain::release::{HOOK_ANNOTATION, outlives_uninstall};
 use barbless_domain::request::ROTATE_SECRETS;
@@ -59,33 +60,40 @@ pub(super) async fn load(
             state.import_from = recorded_manifests(history, &state);
         }
     }
-    Box::pin(edited_secrets::restore(env, history, super::stored::last_applied(history), &mut state)).await?;
     env.instance.redactor.add_texts(state.values.secrets());
+    let mut unwritten = Vec::new();
     // An interrupted adoption has stored values too. A rotation would block it, and follows it instead.
     let has_values = !state.values.is_empty() || (state.import_from.is_empty() && !state.deployed.is_empty());
     if has_values && Record::awaiting_adoption(history).is_none() {
         let requests = intent.input.requests.rotations.clone();
-        let deployed = super::stored::deployed(history).filter(|_| requests != identity.rotations);
+        let deployed = super::stored::deployed(history);
         let mut done = deployed.and_then(Record::identity).map(|it| it.rotations).unwrap_or_default();
+        let is_rollback = requests != identity.rotations && deployed.is_some_and(|it| it.rollback_of.is_some());
         for item in &identity.rotations - &done {
-            let is_withdrawn = !requests.contains(&item)
-                && Box::pin(withdraw_rotation(env, history, &item, &mut state.values)).await?;
-            done.extend((!is_withdrawn).then_some(item));
+            match Box::pin(before_unwritten_rotation(env, history, &item)).await? {
+                Some(earlier) if !requests.contains(&item) => undo_rotation(&mut state.values, &item, &earlier),
+                earlier => {
+                    unwritten.extend(earlier.map(|_| item.clone()));
+                    done.insert(item);
+                }
+            }
         }
         for item in requests.difference(&done) {
             let (secret, key) = rendering::rotation_target(item);
             state.rotations.push((secret.to_owned(), key.map(str::to_owned)));
         }
-        identity.rotations =
-            rendering::remembered_rotations(requests, done, deployed.is_some_and(|it| it.rollback_of.is_some()));
+        identity.rotations = rendering::remembered_rotations(requests, done, is_rollback);
     } else if state.values.is_empty() && state.import_from.is_empty() {
         // The values will be new anyway. Rotating them at the next render would lock out a database that already uses them.
         identity.rotations.clone_from(&intent.input.requests.rotations);
     }
+    let applied = super::stored::last_applied(history);
+    Box::pin(edited_secrets::restore(env, history, applied, &unwritten, &mut state)).await?;
+    env.instance.redactor.add_texts(state.values.secrets());
     Ok(state)
 }
 
-/// Applies [`withdraw_rotation`] to the identity of a rollback, which renders nothing.
+/// Undoes the unwritten rotations that are no longer requested, for a rollback, which renders nothing.
 pub(super) async fn withdraw_rotations(
     env: &Environment,
     intent: &Intent,
@@ -95,7 +103,8 @@ pub(super) async fn withdraw_rotations(
     let stored = identity.generated_values.as_ref().and_then(|it| GeneratedValues::deserialize(it).ok());
     let Some(mut values) = stored else { return Ok(()) };
     for item in &identity.rotations - &intent.input.requests.rotations {
-        if Box::pin(withdraw_rotation(env, history, &item, &mut values)).await? {
+        if let Some(earlier) = Box::pin(before_unwritten_rotation(env, history, &item)).await? {
+            undo_rotation(&mut values, &item, &earlier);
             identity.rotations.remove(&item);
             identity.generated_values = Some(serde_json::json!(values));
         }
@@ -103,27 +112,30 @@ pub(super) async fn withdraw_rotations(
     Ok(())
 }
 
-/// Undoes a rotation that is no longer requested, if only failed revisions have it and none has written the Secret. True if it does.
-async fn withdraw_rotation(
+fn undo_rotation(values: &mut GeneratedValues, item: &str, earlier: &GeneratedValues) {
+    let (secret, key) = rendering::rotation_target(item);
+    values.undo_rotation(secret, key, earlier);
+}
+
+/// The values of the deployed revision, if only failed revisions have this rotation and none has written its Secret.
+async fn before_unwritten_rotation(
     env: &Environment,
     history: &[Record],
     item: &str,
-    values: &mut GeneratedValues,
-) -> Result<bool, Failure> {
-    let (secret, key) = rendering::rotation_target(item);
-    let Some(deployed) = super::stored::deployed(history) else { return Ok(false) };
+) -> Result<Option<GeneratedValues>, Failure> {
+    let (secret, _) = rendering::rotation_target(item);
+    let Some(deployed) = super::stored::deployed(history) else { return Ok(None) };
     let identity = deployed.identity().filter(|it| !it.rotations.contains(item));
     let earlier = identity.and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok());
     let recorded = Record::manifests_of(std::slice::from_ref(deployed))
         .into_iter()
         .find(|it| it.target.gvk.is_core("Secret") && it.target.name == secret);
-    let (Some(earlier), Some(recorded)) = (earlier, recorded) else { return Ok(false) };
+    let (Some(earlier), Some(recorded)) = (earlier, recorded) else { return Ok(None) };
+    let attempts = history.iter().filter(|it| it.revision > deployed.revision).flat_map(|it| &it.objects);
+    let attempts = Vec::from_iter(attempts.filter(|it| it.target == recorded.target).map(|it| &it.object));
+    let written = Record::written_secrets(history).remove(&recorded.target).unwrap_or_default();
     let live = env.cluster.get(&recorded.target).await.map_err(cluster_failure)?;
-    let is_unwritten = live.is_some_and(|it| rendering::overwritten_keys(&recorded.object, &it).is_empty());
-    if is_unwritten {
-        values.undo_rotation(secret, key, &earlier);
-    }
-    Ok(is_unwritten)
+    Ok(is_untouched_by(&attempts, &recorded.object, &written, live.as_ref()).then_some(earlier))
 }
 
 /// The `SECRET/KEY` entries of a revision whose values were rotated since.

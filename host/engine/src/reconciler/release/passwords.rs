@@ -99,7 +99,8 @@ pub(super) async fn replaced(
     let manifests = Vec::from_iter(planned.values().copied());
     let mut replaced = Vec::new();
     let mut added = Vec::new();
-    for password in generated.passwords(&earlier.values).iter().filter(|it| !rotated.contains(&(it.object, it.key))) {
+    let passwords = generated.passwords(&earlier.values);
+    for password in passwords.iter().filter(|it| !rotated.contains(&(it.object, it.key))) {
         let object = planned.iter().find(|(it, _)| it.gvk.kind == password.kind && it.name == password.object);
         let Some((&target, manifest)) = object else { continue };
         if !target.gvk.is_core("Secret") {
@@ -119,6 +120,10 @@ pub(super) async fn replaced(
         let is_replaced = |old: &Vec<u8>| password.replaces(old) && content(manifest).as_ref() != Some(old);
         let old = earlier.content(password);
         if !old.as_ref().map_or(password.is_new, is_replaced) {
+            continue;
+        }
+        // After an edit, a URL still has the password that the data no longer uses.
+        if passwords.iter().any(|other| password.is_known_from(other, || earlier.content(other))) {
             continue;
         }
         let live = env.cluster.get(target).await.map_err(cluster_failure)?;

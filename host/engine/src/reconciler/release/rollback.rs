@@ -182,7 +182,8 @@ struct RestoredObjects {
     kept: Vec<String>,
 }
 
-/// An automatic rollback takes the current values in place of retired ones: nobody is there to choose another way back.
+/// An automatic rollback takes the current values in place of retired ones: nobody is there to choose another way back. So does a
+/// retry, whose first attempt has taken the edits into the generated values.
 fn restored_objects(
     intent: &Intent,
     history: &[Record],
@@ -193,7 +194,10 @@ fn restored_objects(
     let mut objects = target.rendered();
     let mut rotated = generated::rotated_since(history, target.revision, current);
     let kept = edits.keep_in_rollback(&mut objects, &mut rotated);
-    if intent.is_rollback_automatic(target.revision) {
+    let is_retry = history
+        .last()
+        .is_some_and(|it| it.rollback_of == Some(target.revision) && it.status != ReleaseStatus::Deployed);
+    if is_retry || intent.is_rollback_automatic(target.revision) {
         let newer = history.iter().rev().take_while(|it| it.revision > target.revision);
         let newer = newer.flat_map(|it| &it.objects).map(|it| &it.object);
         rotated.retain(|entry| !rendering::carry_over(entry, &mut objects, newer.clone()));
