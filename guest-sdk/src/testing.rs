@@ -38,10 +38,12 @@ use crate::context::{Change, Identity, WatchEventType};
 use crate::controller::RunFailure;
 use crate::declaration::{BackgroundBinding, Binding, Hook, KubernetesBinding, Projection, QueuedBinding};
 use crate::patches::{ObjectRef, Propagation, Subresource};
-use crate::{Cause, Context, Result, Trigger, host, log};
+use crate::{Cause, Context, Result, host, log};
 
 mod document;
 mod external;
+#[cfg(feature = "jq")]
+mod jq;
 pub(crate) mod lifecycle;
 #[cfg(feature = "scenario")]
 mod scenario;
@@ -178,7 +180,9 @@ impl TestContext {
 
     /// What triggers the run, in the terms of contract 0.1.
     #[must_use]
-    pub fn trigger(self, trigger: Trigger) -> Self {
+    #[deprecated(since = "0.1.5", note = "use `cause`")]
+    #[allow(deprecated, reason = "it serves released code")]
+    pub fn trigger(self, trigger: crate::Trigger) -> Self {
         self.cause(trigger.into())
     }
 
@@ -237,8 +241,8 @@ impl TestContext {
     /// error.
     ///
     /// # Panics
-    /// If the test gives a snapshot that the hook does not declare, or whole objects for a `jq` or `filter` projection,
-    /// which this crate cannot evaluate: give projections then.
+    /// If the test gives a snapshot that the hook does not declare, or whole objects for a `filter` projection, or for
+    /// a `jq` projection without the feature `jq`. Give projections then.
     ///
     /// ```
     /// use barbless_sdk::prelude::*;
@@ -578,6 +582,21 @@ fn project(projection: &Projection, object: &Value) -> Option<Value> {
             let field = |pointer: &String| (pointer.clone(), object.pointer(pointer).cloned().unwrap_or(Value::Null));
             Some(Value::Object(pointers.iter().map(field).collect()))
         }
-        Projection::Jq(_) | Projection::Component => None,
+        Projection::Jq(program) => Some(match evaluate_jq(program, object)? {
+            Ok(mut outputs) if outputs.len() <= 1 => outputs.pop().unwrap_or_default(),
+            Ok(outputs) => outputs.into(),
+            Err(why) => panic_with(&format!("the jq filter `{program}` fails: {why}")),
+        }),
+        Projection::Component => None,
     }
+}
+
+#[cfg(feature = "jq")]
+fn evaluate_jq(program: &str, input: &Value) -> Option<Result<Vec<Value>, String>> {
+    Some(jq::evaluate(program, input))
+}
+
+#[cfg(not(feature = "jq"))]
+fn evaluate_jq(_: &str, _: &Value) -> Option<Result<Vec<Value>, String>> {
+    None
 }

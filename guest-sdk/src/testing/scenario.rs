@@ -68,7 +68,7 @@ impl Scenario {
     /// objects of the scenario, unless `trigger` gives them.
     ///
     /// # Panics
-    /// As [`TestContext::run_hook`]; if the hook lacks the action or a parameter, or requests a jq patch.
+    /// As [`TestContext::run_hook`]; if the hook lacks the action or a parameter, or requests a jq patch without the feature `jq`.
     #[must_use = "check the outcome to see whether the hook failed"]
     pub fn run<H: Hook>(&mut self, trigger: impl FnOnce(TestContext) -> TestContext) -> Outcome {
         self.context.state.random = self.context.state.next_u64();

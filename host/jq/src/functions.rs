@@ -7,9 +7,9 @@ use jaq_core::data::JustLut;
 use jaq_core::native::{Fun, bome, run, unary, v};
 use jaq_core::{Cv, RunPtr, ValT as _, ValXs};
 
-use crate::json::{self, Fault};
-use crate::number::Number;
-use crate::value::{Error, Result, Value, fault, positions};
+use super::json::{self, Fault};
+use super::number::Number;
+use super::value::{Error, Result, Value, fault, positions};
 
 type Data = JustLut<Value>;
 

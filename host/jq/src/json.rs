@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::number::Number;
-use crate::value::Value;
+use super::number::Number;
+use super::value::Value;
 
 /// Levels that an input may have. The host itself reads no JSON with more than 128.
 const DEPTH_MAX: u32 = 512;

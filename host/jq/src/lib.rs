@@ -2,6 +2,8 @@
 //!
 //! Everything that reaches out of an evaluation is absent: no environment, clock, further inputs, messages, modules or
 //! end of the process. What is left can only use time and memory, which the sandbox around it bounds.
+//!
+//! `guest-sdk/src/testing/jq` links to the modules, so that tests of hooks use the same evaluator.
 
 mod functions;
 mod json;

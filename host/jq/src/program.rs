@@ -3,10 +3,9 @@
 use jaq_core::load::{Arena, File, Loader, parse, span};
 use jaq_core::{Compiler, Ctx, Filter, Vars, compile, data, load};
 
-use crate::exports::barbless::jq::evaluator::{Bounds, Failure, Refusal};
-use crate::json::{self, Fault};
-use crate::value::Value;
-use crate::{MESSAGE_BYTES, functions, short};
+use super::json::{self, Fault};
+use super::value::Value;
+use super::{Bounds, Failure, MESSAGE_BYTES, Refusal, functions, short};
 
 /// What gojq has and jaq lacks or does otherwise, in jq itself.
 const PRELUDE: &str = include_str!("prelude.jq");

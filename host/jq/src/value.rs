@@ -14,8 +14,8 @@ use jaq_core::path::Opt;
 use jaq_core::val::{Range, ValR, ValX};
 use jaq_core::{Exn, ValT};
 
-use crate::number::Number;
-use crate::{json, short};
+use super::number::Number;
+use super::{json, short};
 
 /// Bytes that repetition may make of a string. What is more does not fit into memory with its copies.
 const REPEATED_BYTES: usize = 16 * 1024 * 1024;

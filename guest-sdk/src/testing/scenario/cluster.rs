@@ -32,7 +32,7 @@ pub(super) fn apply(objects: &mut Vec<Value>, namespace: &str, operation: &Opera
         Operation::JsonPatch { patch, .. } => {
             json_patch::patch(live, &json_patch::Patch::deserialize(patch)?).code("HookOperationRefused")?
         }
-        Operation::JqPatch { .. } => panic_with("a scenario cannot evaluate jq; use `barbless dev`"),
+        Operation::JqPatch { program, .. } => *live = jq_patched(program, live)?,
         Operation::Delete { .. } => {
             objects.remove(position);
             return Ok(());
@@ -40,6 +40,17 @@ pub(super) fn apply(objects: &mut Vec<Value>, namespace: &str, operation: &Opera
     }
     *live = stored(live.take());
     Ok(())
+}
+
+fn jq_patched(program: &str, live: &Value) -> Result<Value> {
+    let Some(outputs) = crate::testing::evaluate_jq(program, live) else {
+        panic_with("to evaluate a jq patch, enable the feature `jq` under [dev-dependencies]")
+    };
+    match outputs.as_deref() {
+        Ok([object @ Value::Object(_)]) => Ok(object.clone()),
+        Ok(_) => Err(Error::new("HookOperationRefused", "a jq patch must output exactly one object")),
+        Err(why) => Err(Error::new("HookOperationRefused", format!("the jq patch fails: {why}"))),
+    }
 }
 
 /// The API server moves the `stringData` of a Secret into its `data`.

@@ -1,0 +1,1 @@
+../../../../host/jq/src/json.rs
