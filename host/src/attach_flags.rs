@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use barbless_catalog::Catalogue;
 use barbless_cluster::Cluster;
-use barbless_domain::attachment::{AttachmentSpec, FIELDS, script};
+use barbless_domain::attachment::{AttachmentSpec, BYTES_MAX, FIELDS, script};
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::extensions::Repositories;
+use barbless_engine::bundle::inline_component;
 use barbless_engine::files;
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Map, Value, json};
@@ -79,7 +80,7 @@ fn checked(fields: &Map<String, Value>) -> Result<AttachmentSpec, Report> {
 
 /// An empty file is an error: it would remove the attachments of a release.
 fn read_file(path: &Path, found: &mut AttachedFiles) -> Result<Map<String, Value>, Report> {
-    if is_script(path) {
+    if is_script(path) || is_component(path) {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
         let name = stem.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
         let mut hook = json!({"name": Some(name.trim_matches('-')).filter(|it| !it.is_empty()).unwrap_or("script")});
@@ -93,9 +94,10 @@ fn read_file(path: &Path, found: &mut AttachedFiles) -> Result<Map<String, Value
             .exit(Exit::Usage)
     };
     let extension = path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
-    if ["cjs", "cts", "jsx", "tsx", "py", "go", "rs", "sh", "wasm"].contains(&extension.as_str()) {
-        return Err(invalid(format!("a .{extension} file cannot be attached"))
-            .hint("attach a module in a .js, .mjs, .ts or .mts file; a hook in another language can be an extension"));
+    if ["cjs", "cts", "jsx", "tsx", "py", "go", "rs", "sh"].contains(&extension.as_str()) {
+        return Err(invalid(format!("a .{extension} file cannot be attached")).hint(
+            "attach a .js, .mjs, .ts or .mts file, or the .wasm file that `barbless build` makes of another language",
+        ));
     }
     let Value::Object(fields) = files::read_argument(path)? else { return Err(invalid("it is not a map".to_owned())) };
     match fields.iter().find(|(key, value)| !FIELDS.contains(&key.as_str()) || !value.is_array()) {
@@ -110,8 +112,34 @@ pub(crate) fn is_script(path: &Path) -> bool {
     script::is_script(&path.to_string_lossy())
 }
 
-/// Puts a script into an entry of `hooks`, with the files that it imports.
+fn is_component(path: &Path) -> bool {
+    path.extension().is_some_and(|it| it.eq_ignore_ascii_case("wasm"))
+}
+
+/// The field `component` for a file. It has no debug information if that would not fit.
+fn read_component(path: &Path) -> Result<String, Report> {
+    let invalid =
+        |why: String| Report::new(Code::BadAttachment.as_str(), why).at(path.display().to_string()).exit(Exit::Usage);
+    let wasm = std::fs::read(path).map_err(|error| invalid(format!("it cannot be read: {error}")))?;
+    let stripped = crate::build::lines::strip(&wasm).filter(|_| wasmparser::Parser::is_component(&wasm));
+    let stripped = stripped.ok_or_else(|| {
+        invalid("it is not a WebAssembly component".to_owned())
+            .hint("`barbless build` makes one, and so does `cargo build --target wasm32-wasip2`")
+    })?;
+    let encode = |wasm: &[u8]| inline_component::encode(wasm).map_err(|error| invalid(error.to_string()));
+    match encode(&wasm)? {
+        text if text.len() < BYTES_MAX => Ok(text),
+        _ => encode(&stripped),
+    }
+}
+
+/// Puts a component into an entry of `hooks`, or a script with the files that it imports.
 fn add_script(hook: &mut Value, path: &Path, found: &mut AttachedFiles) -> Result<(), Report> {
+    if is_component(path) {
+        found.imports.push(path.to_owned());
+        hook["component"] = read_component(path)?.into();
+        return Ok(());
+    }
     let name = hook["name"].as_str().unwrap_or_default().to_owned();
     found.scripts.insert(name.clone(), path.to_owned());
     let text = files::read_text(path)?;
@@ -145,9 +173,9 @@ fn with_script_files(
                 None => continue,
             }
         };
-        let file = file.as_str().map(Path::new).filter(|it| is_script(it));
-        let file = file.ok_or_else(|| invalid("scriptFile is not the path of a .js, .mjs, .ts or .mts file"))?;
-        if ["script", "scriptFrom", "fileName", "imports"].iter().any(|key| hook.get(key).is_some()) {
+        let file = file.as_str().map(Path::new).filter(|it| is_script(it) || is_component(it));
+        let file = file.ok_or_else(|| invalid("scriptFile is not the path of a .js, .mjs, .ts, .mts or .wasm file"))?;
+        if ["script", "scriptFrom", "component", "fileName", "imports"].iter().any(|key| hook.get(key).is_some()) {
             return Err(invalid("scriptFile cannot be combined with `script`, `scriptFrom`, `fileName` or `imports`"));
         }
         add_script(hook, &path.with_file_name("").join(file), found)?;
@@ -157,7 +185,8 @@ fn with_script_files(
 
 /// A key that is used in place of `scriptFile`.
 fn meant_as_file(hook: &Value) -> Option<&String> {
-    let is_path = |text: &str| script::is_script(text) && !text.contains(char::is_whitespace);
+    let is_path =
+        |text: &str| (script::is_script(text) || is_component(Path::new(text))) && !text.contains(char::is_whitespace);
     let mut others = hook.as_object()?.iter().filter(|(key, _)| !["name", "fileName"].contains(&key.as_str()));
     others.find(|(_, value)| value.as_str().is_some_and(is_path)).map(|(key, _)| key)
 }

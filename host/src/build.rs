@@ -15,7 +15,7 @@ mod cargo;
 mod component;
 mod descendants;
 mod error;
-mod lines;
+pub(crate) mod lines;
 mod manifest;
 pub(crate) mod overlooked;
 mod program;

@@ -21,7 +21,10 @@ const CHART_LAYER: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
 const PROVENANCE_LAYER: &str = "application/vnd.cncf.helm.chart.provenance.v1.prov";
 /// The archive that Helm stored before version 3.7.
 const LEGACY_CHART_LAYER: &str = "application/tar+gzip";
-const LAYER_TYPES: [&str; 8] = [
+/// The one layer of the [Wasm OCI artifact layout](https://tag-runtime.cncf.io/wgs/wasm/deliverables/wasm-oci-artifact/).
+const WASM_LAYER: &str = "application/wasm";
+const LAYER_TYPES: [&str; 9] = [
+    WASM_LAYER,
     CHART_LAYER,
     LEGACY_CHART_LAYER,
     PROVENANCE_LAYER,
@@ -146,8 +149,19 @@ impl Image {
         self.blobs.get(position + 1).map(Vec::as_slice)
     }
 
+    /// Its component, if it has the Wasm layout.
+    pub(super) fn component(&self) -> Option<&[u8]> {
+        let oci::Document::Manifest(manifest) = parse(&self.manifest).ok()? else { return None };
+        let is_wasm = matches!(&manifest.layers[..], [layer] if layer.media_type == WASM_LAYER);
+        self.blobs.get(1).filter(|_| is_wasm).map(Vec::as_slice)
+    }
+
     /// Its files.
     pub async fn unpack(self) -> Result<PackageSource, Failure> {
+        if self.component().is_some() {
+            let hint = "attach it as an entry of `extensions`, with the `digest` of its manifest";
+            return Err(bad("it is a WebAssembly component").hint(hint));
+        }
         blocking(move || match self.chart_archive() {
             Some(chart) => archive::unpack_chart(chart),
             None => archive::unpack(self.blobs.get(1..).unwrap_or_default()),

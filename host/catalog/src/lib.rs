@@ -21,7 +21,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::package::PackageSource;
 use barbless_domain::reason::Code;
 use barbless_engine::bundle::Bundles;
-use barbless_engine::bundle::extensions::Repositories;
+use barbless_engine::bundle::extensions::{Repositories, of_component};
 use barbless_engine::process::blocking;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -152,16 +152,20 @@ impl Remote {
         let root = pin.map_or(Part::Tag(&tag), Part::Manifest);
         let scope = format!("{} {}", id.repository(), store.access.address());
         match disk {
-            Some(disk) => self.read(&Cached { disk, scope, store }, id.package(), root).await,
-            None => self.read(store, id.package(), root).await,
+            Some(disk) => self.read(&Cached { disk, scope, store }, id, root).await,
+            None => self.read(store, id, root).await,
         }
     }
 
     /// Reads a bundle, and verifies it before it is unpacked. Also returns the digest of `root`.
-    async fn read(&self, store: &impl Store, package: &str, root: Part<'_>) -> Result<(Bundle, String), Failure> {
-        let (image, root) = Image::read(store, package, root).await?;
-        let signer = self.verify(store, package, [&root, &digest(&image.manifest)]).await?;
-        Ok(((image.unpack().await?, signer), root))
+    async fn read(&self, store: &impl Store, id: &VersionId, part: Part<'_>) -> Result<(Bundle, String), Failure> {
+        let (image, root) = Image::read(store, id.package(), part).await?;
+        let signer = self.verify(store, id.package(), [&root, &digest(&image.manifest)]).await?;
+        let source = match (image.component(), part) {
+            (Some(wasm), Part::Manifest(_)) => of_component(id.package(), &id.version().to_string(), wasm.to_vec())?,
+            _ => image.unpack().await?,
+        };
+        Ok(((source, signer), root))
     }
 }
 
@@ -200,12 +204,17 @@ impl Catalogue {
     /// The bundles of a package. No repository is [`LOCAL`].
     #[must_use]
     pub fn bundles(&self, repository: Option<&str>, package: &str) -> Arc<dyn Bundles> {
-        Arc::new(OfPackage {
+        Arc::new(self.of_package(repository, package))
+    }
+
+    fn of_package(&self, repository: Option<&str>, package: &str) -> OfPackage {
+        OfPackage {
             catalogue: self.clone(),
             repository: repository.map(str::to_owned),
             package: package.to_owned(),
+            pin: None,
             last_fetch: Mutex::default(),
-        })
+        }
     }
 
     /// Ticks when a fetch that failed may now succeed, and when [`Bundles::registry`] may have changed.
@@ -225,15 +234,20 @@ impl Catalogue {
     /// # Errors
     /// If there is no such version, it cannot be had, or it is no bundle. Failures that pass have `retry_after_ms`.
     pub async fn fetch(&self, id: &VersionId) -> Result<PackageSource, Failure> {
-        Ok(self.fetch_bundle(id, &mut None).await?.0)
+        Ok(self.fetch_bundle(id, None, &mut None).await?.0)
     }
 
     /// Sets `required` to the signatures that it checks for.
-    async fn fetch_bundle(&self, id: &VersionId, required: &mut Option<Verification>) -> Result<Bundle, Failure> {
-        let fetch = if id.repository() == LOCAL {
-            self.read(id.clone()).boxed()
-        } else {
-            self.download(id.clone(), required).boxed()
+    async fn fetch_bundle(
+        &self,
+        id: &VersionId,
+        pin: Option<&str>,
+        required: &mut Option<Verification>,
+    ) -> Result<Bundle, Failure> {
+        let fetch = match pin {
+            Some(pin) => self.download_pinned(id.clone(), pin.to_owned(), required).boxed(),
+            None if id.repository() == LOCAL => self.read(id.clone()).boxed(),
+            None => self.download(id.clone(), required).boxed(),
         };
         fetch.await.map_err(|failure| about(id, failure))
     }
@@ -311,6 +325,30 @@ impl Catalogue {
         memory.get(wanted, Box::pin(fetch)).await
     }
 
+    /// Reads the manifest that an Application names, whatever a scan has found for the version.
+    async fn download_pinned(
+        &self,
+        id: VersionId,
+        pin: String,
+        required: &mut Option<Verification>,
+    ) -> Result<Bundle, Failure> {
+        let remote = self.remote_of(&id).await?;
+        if remote.repository.charts().len() > 0 {
+            remote.require_listed(&id)?;
+        }
+        required.clone_from(&remote.repository.verification);
+        // No repository has this origin, so nobody who asks for the version alone gets this content.
+        let origin = "pinned".to_owned();
+        let wanted = Wanted { id: id.clone(), origin, digest: Some(pin.clone()), verification: required.clone() };
+        let disk = self.0.disk.clone();
+        let fetch = async move {
+            let downloaded = remote.download(&id, Some(&pin), disk.as_ref()).await;
+            let ((source, signer), digest) = downloaded.map_err(|it| remote.name_login(it))?;
+            Ok(((confirmed(id, source).await?, signer), digest))
+        };
+        self.0.memory.get(wanted, Box::pin(fetch)).await
+    }
+
     /// Takes note of a PackageRepository, and gives its newest generation: reads and the watch overtake each other.
     fn remote(&self, repository: Repository) -> Arc<Remote> {
         let mut remotes = locked(&self.0.remotes);
@@ -350,12 +388,18 @@ impl Repositories for Catalogue {
     fn bundles(&self, repository: &str, package: &str) -> Arc<dyn Bundles> {
         Self::bundles(self, Some(repository).filter(|it| *it != LOCAL), package)
     }
+
+    fn pinned(&self, repository: &str, package: &str, digest: &str) -> Option<Arc<dyn Bundles>> {
+        Some(Arc::new(OfPackage { pin: Some(digest.to_owned()), ..self.of_package(Some(repository), package) }))
+    }
 }
 
 struct OfPackage {
     catalogue: Catalogue,
     repository: Option<String>,
     package: String,
+    /// The digest of the manifest, if the Application names one.
+    pin: Option<String>,
     last_fetch: Mutex<LastFetch>,
 }
 
@@ -376,7 +420,7 @@ impl Bundles for OfPackage {
     fn fetch<'a>(&'a self, version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
         Box::pin(async move {
             let (id, mut required) = (VersionId::new(self.repository.as_deref(), &self.package, version)?, None);
-            let fetched = self.catalogue.fetch_bundle(&id, &mut required).await;
+            let fetched = self.catalogue.fetch_bundle(&id, self.pin.as_deref(), &mut required).await;
             let mut last = locked(&self.last_fetch);
             match &fetched {
                 Ok((_, signer)) => *last = LastFetch { passed: Some(required), outcome: signer.clone().map(Ok) },
@@ -392,7 +436,7 @@ impl Bundles for OfPackage {
             if id.repository() == LOCAL || self.catalogue.remote_of(&id).await?.repository.verification.is_none() {
                 return Ok(());
             }
-            self.catalogue.fetch_bundle(&id, &mut None).await.map(drop)
+            self.catalogue.fetch_bundle(&id, self.pin.as_deref(), &mut None).await.map(drop)
         })
     }
 

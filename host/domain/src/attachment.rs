@@ -9,8 +9,10 @@ use barbless_api::crd::ApplicationSpec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use sha2::{Digest as _, Sha256};
 
 use self::patch::Patch;
+use crate::catalogue::LOCAL;
 use crate::external::http::HostPattern;
 use crate::failure::Failure;
 use crate::grant::Permission;
@@ -67,6 +69,9 @@ pub struct InlineHook {
     /// Where the script is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_from: Option<ScriptSource>,
+    /// A component in place of a script, compressed with gzip and in base64.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub component: Option<String>,
     /// The name of the script's file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file_name: Option<String>,
@@ -105,6 +110,9 @@ pub struct Extension {
     /// Absent for an extension that ships with Barbless.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package_repository_name: Option<String>,
+    /// The digest of its manifest in the repository, which is read in place of the version's tag.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<String>,
     /// Its settings.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub settings: Map<String, Value>,
@@ -254,7 +262,11 @@ impl AttachmentSpec {
             Ok(())
         };
         for (place, hook) in self.entries::<InlineHook>("hooks", HOOKS_MAX)? {
-            if hook.script.is_some() == hook.script_from.is_some() {
+            if hook.component.is_some() {
+                if hook.script.is_some() || hook.script_from.is_some() || !hook.imports.is_empty() {
+                    return Err(invalid(&place, "`component` cannot be combined with a script"));
+                }
+            } else if hook.script.is_some() == hook.script_from.is_some() {
                 return Err(invalid(&place, "it needs either `script` or `scriptFrom`"));
             }
             if hook.file_name.as_ref().is_some_and(|it| it.contains('/') || !script::is_script(it)) {
@@ -268,6 +280,7 @@ impl AttachmentSpec {
             add(&place, hook.name.clone(), Content::Hook(hook))?;
         }
         for (place, extension) in self.entries::<Extension>("extensions", HOOKS_MAX)? {
+            extension.check_digest().map_err(|why| invalid(&place, why))?;
             add(&place, extension.name().to_owned(), Content::Extension(extension))?;
         }
         Ok(all)
@@ -313,7 +326,7 @@ pub fn check_size(attachments: &impl Serialize) -> Result<(), Failure> {
         ..=BYTES_MAX => Ok(()),
         bytes => Err(Code::BadAttachment
             .failure(format!("the attachments have {bytes} bytes; the limit is {BYTES_MAX}"))
-            .hint("publish large scripts as an extension")),
+            .hint("publish large scripts and components as an extension")),
     }
 }
 
@@ -367,6 +380,18 @@ impl Extension {
     #[must_use]
     pub fn version(&self) -> &str {
         self.package_version.strip_prefix('v').unwrap_or(&self.package_version)
+    }
+
+    fn check_digest(&self) -> Result<(), &'static str> {
+        let Some(digest) = &self.digest else { return Ok(()) };
+        let is_hex = |it: &str| it.len() == 64 && it.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+        if !digest.strip_prefix("sha256:").is_some_and(is_hex) {
+            return Err("`digest` must be sha256: and 64 hexadecimal digits");
+        }
+        match self.package_repository_name.as_deref() {
+            None | Some(LOCAL) => Err("`digest` needs the `packageRepositoryName` of a registry"),
+            Some(_) => Ok(()),
+        }
     }
 
     /// The attachment that the operator's configuration makes of it.
@@ -439,11 +464,13 @@ impl Resolved {
     pub fn summary(&self, application: &ApplicationId) -> String {
         let what = match &self.attachment.content {
             Content::Patch(_) => return self.attachment.name.clone(),
+            Content::Hook(it) if it.component.is_some() => "component".to_owned(),
             Content::Hook(it) if it.imports.is_empty() => "script".to_owned(),
             Content::Hook(it) => format!("script with {}", Vec::from_iter(it.imports.keys().cloned()).join(", ")),
             Content::Extension(it) => {
                 let origin = it.package_repository_name.as_ref().map(|name| format!(" of repository {name}"));
-                format!("extension {} {}{}", it.package_name, it.version(), origin.unwrap_or_default())
+                let pin = it.digest.as_ref().map(|digest| format!("@{digest}")).unwrap_or_default();
+                format!("extension {} {}{pin}{}", it.package_name, it.version(), origin.unwrap_or_default())
             }
         };
         let permissions = self.requests(application);
@@ -456,6 +483,10 @@ impl Resolved {
     pub fn text(&self) -> String {
         match &self.attachment.content {
             Content::Patch(it) => format!("target: {}\n{}", json!(it.target), it.patch),
+            Content::Hook(InlineHook { component: Some(component), .. }) => {
+                let digest = crate::package::hex(&Sha256::digest(component));
+                format!("a WebAssembly component, whose field `component` has the digest {digest}")
+            }
             Content::Hook(it) => {
                 let imports = it.imports.iter().map(|(path, text)| format!("\n--- {path:?}\n{text}"));
                 it.script.iter().cloned().chain(imports).collect()

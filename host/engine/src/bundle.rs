@@ -5,6 +5,8 @@ pub mod chart_files;
 mod checkout;
 pub mod credentials;
 pub mod extensions;
+#[doc(hidden)]
+pub mod inline_component;
 pub mod platform;
 pub mod scripts;
 

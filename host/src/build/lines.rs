@@ -19,7 +19,7 @@ const CUSTOM_SECTION_ID: u8 = 0;
 const MODULE_SECTION_ID: u8 = 1;
 
 /// A module or a component without DWARF and function names. `None` if it is malformed.
-pub(super) fn strip(wasm: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn strip(wasm: &[u8]) -> Option<Vec<u8>> {
     let mut reader = BinaryReader::new(wasm, 0);
     let mut stripped = reader.read_bytes(HEADER_BYTES).ok()?.to_vec();
     while !reader.eof() {

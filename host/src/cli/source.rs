@@ -99,7 +99,7 @@ impl ValueFlags {
 #[derive(Debug, Clone, Default, Args)]
 #[non_exhaustive]
 pub struct AttachFlags {
-    /// Attach hooks to the chart: a JavaScript or TypeScript file, or a YAML file with `patches`, `hooks` and `extensions`
+    /// Attach hooks to the chart: a JavaScript, TypeScript or .wasm file, or a YAML file with `patches`, `hooks` and `extensions`
     /// as in an Application. The files together replace the attachments that the release has.
     #[arg(long, value_name = "FILE")]
     pub attach: Vec<PathBuf>,

@@ -5,6 +5,7 @@ mod advice;
 mod backup_example;
 mod budget;
 mod commands;
+mod components;
 mod copied_secrets;
 mod crds;
 mod durable_work;

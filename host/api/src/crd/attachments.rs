@@ -45,6 +45,7 @@ pub(super) fn hooks(generator: &mut SchemaGenerator) -> Schema {
             "description": "A ConfigMap in the same namespace that holds the script, in place of `script`.",
             "properties": {"name": text("Name of the ConfigMap."), "key": text("Key in its data.")},
         },
+        "component": text("A WebAssembly component in place of `script`, compressed with gzip and in base64."),
         "fileName": text("The name of the script in stack traces. Its extension selects the language. Defaults to NAME.ts."),
         "imports": {
             "type": "object", "additionalProperties": {"type": "string"},
@@ -61,6 +62,10 @@ pub(super) fn extensions(generator: &mut SchemaGenerator) -> Schema {
         "packageName": text("A package with only hooks."),
         "packageVersion": text("Its version."),
         "packageRepositoryName": text("Its PackageRepository, or `local`. Absent for an extension that ships with Barbless."),
+        "digest": {
+            "type": "string", "pattern": "^sha256:[a-f0-9]{64}$",
+            "description": "The digest of its manifest in the repository. It may be that of a component in the Wasm OCI layout.",
+        },
         "settings": {"type": "object", "x-kubernetes-preserve-unknown-fields": true, "description": "Its settings."},
         "permissions": permissions(generator, "What it may do in the cluster. Defaults to what its manifest requests."),
     }}})

@@ -93,7 +93,7 @@ impl Provenance {
 /// The digest of an attachment's code and settings. It does not cover the name of a script.
 fn code_digest(resolved: &Resolved) -> String {
     match &resolved.attachment.content {
-        Content::Hook(hook) => digest(&json!(hook.script)),
+        Content::Hook(hook) => digest(&json!(hook.script.as_ref().or(hook.component.as_ref()))),
         Content::Extension(it) if it.package_repository_name.is_none() => {
             digest(&json!([it.package_name, it.version(), it.settings]))
         }

@@ -13,14 +13,19 @@ use barbless_sandbox::javascript;
 use futures::future::BoxFuture;
 use serde_json::json;
 
-use super::Bundles;
 use super::scripts::COMPONENT;
+use super::{Bundles, inline_component};
 use crate::report::failure_of;
 
 /// Finds the extensions that do not ship with Barbless.
 pub trait Repositories: Send + Sync {
     /// The bundles of a package in a PackageRepository, or in `local`.
     fn bundles(&self, repository: &str, package: &str) -> Arc<dyn Bundles>;
+
+    /// The same, but each version is read from the manifest with this digest. `None` if that is not supported.
+    fn pinned(&self, _repository: &str, _package: &str, _digest: &str) -> Option<Arc<dyn Bundles>> {
+        None
+    }
 }
 
 /// The files of a folder in `extensions/`.
@@ -82,11 +87,22 @@ pub fn known_permissions(extension: &Extension) -> Option<Vec<Permission>> {
 /// The package of an inline hook whose script has been read.
 pub(crate) fn inline(hook: &InlineHook, options: &ScriptOptions) -> Result<PackageSource, Failure> {
     let manifest = json!({"type": "Application", "name": "inline-hook", "version": "0.0.0"});
+    if let Some(component) = &hook.component {
+        return with_component(&manifest.to_string(), inline_component::decode(component)?);
+    }
     let script = hook.script.as_deref().unwrap_or_default();
     let imports = Vec::from_iter(hook.imports.iter().map(|(path, text)| (path.as_str(), text.as_str())));
     let options = ScriptOptions { requests_permissions: permissions::is_requested(script), ..options.clone() };
     let component = javascript::without_interpreter((&hook.file(), script), &imports, &options);
     with_component(&manifest.to_string(), component)
+}
+
+/// The package of a component that was published on its own. It requests no permissions.
+///
+/// # Errors
+/// If a package cannot hold it.
+pub fn of_component(name: &str, version: &str, component: Vec<u8>) -> Result<PackageSource, Failure> {
+    with_component(&json!({"type": "Application", "name": name, "version": version}).to_string(), component)
 }
 
 fn with_component(manifest: &str, component: Vec<u8>) -> Result<PackageSource, Failure> {

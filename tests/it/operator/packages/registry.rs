@@ -93,6 +93,11 @@ impl Registry {
         self.tool("helm", line).await
     }
 
+    /// Runs ORAS in the folder of the registry. `None` where it is not installed.
+    pub(super) async fn oras(&self, line: &str) -> Option<()> {
+        self.tool("oras", line).await
+    }
+
     async fn tool(&self, name: &str, line: &str) -> Option<()> {
         if skip_without(name) {
             return None;

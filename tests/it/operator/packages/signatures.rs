@@ -173,3 +173,61 @@ async fn a_rollback_to_a_version_that_only_a_removed_key_signed_is_refused() {
     env.request("DELETE", &path, &json!({})).await.unwrap();
     wait_for_catalog_object(&env, Kind::Repository, name, Value::is_null).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs docker-registry, cosign and oras"]
+async fn a_component_in_the_wasm_layout_is_attached_by_its_digest_once_it_is_signed() {
+    let Some(registry) = Registry::start().await else { return };
+    let Some(key) = registry.generate_key("ours").await else { return };
+    std::fs::write(registry.path("hook.wasm"), crate::support::component("tests/guests/labeller.wasm")).unwrap();
+    std::fs::write(registry.path("wasm.json"), r#"{"architecture": "wasm", "os": "wasip2"}"#).unwrap();
+    let parts = "--config wasm.json:application/vnd.wasm.config.v0+json hook.wasm:application/wasm";
+    let push = format!("push ROOT/labeller:v1.0.0 {parts} --export-manifest manifest.json");
+    let Some(()) = registry.oras(&push).await else { return };
+    let digest = barbless_catalog::image::digest(&std::fs::read(registry.path("manifest.json")).unwrap());
+
+    let env = OperatorEnv::new().await;
+    let (name, all) = (&format!("w-{}", env.api.namespace()), format!("/apis/{API}/packagerepositories"));
+    let spec = json!({"registry": registry.spec(), "verify": {"publicKeys": [key]}});
+    let repository = json!({"apiVersion": API, "kind": "PackageRepository", "metadata": {"name": name}, "spec": spec});
+    env.request("POST", &all, &repository).await.unwrap();
+    let permissions = json!([{"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["watch", "patch"]}]);
+    let grant =
+        json!({"packages": ["*"], "asRequested": true, "attachments": "Allowed", "attachmentPermissions": permissions});
+    env.configure(&json!({}), &json!([grant]));
+    env.publish(&plain("shop", "1.0.0", ""));
+    let map = json!({"metadata": {"name": "theirs", "labels": {"reads": "snapshot"}}});
+    env.send("POST", "api/v1", "configmaps", &map).await.unwrap();
+    let operator = env.operator(&[]).await;
+    env.install("a", "shop", json!({})).await;
+    env.ready("a").await;
+    let attach = async |digest: Option<&str>| {
+        let mut entry = json!({"packageRepositoryName": name, "packageName": "labeller", "packageVersion": "1.0.0"});
+        entry["permissions"] = permissions.clone();
+        entry.as_object_mut().unwrap().extend(digest.map(|it| ("digest".to_owned(), it.into())));
+        env.change("a", json!({"extensions": [entry]})).await;
+    };
+    let says =
+        async |text: &str| env.wait_for_application("a", text, |it| it["status"].to_string().contains(text)).await;
+
+    attach(Some(&digest)).await;
+    says("SignatureMissing").await;
+    assert!(env.config_map("theirs").await["metadata"]["labels"]["owner"].is_null());
+    registry.sign("ours", FORMATS[1], &format!("ROOT/labeller@{digest}")).await;
+    attach(None).await;
+    says("it is a WebAssembly component").await;
+    attach(Some(&digest)).await;
+    eventually("the label", async || {
+        let owner = env.config_map("theirs").await["metadata"]["labels"]["owner"].take();
+        owner.is_string().then_some(()).ok_or_else(String::new)
+    })
+    .await;
+    env.ready("a").await;
+    // The version alone does not find what its digest has fetched.
+    attach(None).await;
+    says("it is a WebAssembly component").await;
+
+    env.delete("a").await;
+    operator.stop().await;
+    env.request("DELETE", &format!("{all}/{name}"), &json!({})).await.unwrap();
+}

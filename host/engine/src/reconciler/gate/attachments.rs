@@ -16,10 +16,13 @@ use crate::reconciler::environment::{Environment, into_failure};
 /// The bundles of an extension. `None` for one that ships with Barbless.
 pub(crate) fn bundles(env: &Environment, extension: &Extension) -> Result<Option<Arc<dyn Bundles>>, Failure> {
     let Some(repository) = &extension.package_repository_name else { return Ok(None) };
-    let repositories = env.instance.repositories.as_ref().ok_or_else(|| {
-        Code::RepositoryNotFound.failure(format!("this command cannot read the repository '{repository}'"))
-    })?;
-    Ok(Some(repositories.bundles(repository, &extension.package_name)))
+    let found = env.instance.repositories.as_ref().and_then(|repositories| match &extension.digest {
+        Some(digest) => repositories.pinned(repository, &extension.package_name, digest),
+        None => Some(repositories.bundles(repository, &extension.package_name)),
+    });
+    let missing =
+        || Code::RepositoryNotFound.failure(format!("this command cannot read the repository '{repository}'"));
+    found.map(Some).ok_or_else(missing)
 }
 
 /// Whether the attachments may run only with an approval.

@@ -287,7 +287,7 @@ async fn open(
     };
     let loaded =
         link(packages, (compiled, loan), (resolved.permissions.clone(), grant), Some(Arc::new(attached))).await?;
-    if loaded.hooks.is_empty() && settings.is_none() {
+    if loaded.hooks.is_empty() && matches!(&resolved.attachment.content, Content::Hook(it) if it.script.is_some()) {
         return Err(Code::NoHooks
             .failure("the script registers no hook")
             .hint("import { hook } from \"barbless\"; hook(\"name\", { beforeHelm: 10 }, (ctx) => { ... });"));
