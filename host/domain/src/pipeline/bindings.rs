@@ -77,7 +77,8 @@ impl App {
 
     /// Whether watches have to run at this step of a deletion. A hook may keep a finalizer on the objects that are uninstalled.
     pub(super) fn serves_uninstall(&self, step: DeletionStep) -> bool {
-        let has_run = self.facts.installed && !self.facts.suspended;
+        // The status of a deletion reads as that of a suspension, so after a restart only the records tell them apart.
+        let has_run = self.facts.installed && (!self.facts.suspended || self.release);
         has_run && step <= DeletionStep::Uninstall && self.watches().next().is_some()
     }
 
