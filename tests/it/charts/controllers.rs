@@ -111,7 +111,7 @@ async fn an_apply_that_erases_the_field_of_another_hook_causes_a_warning() {
 }
 
 /// Version 2 has another hook, so it starts without the value that keeps the ConfigMap `feature`.
-async fn upgrading_with_an_invalid_object(template_of_second: &str) -> (OperatorEnv, TestOperator, Value) {
+async fn waiting_with_an_invalid_object(template_of_second: &str) -> (OperatorEnv, TestOperator, Value) {
     let env = OperatorEnv::new().await;
     for (version, hook, template) in [("1.0.0", "serve", FEATURE), ("2.0.0", "reconcile", template_of_second)] {
         let metadata = format!("{{apiVersion: v2, name: web, version: {version}}}");
@@ -139,10 +139,32 @@ async fn upgrading_with_an_invalid_object(template_of_second: &str) -> (Operator
 
     order(&env, "bad", json!({"port": "70000"})).await;
     env.change("web", json!({"packageVersion": "2.0.0"})).await;
-    let names_cause = |it: &Value| it["status"].to_string().contains("hook 'reconcile' has failed, so its values");
+    let names_cause = |it: &Value| it["status"].to_string().contains("hook 'reconcile' has failed or is skipped");
     env.wait_for_application("web", "waiting for approval", names_cause).await;
     assert_eq!(env.config_map("feature").await["metadata"]["uid"], uid);
+    (env, operator, uid)
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn to_skip_the_hook_and_restart_approves_no_deletion() {
+    let (env, operator, uid) = waiting_with_an_invalid_object(FEATURE).await;
+    operator.stop().await;
+    env.cluster
+        .annotate_application(&env.id("web"), barbless_domain::request::SKIP_HOOKS, Some("reconcile"))
+        .await
+        .unwrap();
+    env.change("web", json!({"settings": {"word": "new"}})).await;
+    let _operator = env.operator(&[]).await;
+    let waits_again = |it: &Value| {
+        let change = &it["status"]["change"];
+        change["generation"] == it["metadata"]["generation"] && change["reason"] == "ApprovalRequired"
+    };
+    env.wait_for_application("web", "waiting for approval", waits_again).await;
+    assert_eq!(env.config_map("feature").await["metadata"]["uid"], uid);
+}
+
+async fn upgrading_with_an_invalid_object(template_of_second: &str) -> (OperatorEnv, TestOperator, Value) {
+    let (env, operator, uid) = waiting_with_an_invalid_object(template_of_second).await;
     env.send("PATCH", "api/v1", "configmaps/bad", &json!({"data": {"port": "80"}})).await.unwrap();
     env.ready("web").await;
     (env, operator, uid)

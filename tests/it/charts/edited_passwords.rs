@@ -2,6 +2,7 @@
 
 use barbless_cluster::SIGN_RECORDS;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
+use barbless_domain::request::ROTATE_SECRETS;
 use serde_json::{Value, json};
 
 use super::standalone::run;
@@ -56,6 +57,7 @@ in_both_modes!(
     it_survives_a_rollback_that_keeps_its_secret,
     it_survives_an_uninstall,
     it_survives_a_withdrawn_rotation_and_a_deletion,
+    it_survives_a_rollback_after_a_failed_rotation,
     it_is_rotated_by_the_retry_after_a_deletion,
     a_rollback_that_fails_before_its_objects_is_retried_with_it_in_every_key,
     so_is_one_that_fails_after_them,
@@ -255,6 +257,20 @@ async fn it_survives_a_withdrawn_rotation_and_a_deletion(mode: Mode) {
     let (fixture, _) = deleted_before_its_rotation(mode).await;
     fixture.upgrade("--annotation packages.deckhouse.io/rotate-secrets= --set migration=succeed --wait", 0).await;
     assert_eq!(password(&fixture.env).await, CHOSEN);
+}
+
+async fn it_survives_a_rollback_after_a_failed_rotation(mode: Mode) {
+    let (fixture, _) = deleted_before_its_rotation(mode).await;
+    let env = &fixture.env;
+    let rollback = format!("rollback web {} --wait --yes", fixture.deployed_revision().await);
+    if mode == Mode::Operator {
+        assert!(run(env, &rollback, 1).await.contains("RollbackUndoesRotation"));
+        env.cluster.annotate_application(&env.id("web"), ROTATE_SECRETS, None).await.unwrap();
+    }
+    run(env, &rollback, 0).await;
+    assert_eq!(password(env).await, CHOSEN);
+    fixture.upgrade("--set migration=succeed --wait", 0).await;
+    assert_eq!(password(env).await, CHOSEN);
 }
 
 async fn it_is_rotated_by_the_retry_after_a_deletion(mode: Mode) {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::revision::RecordedInput;
 use crate::attachment::Resolved;
+use crate::hook::HookDeclaration;
 use crate::identity::ObjectRef;
 
 /// The objects that a plan drops, although nobody may have decided that.
@@ -38,7 +39,7 @@ impl IncompleteRender {
         (is_other_code && !pruned.is_empty()).then(|| Self {
             dropped: pruned.to_vec(),
             cause: format!(
-                "the synchronization of hook '{hook}' has failed, so its values may be missing (no approval is needed once it succeeds)"
+                "the synchronization of hook '{hook}' has failed or is skipped, so its values may be missing (no approval is needed once it succeeds)"
             ),
         })
     }
@@ -59,10 +60,16 @@ impl FailedSynchronizations {
         self.0.remove(&(hook.to_owned(), bindings.to_vec()));
     }
 
-    /// One of their hooks. A hook that was skipped since has not set its values either.
+    /// One of their hooks, or one whose synchronization is skipped. That may have failed in an earlier process.
     #[must_use]
-    pub fn first_hook(&self) -> Option<String> {
-        self.0.first().map(|(hook, _)| hook.clone())
+    pub fn first_hook<'a>(
+        &self,
+        hooks: impl IntoIterator<Item = &'a HookDeclaration>,
+        skipped: &[String],
+    ) -> Option<String> {
+        let synchronizes = |it: &&HookDeclaration| it.kubernetes().next().is_some() && it.controller().is_none();
+        let skipped = hooks.into_iter().filter(synchronizes).map(|it| &it.name).filter(|it| skipped.contains(it));
+        self.0.iter().map(|(hook, _)| hook).chain(skipped).next().cloned()
     }
 }
 
@@ -93,8 +100,8 @@ mod tests {
         failed.insert("serve", &first);
         failed.insert("serve", &second);
         failed.remove("serve", &first);
-        assert_eq!(failed.first_hook().as_deref(), Some("serve"));
+        assert_eq!(failed.first_hook([], &[]).as_deref(), Some("serve"));
         failed.remove("serve", &second);
-        assert_eq!(failed.first_hook(), None);
+        assert_eq!(failed.first_hook([], &[]), None);
     }
 }

@@ -65,6 +65,14 @@ pub fn remembered_rotations(
     requested
 }
 
+/// Internal. Whether an item of a rotation names a `SECRET/KEY` entry.
+#[doc(hidden)]
+#[must_use]
+pub fn rotates(item: &str, entry: &str) -> bool {
+    let (secret, key) = rotation_target(item);
+    entry.split_once('/').is_some_and(|it| it.0 == secret && key.is_none_or(|key| key == it.1))
+}
+
 /// The Secret and the key of `NAME[/KEY][@TAG]`.
 #[must_use]
 pub fn rotation_target(item: &str) -> (&str, Option<&str>) {

@@ -228,7 +228,8 @@ pub(crate) async fn planned(
     let package = release.packages.current()?;
     package.attachments.require_current(intent)?;
     // Read before the values, which a later success would change.
-    let failed_hook = release.packages.data().failed_synchronizations.first_hook();
+    let (hooks, skipped) = (package.all_hooks().map(|(_, it)| &it.declaration), &intent.input.requests.skip_hooks);
+    let failed_hook = release.packages.data().failed_synchronizations.first_hook(hooks, skipped);
     let planner = Planner { release, intent, package: &package, maintenance, take_over, failed_hook };
     let rendered = Box::pin(planner.render()).await?;
     let proposed = Box::pin(planner.propose(rendered)).await?;

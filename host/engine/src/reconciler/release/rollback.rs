@@ -192,6 +192,7 @@ fn restored_objects(
     edits: &SecretEdits,
 ) -> RestoredObjects {
     let mut objects = target.rendered();
+    let pending = generated::pending_rotations(intent, history, current.as_ref());
     let mut rotated = generated::rotated_since(history, target.revision, current);
     let kept = edits.keep_in_rollback(&mut objects, &mut rotated);
     let is_retry = history
@@ -201,6 +202,10 @@ fn restored_objects(
         let newer = history.iter().rev().take_while(|it| it.revision > target.revision);
         let newer = newer.flat_map(|it| &it.objects).map(|it| &it.object);
         rotated.retain(|entry| !rendering::carry_over(entry, &mut objects, newer.clone()));
+    }
+    if !intent.is_rollback_automatic(target.revision) {
+        // The next render would replace such a password, although the rollback has said that it stays.
+        rotated.extend(kept.iter().filter(|entry| pending.iter().any(|it| rendering::rotates(it, entry))).cloned());
     }
     RestoredObjects { objects, retired: rotated, kept }
 }
@@ -283,7 +288,7 @@ async fn prepare_rollback<'a>(
         previous.iter_mut().for_each(|it| it.keep |= imported.contains(&it.target));
     }
     let mut identity = inherited_identity(history);
-    if let Some(identity) = identity.as_mut().filter(|_| intent.is_rollback_automatic(revision)) {
+    if let Some(identity) = &mut identity {
         generated::withdraw_rotations(&release.env, intent, history, identity).await?;
     }
     let edits = Box::pin(edited_secrets::current(&release.env.cluster, &release.env, history)).await?;
