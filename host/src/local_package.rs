@@ -278,7 +278,14 @@ pub(crate) fn identity(namespace: &str, name: &str) -> Result<ApplicationId, Rep
 pub(crate) async fn prepare_cluster(cluster: &Cluster, id: &ApplicationId, script: &Script) -> Result<(), Report> {
     cluster.establish_crds().await?;
     cluster.ensure_namespace(id.namespace()).await?;
-    make_objects(cluster, id, &script.objects).await
+    make_objects(cluster, id, &script.objects).await.map_err(|report| {
+        match report.code == Code::KindNotServed.as_str() {
+            true => {
+                report.hint("list its CRD before it; if the package has that CRD, move the object to `change.objects`")
+            }
+            false => report,
+        }
+    })
 }
 
 pub(crate) async fn make_objects(cluster: &Cluster, id: &ApplicationId, objects: &[Value]) -> Result<(), Report> {

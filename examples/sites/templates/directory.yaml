@@ -3,3 +3,4 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: d8a-{{ .Application.Instance.Name }}-directory
+  labels: {example.com/directory: "true"}

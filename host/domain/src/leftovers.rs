@@ -23,11 +23,18 @@ impl Leftovers {
     /// Classifies the remaining objects. `stateful_sets` are those that existed before the uninstall.
     #[must_use]
     pub fn of(remaining: &BTreeMap<ObjectRef, Value>, stateful_sets: &[Value]) -> Self {
+        Self::beside(&[], remaining, stateful_sets)
+    }
+
+    /// Internal. The same beside the objects of a user, which keep what they own.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn beside(of_user: &[ObjectRef], remaining: &BTreeMap<ObjectRef, Value>, stateful_sets: &[Value]) -> Self {
         let staying = || remaining.iter().filter(|(_, object)| object["metadata"]["deletionTimestamp"].is_null());
         let mut kept: BTreeMap<&ObjectRef, String> = staying()
             .filter_map(|(target, object)| Some((target, why_kept(target, object, stateful_sets)?.to_owned())))
             .collect();
-        let mut parents: Vec<&ObjectRef> = kept.keys().copied().collect();
+        let mut parents: Vec<&ObjectRef> = kept.keys().copied().chain(of_user).collect();
         while let Some(parent) = parents.pop() {
             for (target, object) in staying() {
                 if !kept.contains_key(target) && depends_on(target, object, parent) {

@@ -48,6 +48,7 @@ use notices::NoticeReader;
 use permissions::ManifestWriter;
 
 mod accidents;
+mod controllers;
 mod grant;
 mod hooks;
 mod leftovers;
@@ -384,6 +385,7 @@ async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<Vec
             .await?;
     }
     run_schedules(session, ui).await?;
+    controllers::settle(session, ui).await?;
     sets.extend(stateful_sets(&session.cluster).await?);
     ui.heading("deleting");
     session.cluster.delete_application(&session.id).await?;

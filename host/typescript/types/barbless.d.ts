@@ -138,6 +138,12 @@ declare module "barbless" {
     waitForSynchronization?: boolean;
     executeHookOnEvent?: ("Added" | "Modified" | "Deleted")[];
     executeHookOnSynchronization?: boolean;
+    /** Makes the hook a controller, which runs for one of these objects at a time. */
+    forEach?: boolean;
+    /** With `forEach`: Barbless keeps it on each object, and removes it when a run with `metadata.deletionTimestamp` succeeds. */
+    finalizer?: string;
+    /** The snapshot has only what the object of the run owns, and a change runs the hook for the owner. */
+    owned?: boolean;
   }
   export interface AdmissionBinding {
     /** A DNS name of at least three labels. */
@@ -214,6 +220,20 @@ declare module "barbless" {
     /** Apply the operation even if the hook then throws. */
     ignoreHookError?: boolean;
   }
+  export interface ApplyOptions extends PatchOptions {
+    /** Takes the fields of other managers instead of failing. It needs the verb `patch` too. */
+    force?: boolean;
+    /** A field manager beside the one that all hooks of the release share. */
+    fieldManager?: string;
+  }
+  /** Why a run has failed. */
+  export interface RunFailure {
+    /** A reason code of the API server or of Barbless, such as `Invalid` or `Conflict`. */
+    reason: string;
+    message: string;
+    /** The operation that was refused, such as `apply Service shop/web`. */
+    operation?: string;
+  }
   /** Operations are applied in order after the hook has returned, if the grant allows all of them. In `afterRender`, they edit the rendered objects. */
   export interface Patches {
     /** Fails if the object exists. */
@@ -222,7 +242,7 @@ declare module "barbless" {
     /** Replaces the whole object. */
     createOrUpdate(object: KubernetesObject): void;
     /** Server-side apply. */
-    apply(object: KubernetesObject, options?: PatchOptions): void;
+    apply(object: KubernetesObject, options?: ApplyOptions): void;
     mergePatch(target: ObjectRef | KubernetesObject, patch: object, options?: PatchOptions): void;
     jsonPatch(target: ObjectRef | KubernetesObject, patch: {
       op: string;
@@ -340,6 +360,12 @@ declare module "barbless" {
     snapshot<T = Untyped>(binding: string): T[];
     /** Empty unless a kubernetes binding without a group triggered the run. */
     events<T = Untyped>(): ChangeEvent<T>[];
+    /** The object that a binding with `forEach` runs the hook for. */
+    object<T = KubernetesObject>(): T;
+    /** Why the previous run for that object has failed. */
+    lastFailure(): RunFailure | undefined;
+    /** Whether the application is being deleted. */
+    isApplicationDeleting(): boolean;
     /**
      * In an `afterRender` run, calls `change` for each selected object, and keeps what it changes. A string is a `kind`.
      * It throws if nothing matches, unless `optional` is set. `ctx.patches.delete(object)` drops an object.
@@ -532,7 +558,7 @@ declare module "barbless/semver" {
 declare module "barbless/testing" {
   /** Runs hooks in a unit test, for example with Vitest. Grants and schemas are not checked; `barbless test` does that. */
   import { type Tree } from "barbless:typescript/sdk/context";
-  import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure, Task, Untyped } from "barbless";
+  import type { ActionCall, ChangeEvent, Context, KubernetesObject, Plan, Release, ReviewRequest, RevisionFailure, RunFailure, Task, Untyped } from "barbless";
   export interface TestRequest {
     method: string;
     url: string;
@@ -552,6 +578,10 @@ declare module "barbless/testing" {
     /** For each binding, the results of its jqFilter or, without one, the objects. */
     snapshots?: Record<string, unknown[]>;
     events?: ChangeEvent<unknown>[];
+    /** Makes it the run of a controller for this object. */
+    object?: KubernetesObject;
+    lastFailure?: RunFailure;
+    isApplicationDeleting?: boolean;
     /** The objects of an `afterRender` run. */
     rendered?: KubernetesObject[];
     /** Default: an installation that has not been applied. */
@@ -645,7 +675,7 @@ declare module "barbless:quickjs/runtime/globals" {
 }
 
 declare module "barbless:typescript/sdk/contract/barbless-hooks-certificates" {
-  /** @module Interface barbless:hooks/certificates@0.2.1 **/
+  /** @module Interface barbless:hooks/certificates@0.2.2 **/
   /**
    * Returns `existing` if it is still good, and otherwise creates or renews what is needed.
    *
@@ -722,10 +752,10 @@ declare module "barbless:typescript/sdk/contract/barbless-hooks-certificates" {
 
 declare module "barbless:typescript/sdk/context" {
   /** Internal. The context of a run, for the engines and for unit tests. */
-  import type { ActionCall, Context, KubernetesObject, Labels, ObjectRef, PatchOptions, Plan, Release, RevisionFailure, Task } from "barbless";
+  import type { ActionCall, ApplyOptions, Context, KubernetesObject, Labels, ObjectRef, Plan, Release, RevisionFailure, Task } from "barbless";
   export type Tree = Record<string, unknown>;
   /** One call of `ctx.patches`, as unit tests see it. */
-  export interface Operation extends Partial<ObjectRef>, PatchOptions {
+  export interface Operation extends Partial<ObjectRef>, ApplyOptions {
     operation: string;
     object?: object;
     mergePatch?: object;
@@ -743,7 +773,7 @@ declare module "barbless:typescript/sdk/context" {
     action: "expire";
     group: string;
   };
-  type Unchanged = "trigger" | "attempt" | "dryRun" | "package" | "binding" | "instance" | "settings" | "values" | "setOutput";
+  type Unchanged = "trigger" | "attempt" | "dryRun" | "package" | "binding" | "instance" | "settings" | "values" | "setOutput" | "lastFailure" | "isApplicationDeleting";
   /** One run, in the host or in a unit test. A function returns `undefined` for what this run does not have. */
   export interface Run extends Pick<Context<unknown>, Unchanged> {
     snapshot(binding: string): unknown[] | undefined;
@@ -993,7 +1023,7 @@ declare module "barbless:quickjs/runtime/url" {
 }
 
 declare module "barbless:typescript/sdk/contract/barbless-hooks-types" {
-  /** @module Interface barbless:hooks/types@0.2.1 **/
+  /** @module Interface barbless:hooks/types@0.2.2 **/
   /**
    * Why a hook failed. Shown to users verbatim.
    */

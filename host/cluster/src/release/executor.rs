@@ -431,6 +431,14 @@ impl<'r> PlanExecutor<'r> {
         let is_left = |(step, state): (&Step, &StepState)| {
             matches!(step.work, Work::Apply { .. }) && !matches!(state, StepState::Completed(_))
         };
+        let steps = Vec::from_iter(self.execution.states());
+        let last_object = steps.iter().rposition(|(step, _)| matches!(step.work, Work::Apply { .. })).unwrap_or(0);
+        let is_passed = |(step, state): &(&Step, &StepState)| {
+            !matches!(step.work, Work::Hook { .. } | Work::HookEnd { .. }) || matches!(state, StepState::Completed(_))
+        };
+        if let Some(attempt) = run.cluster.attempt.as_ref().filter(|_| steps[..last_object].iter().all(is_passed)) {
+            attempt.progress.send_if_modified(|it| !std::mem::replace(&mut it.has_passed_early_hooks, true));
+        }
         if let Some(attempt) = &run.cluster.attempt
             && !self.execution.states().any(is_left)
         {

@@ -45,6 +45,8 @@ pub struct AttemptProgress {
     pub earlier_hook: Option<(ObjectRef, Time)>,
     /// The Jobs and Pods of Helm hooks that are not known to have ended.
     pub running_hooks: Vec<ObjectRef>,
+    /// Whether the Helm hooks that precede its objects have succeeded.
+    pub has_passed_early_hooks: bool,
     /// Whether all objects of the revision are applied. They may not be ready.
     pub has_applied_objects: bool,
 }

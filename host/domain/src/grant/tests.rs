@@ -405,7 +405,7 @@ fn a_patch_leaves_an_object_what_it_was() {
         ("the name goes", change("/metadata/name", json!(null)), "BadPatch"),
         ("the namespace changes", change("/metadata/namespace", json!("other")), "ForeignNamespace"),
         ("the uid changes", change("/metadata/uid", json!("v")), "BadPatch"),
-        ("the version changes", change("/metadata/resourceVersion", json!("1")), "BadPatch"),
+        ("the version changes", change("/metadata/resourceVersion", json!("1")), "Conflict"),
         ("field owners are forged", change("/metadata/managedFields", json!([])), "BadPatch"),
         ("the kind changes", change("/kind", json!("Secret")), "BadOperation"),
         ("the kind goes", change("/kind", json!(null)), "BadPatch"),

@@ -190,6 +190,9 @@ impl App {
         } else if self.change.attempt.earlier_hook.is_some() && !self.is_removing() {
             self.begin_attempt(now);
         }
+        if progress.has_passed_early_hooks {
+            self.admit_controllers();
+        }
         self.change.is_wait_new |= self.change.attempt.earlier_hook != progress.earlier_hook;
         self.change.attempt = progress;
     }
@@ -212,6 +215,7 @@ impl App {
                 self.change.base_revision = deployed.or(self.change.base_revision);
             }
             (Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }, _) if is_done => {
+                self.admit_controllers();
                 self.change.deployed_revision = attempt.revision.or(self.change.deployed_revision);
                 self.change.log.update(|it| it.deadline = None);
             }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use barbless_api::crd::ChangeKind;
+
 use super::App;
 use super::answers::failure_of;
-use super::task::HookTask;
+use super::task::{HookTask, Task};
 use crate::controller::{ObjectQueue, Occasion, RunResult};
 use crate::event::Answer;
 use crate::hook::{Change, HookDeclaration, Trigger};
@@ -18,6 +20,18 @@ pub(super) struct Controllers {
     queues: BTreeMap<String, ObjectQueue>,
     /// The digest of the settings that their runs get.
     settings: String,
+    admission: Admission,
+}
+
+/// Whether the loaded controllers may act with the current settings. They wait as the objects of a revision do.
+#[derive(Debug, Clone, Default, PartialEq)]
+enum Admission {
+    #[default]
+    Open,
+    /// An upgrade has yet to pass its approvals and its first Helm hooks.
+    Held,
+    /// The upgrade with this ID has passed them.
+    Passed(String),
 }
 
 impl Controllers {
@@ -62,7 +76,11 @@ impl App {
             return;
         }
         let settings = self.input().map(|it| digest(it.settings())).unwrap_or_default();
+        let upgrade = self.changes().unfinished().filter(|it| it.kind == ChangeKind::Upgrade).map(|it| it.id.clone());
         let controllers = &mut self.runs.controllers;
+        if upgrade.is_some_and(|id| controllers.admission != Admission::Passed(id)) {
+            controllers.admission = Admission::Held;
+        }
         if controllers.settings != settings {
             controllers.settings = settings;
             controllers.queues.values_mut().for_each(|it| it.repeat_all(now));
@@ -74,8 +92,24 @@ impl App {
         self.facts.failing_objects.clear();
     }
 
+    /// Those of a rollback would be the controllers of the version that it leaves.
+    pub(super) fn admit_controllers(&mut self) {
+        let is_apply = self.lifecycle.head().is_some_and(|it| matches!(it.task, Task::Run { .. }));
+        if let Some(change) = self.changes().unfinished().filter(|_| is_apply) {
+            self.runs.controllers.admission = Admission::Passed(change.id.clone());
+        }
+    }
+
+    fn are_controllers_held(&self) -> bool {
+        if self.is_removing() {
+            return self.input().is_some_and(|it| it.requests.skip_delete_hooks);
+        }
+        let is_settled = self.lifecycle.is_empty() && self.changes().unfinished().is_none();
+        self.runs.controllers.admission == Admission::Held && !is_settled
+    }
+
     fn may_run_for_objects(&self, hook: &str) -> bool {
-        self.bindings.trigger_runs() && !self.is_skipped(hook)
+        self.bindings.trigger_runs() && !self.is_skipped(hook) && !self.are_controllers_held()
     }
 
     fn has_run_for_object(&self, hook: &str) -> bool {
@@ -85,6 +119,9 @@ impl App {
 
     /// Gives each controller's next object to its queue.
     pub(super) fn queue_objects(&mut self, now: Time) {
+        if self.runs.controllers.admission == Admission::Held && !self.are_controllers_held() {
+            self.runs.controllers.admission = Admission::Open;
+        }
         for hook in Vec::from_iter(self.runs.controllers.queues.keys().cloned()) {
             if self.has_run_for_object(&hook) {
                 continue;

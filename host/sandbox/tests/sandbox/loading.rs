@@ -221,7 +221,8 @@ fn every_interface_of_the_contract_has_a_policy() {
             functions += interface.functions.len();
             let policy = match name.as_str() {
                 // Stored grants do not name these.
-                "release" | "crds" | "task" => Some(Interface::Snapshots),
+                "release" | "crds" | "task" | "run-state" => Some(Interface::Snapshots),
+                "server-side-apply" => Some(Interface::PatchCollector),
                 "event-loop" => Some(Interface::Http),
                 "outputs" | "base-values" => Some(Interface::Values),
                 other => Interface::parse(other),

@@ -41,12 +41,14 @@ pub(super) async fn leftovers(
     let of_global = [ApplicationId::MODULE_PREFIX, ApplicationId::GLOBAL].concat();
     loop {
         let mut remaining = BTreeMap::new();
-        for object in listed(cluster).await?.into_iter().filter(|object| !before.contains(&object.to_string())) {
+        let (of_user, new): (Vec<_>, Vec<_>) =
+            listed(cluster).await?.into_iter().partition(|object| before.contains(&object.to_string()));
+        for object in new {
             let live =
                 cluster.get(&object).await?.filter(|live| live["metadata"]["labels"][INSTANCE_LABEL] != of_global);
             remaining.extend(live.map(|live| (object, live)));
         }
-        let left = Leftovers::of(&remaining, stateful_sets);
+        let left = Leftovers::beside(&of_user, &remaining, stateful_sets);
         if left.unexpected.is_empty() || Instant::now() > deadline {
             return Ok(left);
         }

@@ -1,9 +1,11 @@
 //! Hooks with `forEach`.
 
+use barbless_domain::request::SKIP_DELETE_HOOKS;
 use futures::StreamExt as _;
 
 use super::*;
 use crate::charts::standalone::run;
+use crate::charts::unrequested::MIGRATION;
 
 const PERMISSIONS: &str =
     "permissions: [{apiGroups: [''], kinds: [ConfigMap, Service], verbs: [watch, apply, patch, create]}]";
@@ -272,4 +274,72 @@ async fn the_example_installs_its_crd_and_reports_each_site_in_its_status_and_ev
     env.delete("web").await;
     let site = env.object("example.com/v1", "Site", "bad").await;
     assert!(site.is_object() && site["metadata"]["finalizers"].is_null(), "{site}");
+}
+
+const RENDERED_ORDER: (&str, &str) = (
+    "templates/order.yaml",
+    "{apiVersion: v1, kind: ConfigMap, metadata: {name: own, labels: {order: 'yes'}}, data: {port: '80'}}",
+);
+
+/// Its cleanup fails, so the uninstall waits for an order of the release.
+async fn uninstalling() -> (OperatorEnv, TestOperator) {
+    let env = OperatorEnv::new().await;
+    env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "index"}})).await.unwrap();
+    let script = format!("{PRELUDE}{SERVE}");
+    chart(&env.path("packages"), "web", &[("package.yaml", PERMISSIONS), ("hooks/main.js", &script), RENDERED_ORDER]);
+    let operator = env.operator(&[]).await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    is_noted(&env, "own", "1 own").await;
+    edit(&env, "configmaps/own", json!({"data": {"cleanup": "fail"}})).await;
+    env.send("DELETE", "apis/deckhouse.io/v1alpha1", "applications/web", &json!({})).await.unwrap();
+    env.wait_for_application("web", "failing", |it| it["status"].to_string().contains("the cleanup fails")).await;
+    (env, operator)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_operator_cleans_up_for_an_uninstall_that_has_begun() {
+    let (env, operator) = uninstalling().await;
+    operator.stop().await;
+    edit(&env, "configmaps/own", json!({"data": {"cleanup": null}})).await;
+    let _operator = env.operator(&[]).await;
+    env.wait_for_application("web", "gone", Value::is_null).await;
+    is_noted(&env, "own", "removed at the end").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn to_skip_the_delete_hooks_ends_an_uninstall_whose_cleanup_fails() {
+    let (env, _operator) = uninstalling().await;
+    env.cluster.annotate_application(&env.id("web"), SKIP_DELETE_HOOKS, Some("true")).await.unwrap();
+    env.wait_for_application("web", "gone", Value::is_null).await;
+    assert_eq!(env.config_map("own").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_settings_reach_the_objects_only_after_the_migration() {
+    let script = format!("{PRELUDE}{SERVE}");
+    let files = [("package.yaml", PERMISSIONS), ("hooks/main.js", &script), RENDERED_ORDER, MIGRATION];
+    let fixture = ReleaseFixture::start(Mode::Operator, &files).await;
+    let env = &fixture.env;
+    env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "index"}})).await.unwrap();
+    fixture.upgrade("--wait", 0).await;
+    is_noted(env, "own", "1 own").await;
+
+    fixture.upgrade("--set word=new --set migration=fail --wait", 1).await;
+    assert_eq!(env.object("v1", "Service", "own").await["spec"]["selector"]["word"], "none");
+    fixture.upgrade("--set word=new --set migration=succeed --wait", 0).await;
+    has(env, "Service", "own", "/spec/selector/word", json!("new")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dev_passes_the_example_and_fails_for_an_object_that_fails() {
+    let env = OperatorEnv::new().await;
+    let example = crate::support::built("examples/sites");
+    let shown = run(&env, &format!("dev {} --once", example.display()), 0).await;
+    assert!(shown.contains("Service default/site-blog (belongs to"), "{shown}");
+
+    let script = format!("{PRELUDE}{SERVE}");
+    chart(&env.path(""), "web", &[("package.yaml", PERMISSIONS), ("hooks/main.js", &script), RENDERED_ORDER]);
+    let shown = run(&env, "dev web --once", 1).await;
+    assert!(shown.contains("error[ObjectsFailing]") && shown.contains("default/own (NotFound"), "{shown}");
 }

@@ -26,6 +26,8 @@ struct SiteSpec {
     kubernetes(name = "sites", api_version = "example.com/v1", kind = "Site", for_each, finalizer = "example.com/directory"),
     kubernetes(name = "pages", api_version = "v1", kind = "ConfigMap", labels("example.com/site" exists), owned),
     kubernetes(name = "services", api_version = "v1", kind = "Service", labels("example.com/site" exists), owned),
+    // If the directory is created again, every Site needs its entry back.
+    kubernetes(name = "directory", api_version = "v1", kind = "ConfigMap", labels("example.com/directory" exists), fields("/metadata/uid")),
 )]
 fn site(ctx: &mut Context) -> Result<()> {
     let site: Site = ctx.object()?;

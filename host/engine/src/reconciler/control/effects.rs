@@ -156,7 +156,9 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
         }
         Effect::Uninstall { skip_hooks, .. } => {
             let discard = move |()| unrecorded::discard(packages, intent).map_err(Answer::from);
-            Box::pin(removal::uninstall(release, intent, skip_hooks, token).and_then(discard).map(done))
+            let released = Box::pin(hooks::controller::uninstall::release_skipped(runner, intent, stop));
+            let uninstall = move |()| removal::uninstall(release, intent, skip_hooks, token);
+            Box::pin(released.map_err(Answer::from).and_then(uninstall).and_then(discard).map(done))
         }
         Effect::AwaitRemoval { .. } => Box::pin(remaining::wait(release, intent, token).map(done)),
         Effect::Purge { .. } => {

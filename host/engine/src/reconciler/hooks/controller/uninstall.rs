@@ -59,8 +59,32 @@ fn names(objects: &[&HeldObject]) -> String {
 
 /// An object that stays gets no cleanup. One that is being deleted gets a last attempt, because nobody would end its deletion later.
 pub(crate) async fn release_objects(runner: &HookRunner, intent: &Intent, stop: &Stop) -> Result<(), Failure> {
+    release_those_of(runner, intent, |_| true, stop).await
+}
+
+/// A controller that is skipped cleans up nothing, so the uninstall would wait for its rendered objects for ever.
+pub(crate) async fn release_skipped(runner: &HookRunner, intent: &Intent, stop: &Stop) -> Result<(), Failure> {
+    if !intent.input.observed.is_deleting {
+        return Ok(());
+    }
+    release_those_of(runner, intent, |hook| is_skipped(intent, hook), stop).await
+}
+
+fn is_skipped(intent: &Intent, hook: &str) -> bool {
+    intent.input.requests.skip_delete_hooks || intent.input.requests.skip_hooks.iter().any(|it| it == hook)
+}
+
+async fn release_those_of(
+    runner: &HookRunner,
+    intent: &Intent,
+    selects: impl Fn(&str) -> bool + Sync,
+    stop: &Stop,
+) -> Result<(), Failure> {
     let Ok(package) = runner.packages.current() else { return Ok(()) };
     for (owner, hook, controller) in with_finalizers(&package) {
+        if !selects(&hook.name) {
+            continue;
+        }
         let released = async {
             let objects = held_objects(runner, owner, hook, controller).await?;
             release(runner, intent, &hook.name, controller, &objects, stop).await
@@ -84,8 +108,7 @@ async fn release(
     objects: &[HeldObject],
     stop: &Stop,
 ) -> Result<(), Failure> {
-    let requests = &intent.input.requests;
-    let may_run = !requests.skip_delete_hooks && !requests.skip_hooks.iter().any(|it| it == hook);
+    let may_run = !is_skipped(intent, hook);
     let (of_hook, package) = runner.of_hook(hook)?;
     let mut without_cleanup = Vec::new();
     let mut first_failure = None;
