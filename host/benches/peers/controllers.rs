@@ -93,7 +93,7 @@ async fn start(native: Option<&Path>) -> f64 {
     add_labeller(&plane, "labeller.wasm", &guest("labeller.wasm")).await;
     let (mut maps, mut labelled) = (plane.watch("v1", "ConfigMap"), BTreeSet::new());
     let begun = Instant::now();
-    let _program = native.map_or_else(|| plane.start_barbless(), |it| plane.start_peer(it, ""));
+    let _program = native.map_or_else(|| plane.start_barbless_with_budget(), |it| plane.start_peer(it, ""));
     while labelled.len() < MANY - 1 {
         let map = maps.next().await.unwrap();
         labelled.extend(map["metadata"]["labels"]["owner"].is_string().then(|| map["metadata"]["name"].to_string()));
@@ -112,7 +112,7 @@ async fn memory(native: &Path) -> [f64; 2] {
         plane.create(MAPS, &config_map(&format!("old-{number}"), json!({"bench": "yes"}))).await;
     }
     let resident = |program: &Child| megabytes(&program.id().unwrap().to_string(), "VmRSS:");
-    let operator = plane.start_barbless();
+    let operator = plane.start_barbless_with_budget();
     plane.until_ready("deckhouse.io/v1alpha1", "Application", COMPONENTS).await;
     until_idle(&operator).await;
     let processes = Vec::from_iter((0..COMPONENTS).map(|_| plane.start_peer(native, "")));

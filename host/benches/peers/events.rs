@@ -50,7 +50,7 @@ pub(crate) async fn of_barbless(reads: &str, existing: usize) -> [f64; 4] {
     };
     futures::stream::iter(0..existing).for_each_concurrent(16, create).await;
     add_labeller(&plane, "labeller.wasm", &guest("labeller.wasm")).await;
-    let operator = plane.start_barbless();
+    let operator = if reads == "object" { plane.start_barbless_with_budget() } else { plane.start_barbless() };
     plane.until_ready("deckhouse.io/v1alpha1", "Application", 1).await;
     until_idle(&operator).await;
     measure(&plane, &operator, reads).await

@@ -13,7 +13,9 @@ use serde_json::Value;
 use tokio::process::{Child, Command};
 
 use crate::envtest;
-use crate::process::{cpu_seconds, start_operator, write};
+use crate::process::{cpu_seconds, operator_command, program, start_operator, write};
+
+const FLAGS: &str = "--packages=packages --namespace=kube-system";
 
 pub(crate) struct Plane {
     pub(crate) cluster: Cluster,
@@ -87,14 +89,23 @@ impl Plane {
 
     /// With the default enforcement, and with a data folder as in the chart.
     pub(crate) fn start_barbless(&self) -> Child {
-        start_operator(self.folder.path(), "--packages=packages --namespace=kube-system")
+        start_operator(self.folder.path(), FLAGS)
+    }
+
+    /// The same with the default budget.
+    pub(crate) fn start_barbless_with_budget(&self) -> Child {
+        operator_command(&program(), self.folder.path(), FLAGS).spawn().unwrap()
     }
 
     /// Its output goes to `peer.log` in the temporary folder of the benchmarks.
     pub(crate) fn start_peer(&self, program: &Path, flags: &str) -> Child {
         let log = std::fs::File::create(Path::new(env!("CARGO_TARGET_TMPDIR")).join("peer.log")).unwrap();
         let mut command = Command::new(program.canonicalize().unwrap());
-        command.args(flags.split(' ')).current_dir(self.folder.path()).stdout(log.try_clone().unwrap()).stderr(log);
+        command
+            .args(flags.split_whitespace())
+            .current_dir(self.folder.path())
+            .stdout(log.try_clone().unwrap())
+            .stderr(log);
         command.env("KUBECONFIG", self.path("kubeconfig")).env("DEBUG_UNIX_SOCKET", self.path("debug.sock"));
         command.kill_on_drop(true).spawn().unwrap()
     }
