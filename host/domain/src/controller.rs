@@ -44,6 +44,17 @@ pub enum ObjectStep {
     Forget(Option<Operation>),
 }
 
+impl ObjectStep {
+    /// The step once the application is being deleted. The loaded version or its settings may never have passed their upgrade.
+    #[must_use]
+    pub fn during_uninstall(self) -> Self {
+        match self {
+            Self::Reconcile | Self::AddFinalizer(_) => Self::Ignore,
+            Self::CleanUp(_) | Self::Ignore | Self::Forget(_) => self,
+        }
+    }
+}
+
 fn is_terminating(object: &Value) -> bool {
     !object["metadata"]["deletionTimestamp"].is_null()
 }

@@ -182,7 +182,8 @@ pub(crate) async fn run(
     let values = RunValues::new(runner, &package, hook, &trigger).await?;
     let (input, outline) = input_with(runner, &package, hook, (trigger, attempt), values.documents());
     if let Some(object) = &object
-        && let Some(answer) = Box::pin(object.step_without_hook(&input, finished_values)).await?
+        && let Some(answer) =
+            Box::pin(object.step_without_hook(&input, finished_values, is_application_deleting)).await?
     {
         return Ok(answer);
     }

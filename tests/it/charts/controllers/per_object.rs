@@ -252,6 +252,7 @@ async fn a_plan_shows_the_runs_for_objects_and_writes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_installs_its_crd_and_reports_each_site_in_its_status_and_events() {
     let env = OperatorEnv::new().await;
+    env.api.alone().await;
     env.publish(&barbless::bundle::read(&crate::support::built("examples/sites")).unwrap());
     let _operator = env.operator(&[]).await;
     env.cluster.create_application(&env.id("web"), "sites", "0.1.0", &json!({})).await.unwrap();
@@ -342,4 +343,22 @@ async fn dev_passes_the_example_and_fails_for_an_object_that_fails() {
     chart(&env.path(""), "web", &[("package.yaml", PERMISSIONS), ("hooks/main.js", &script), RENDERED_ORDER]);
     let shown = run(&env, "dev web --once", 1).await;
     assert!(shown.contains("error[ObjectsFailing]") && shown.contains("default/own (NotFound"), "{shown}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_does_not_pass_on_the_settings_of_a_failed_upgrade() {
+    let script = format!("{PRELUDE}{SERVE}");
+    let files = [("package.yaml", PERMISSIONS), ("hooks/main.js", &script), RENDERED_ORDER, MIGRATION];
+    let fixture = ReleaseFixture::start(Mode::Operator, &files).await;
+    let env = &fixture.env;
+    env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "index"}})).await.unwrap();
+    order(env, "stays", json!({"port": "80"})).await;
+    fixture.upgrade("--wait", 0).await;
+    for name in ["own", "stays"] {
+        is_noted(env, name, &format!("1 {name}")).await;
+    }
+    fixture.upgrade("--set word=new --set migration=fail --wait", 1).await;
+    env.delete("web").await;
+    is_noted(env, "own", "removed at the end").await;
+    assert_eq!(env.object("v1", "Service", "stays").await["spec"]["selector"]["word"], "none");
 }

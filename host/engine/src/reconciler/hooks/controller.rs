@@ -67,8 +67,10 @@ impl<'a> ObjectRun<'a> {
         &self,
         input: &RunInput,
         values_changed: bool,
+        is_application_deleting: bool,
     ) -> Result<Option<Answer>, Failure> {
-        let (operation, answer) = match self.step(input)? {
+        let step = self.step(input)?;
+        let (operation, answer) = match if is_application_deleting { step.during_uninstall() } else { step } {
             ObjectStep::Reconcile | ObjectStep::CleanUp(_) => return Ok(None),
             ObjectStep::AddFinalizer(operation) => (Some(operation), Answer::HookRan { values_changed }),
             ObjectStep::Ignore => (None, Answer::HookRan { values_changed }),
