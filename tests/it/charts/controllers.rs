@@ -146,7 +146,7 @@ async fn waiting_with_an_invalid_object(template_of_second: &str) -> (OperatorEn
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn to_skip_the_hook_and_restart_approves_no_deletion() {
+async fn neither_skipping_the_hook_nor_undoing_that_approves_a_deletion() {
     let (env, operator, uid) = waiting_with_an_invalid_object(FEATURE).await;
     operator.stop().await;
     env.cluster
@@ -160,6 +160,11 @@ async fn to_skip_the_hook_and_restart_approves_no_deletion() {
         change["generation"] == it["metadata"]["generation"] && change["reason"] == "ApprovalRequired"
     };
     env.wait_for_application("web", "waiting for approval", waits_again).await;
+    assert_eq!(env.config_map("feature").await["metadata"]["uid"], uid);
+
+    env.send("PATCH", "api/v1", "configmaps/bad", &json!({"data": {"port": "80"}})).await.unwrap();
+    env.cluster.annotate_application(&env.id("web"), barbless_domain::request::SKIP_HOOKS, None).await.unwrap();
+    env.ready("web").await;
     assert_eq!(env.config_map("feature").await["metadata"]["uid"], uid);
 }
 

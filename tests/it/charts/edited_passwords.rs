@@ -264,7 +264,8 @@ async fn it_survives_a_rollback_after_a_failed_rotation(mode: Mode) {
     let env = &fixture.env;
     let rollback = format!("rollback web {} --wait --yes", fixture.deployed_revision().await);
     if mode == Mode::Operator {
-        assert!(run(env, &rollback, 1).await.contains("RollbackUndoesRotation"));
+        let refusal = run(env, &rollback, 1).await;
+        assert!(refusal.contains("in the same edit remove login/password@1 from the annotation"), "{refusal}");
         env.cluster.annotate_application(&env.id("web"), ROTATE_SECRETS, None).await.unwrap();
     }
     run(env, &rollback, 0).await;
@@ -373,6 +374,6 @@ async fn an_operator_takes_the_password_that_a_command_has_saved_once_that_is_si
     let _operator = env.operator(&[]).await;
     eventually("the signature", is_signed).await;
     env.install("web", "web", json!({})).await;
-    env.ready("web").await;
+    env.wait_for_application("web", "installed", |it| it["status"]["change"]["phase"] == "Succeeded").await;
     assert_eq!(password(env).await, first);
 }

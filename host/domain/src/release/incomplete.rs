@@ -50,6 +50,14 @@ impl IncompleteRender {
 pub struct FailedSynchronizations(BTreeSet<(String, Vec<String>)>);
 
 impl FailedSynchronizations {
+    /// The state when the bindings start. A skipped hook counts until it has had a run, even if it is no longer skipped.
+    #[must_use]
+    pub fn at_start<'a>(hooks: impl IntoIterator<Item = &'a HookDeclaration>, skipped: &[String]) -> Self {
+        let synchronizes = |it: &&HookDeclaration| it.kubernetes().next().is_some() && it.controller().is_none();
+        let names = hooks.into_iter().filter(synchronizes).map(|it| &it.name);
+        Self(names.filter(|it| skipped.contains(it)).map(|it| (it.clone(), Vec::new())).collect())
+    }
+
     /// Notes a run that has failed.
     pub fn insert(&mut self, hook: &str, bindings: &[String]) {
         self.0.insert((hook.to_owned(), bindings.to_vec()));
@@ -57,19 +65,13 @@ impl FailedSynchronizations {
 
     /// Notes a run that has succeeded.
     pub fn remove(&mut self, hook: &str, bindings: &[String]) {
-        self.0.remove(&(hook.to_owned(), bindings.to_vec()));
+        self.0.retain(|(name, failed)| name != hook || !(failed.is_empty() || failed == bindings));
     }
 
-    /// One of their hooks, or one whose synchronization is skipped. That may have failed in an earlier process.
+    /// One of their hooks.
     #[must_use]
-    pub fn first_hook<'a>(
-        &self,
-        hooks: impl IntoIterator<Item = &'a HookDeclaration>,
-        skipped: &[String],
-    ) -> Option<String> {
-        let synchronizes = |it: &&HookDeclaration| it.kubernetes().next().is_some() && it.controller().is_none();
-        let skipped = hooks.into_iter().filter(synchronizes).map(|it| &it.name).filter(|it| skipped.contains(it));
-        self.0.iter().map(|(hook, _)| hook).chain(skipped).next().cloned()
+    pub fn first_hook(&self) -> Option<String> {
+        self.0.first().map(|(hook, _)| hook.clone())
     }
 }
 
@@ -100,8 +102,8 @@ mod tests {
         failed.insert("serve", &first);
         failed.insert("serve", &second);
         failed.remove("serve", &first);
-        assert_eq!(failed.first_hook([], &[]).as_deref(), Some("serve"));
+        assert_eq!(failed.first_hook().as_deref(), Some("serve"));
         failed.remove("serve", &second);
-        assert_eq!(failed.first_hook([], &[]), None);
+        assert_eq!(failed.first_hook(), None);
     }
 }

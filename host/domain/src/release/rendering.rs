@@ -135,6 +135,21 @@ pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
         .hint("set the version and the settings of that revision instead, which keeps the current values")
 }
 
+/// Internal. Corrects the advice of [`rotated_since`] while the rotation of a failed revision is still requested.
+#[doc(hidden)]
+#[must_use]
+pub fn with_pending(failure: Failure, rotations: &[String]) -> Failure {
+    if rotations.is_empty() || failure.reason != Code::RollbackUndoesRotation {
+        return failure;
+    }
+    failure.hint(format!(
+        "set the version and the settings of that revision instead, and in the same edit remove {} from the annotation {}; \
+         otherwise that rotation takes place",
+        rotations.join(", "),
+        crate::request::ROTATE_SECRETS
+    ))
+}
+
 /// Internal. The failure of an application whose name a deleted application of another package still holds.
 #[doc(hidden)]
 #[must_use]

@@ -101,6 +101,14 @@ pub(crate) struct PackageData {
 }
 
 impl Packages {
+    /// Forgets the synchronization runs of earlier bindings.
+    pub(crate) fn begin_synchronizations(&self, intent: &Intent) {
+        let package = self.current();
+        let hooks = package.iter().flat_map(|it| it.all_hooks()).map(|(_, it)| &it.declaration);
+        let state = FailedSynchronizations::at_start(hooks, &intent.input.requests.skip_hooks);
+        self.data().failed_synchronizations = state;
+    }
+
     pub(crate) fn new(env: Arc<Environment>, gate: Arc<Gate>) -> Self {
         Self {
             env,

@@ -270,6 +270,9 @@ impl DryRunPerformer {
         } else {
             self.predicted_apply.remove(env);
         }
+        if matches!(effect, Effect::StartBindings { .. }) {
+            packages.begin_synchronizations(&intent);
+        }
         Ok(Some(match effect {
             Effect::Deploy { .. }
             | Effect::Load { .. }

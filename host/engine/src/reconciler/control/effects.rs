@@ -9,7 +9,6 @@ use barbless_domain::effect::Effect;
 use barbless_domain::event::Answer;
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::release::incomplete::FailedSynchronizations;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
 
@@ -86,7 +85,7 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
                 .map_ok_or_else(Answer::Failed, |()| settings_bindings::answer(packages)),
         ),
         Effect::StartBindings { .. } => {
-            packages.data().failed_synchronizations = FailedSynchronizations::default();
+            packages.begin_synchronizations(intent);
             Box::pin(bindings::start(bindings, &intent.schedules, token))
         }
         Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),

@@ -228,8 +228,7 @@ pub(crate) async fn planned(
     let package = release.packages.current()?;
     package.attachments.require_current(intent)?;
     // Read before the values, which a later success would change.
-    let (hooks, skipped) = (package.all_hooks().map(|(_, it)| &it.declaration), &intent.input.requests.skip_hooks);
-    let failed_hook = release.packages.data().failed_synchronizations.first_hook(hooks, skipped);
+    let failed_hook = release.packages.data().failed_synchronizations.first_hook();
     let planner = Planner { release, intent, package: &package, maintenance, take_over, failed_hook };
     let rendered = Box::pin(planner.render()).await?;
     let proposed = Box::pin(planner.propose(rendered)).await?;

@@ -141,7 +141,8 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
         .unwrap_or_default();
     let rotated = Vec::from_iter(rotated.iter().map(String::as_str));
     let stored = Vec::from_iter(history.iter().map(Record::stored));
-    match revisions::check_rollback(&stored, revision, &rotated)? {
+    let pending = generated::pending_rotations(intent, history, inherited_identity(history).as_ref());
+    match revisions::check_rollback(&stored, revision, &rotated).map_err(|it| rendering::with_pending(it, &pending))? {
         RollbackVerdict::Proceed => check_settings_sources(intent, history, revision).map(|()| true),
         // No earlier process can have carried out the request of a command.
         RollbackVerdict::AlreadyDone if intent.mode == ReconcileMode::Once => Ok(true),
