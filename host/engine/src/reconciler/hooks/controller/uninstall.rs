@@ -1,6 +1,7 @@
 //! Takes the finalizers of controllers off the objects that outlast the release. No watch runs any more by then.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use barbless_domain::application::Intent;
 use barbless_domain::controller::{ControllerBinding, ObjectStep};
@@ -17,6 +18,9 @@ use crate::reconciler::hooks::{self, HookRunner, RunOptions};
 use crate::reconciler::package::LoadedPackage;
 
 const OBJECTS_NAMED: usize = 5;
+/// With skipped delete hooks a failure is only a warning, so the step is not retried as a whole.
+const ATTEMPTS_WHEN_SKIPPED: u32 = 6;
+const PAUSE: Duration = Duration::from_secs(1);
 
 /// An object that has the finalizer of a controller.
 struct HeldObject {
@@ -85,11 +89,19 @@ async fn release_those_of(
         if !selects(&hook.name) {
             continue;
         }
-        let released = async {
-            let objects = held_objects(runner, owner, hook, controller).await?;
-            release(runner, intent, &hook.name, controller, &objects, stop).await
+        let mut attempts = if intent.input.requests.skip_delete_hooks { ATTEMPTS_WHEN_SKIPPED } else { 1 };
+        let result = loop {
+            let released = async {
+                let objects = held_objects(runner, owner, hook, controller).await?;
+                release(runner, intent, &hook.name, controller, &objects, stop).await
+            };
+            attempts -= 1;
+            match Box::pin(released).await {
+                Err(_) if attempts > 0 => tokio::time::sleep(PAUSE).await,
+                result => break result,
+            }
         };
-        let Err(failure) = Box::pin(released).await else { continue };
+        let Err(failure) = result else { continue };
         let message = format!("the finalizer of hook '{}' is not removed: {}", hook.name, failure.message);
         if !intent.input.requests.skip_delete_hooks {
             let hint = format!("to leave it on the objects, set the annotation {SKIP_DELETE_HOOKS}=true");
