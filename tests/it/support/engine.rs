@@ -23,6 +23,7 @@ use futures::future::BoxFuture;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
+use super::cluster::deletions;
 use super::{PATIENCE, Polling, TestCluster, eventually};
 
 /// Bundles that a test can exchange.
@@ -66,7 +67,8 @@ impl TestEngine {
         let api = TestCluster::start(Config::default()).await;
         let cluster = Cluster::new(api.client());
         cluster.establish_crds().await.unwrap();
-        let of_the_program = match api.has_faults() {
+        // With the client of a slow observer, the engine would be as slow as the test.
+        let of_the_program = match api.has_faults() || deletions::has_slow_observer() {
             true => {
                 let router = api.seen_by_the_program(api.router());
                 Cluster::new(barbless::app::client_by(router, api.namespace()))

@@ -46,9 +46,13 @@ pub(crate) fn record(router: axum::Router, test: String, log: PathBuf, has_fault
     }))
 }
 
+pub(crate) fn has_slow_observer() -> bool {
+    std::env::var_os(SLOW_OBSERVER).is_some()
+}
+
 /// The API as the test itself sees it.
 pub(crate) fn observed(router: axum::Router) -> axum::Router {
-    if std::env::var_os(SLOW_OBSERVER).is_none() {
+    if !has_slow_observer() {
         return router;
     }
     router.layer(from_fn(async |request: Request, next: Next| {
