@@ -201,6 +201,9 @@ async fn an_upgrade_that_turns_degraded_is_rolled_back_until_the_spec_changes() 
         .await;
     assert_eq!(a["spec"]["packageVersion"], "2.0.0");
     assert!(a["status"]["update"]["failed"][0]["message"].as_str().unwrap().starts_with("Degraded"), "{a}");
+    // A change before the end of the rollback would keep the Deployment, and with it the edit that makes it crash.
+    env.rolled_back("a").await;
+    assert_eq!(env.object("apps/v1", "Deployment", "server").await, Value::Null);
     env.change("a", json!({"settings": {"word": "fixed"}})).await;
     runs(&env, "2.0.0").await;
 }
