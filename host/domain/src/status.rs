@@ -274,6 +274,7 @@ fn of_lifecycle(app: &App) -> Status {
     conditions.extend(drifted(app));
     conditions.extend(throttled::condition(facts));
     conditions.extend(failing_objects(facts));
+    conditions.extend(held_controllers(facts));
     let mut summary = summary(app, deleting, &blockers);
     let messages = conditions.iter_mut().map(|condition| &mut condition.message);
     messages.chain([&mut summary.message, &mut summary.tip]).for_each(shorten);
@@ -306,6 +307,18 @@ fn failing_objects(facts: &Facts) -> Option<StatusCondition> {
         status: "True".to_owned(),
         reason: Code::ObjectsFailing.as_str().to_owned(),
         message: Vec::from_iter(failures).join("; "),
+    })
+}
+
+fn held_controllers(facts: &Facts) -> Option<StatusCondition> {
+    (!facts.held_controllers.is_empty()).then(|| StatusCondition {
+        kind: "ControllersHeld".to_owned(),
+        status: "True".to_owned(),
+        reason: Code::ControllersHeld.as_str().to_owned(),
+        message: format!(
+            "these controllers run for no object until the upgrade has passed its approvals and pre-upgrade hooks: {}",
+            facts.held_controllers.join(", ")
+        ),
     })
 }
 

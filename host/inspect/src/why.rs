@@ -336,7 +336,7 @@ impl Findings {
                 _ if !reasons.insert(reason) => continue,
                 (_, Some(Code::DependencyNotGranted)) => continue,
                 (_, Some(Code::Paused)) => (edit.clone(), "remove spec.paused"),
-                ("HooksSkipped" | "RequestsAccepted" | "Throttled", _)
+                ("ControllersHeld" | "HooksSkipped" | "RequestsAccepted" | "Throttled", _)
                 | (_, Some(Code::NoResourceReconciliation | Code::RolledBack)) => {
                     self.notes.push(message.to_owned());
                     continue;

@@ -230,6 +230,8 @@ reasons! {
         PackageLink(Failed,
             "A symbolic link does not point to a file of the package, or a bundle contains a link.")
             .fix("Replace it with its target, or list it in `.helmignore`."),
+        SecretValuesNotSupported(Failed, "The package has `secret-values.yaml`, which only Deckhouse can decrypt.")
+            .fix("Remove the file, and pass its values in a Secret with `spec.settingsFrom`."),
         PackageOddFile(Failed,
             "An entry of the package is not a regular file, or is setuid, setgid or a whiteout."),
         PackageTooDeep(Failed, "The folders of the package are nested deeper than the limit."),
@@ -385,6 +387,8 @@ reasons! {
         HookRateLimited(Failed, "A run waits for the rate limit that its hook declares."),
         HookTriggersItself(Failed, "Only its own writes keep triggering a hook, so it is slowed down.")
             .fix("Write only what differs, or leave the written fields out of the binding's filter."),
+        ControllersHeld(Failed, "The controllers of a package wait until an upgrade has passed its approvals and pre-upgrade hooks.")
+            .fix("Approve or correct the upgrade, or roll it back."),
         ObjectsFailing(Failed, "A controller fails for some of its objects. The others, and the release, go on.")
             .fix("Correct those objects. Each is retried with its own backoff, and at once when it changes."),
         CleanupSkipped(Failed, "An uninstall has left an object of a controller without its cleanup, or with its finalizer.")

@@ -117,11 +117,21 @@ impl App {
         entries.any(|it| it.task.hook == hook && matches!(it.task.trigger, Trigger::Events(_)))
     }
 
+    fn show_held_controllers(&mut self) {
+        let is_held = !self.is_removing() && self.are_controllers_held();
+        let hooks = self.loaded.iter().filter(|_| is_held).flat_map(|it| &it.hooks);
+        let held = Vec::from_iter(hooks.filter(|it| it.controller().is_some()).map(|it| it.name.clone()));
+        if held != self.facts.held_controllers {
+            self.facts.held_controllers = held;
+        }
+    }
+
     /// Gives each controller's next object to its queue.
     pub(super) fn queue_objects(&mut self, now: Time) {
         if self.runs.controllers.admission == Admission::Held && !self.are_controllers_held() {
             self.runs.controllers.admission = Admission::Open;
         }
+        self.show_held_controllers();
         for hook in Vec::from_iter(self.runs.controllers.queues.keys().cloned()) {
             if self.has_run_for_object(&hook) {
                 continue;

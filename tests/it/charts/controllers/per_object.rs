@@ -328,8 +328,11 @@ async fn new_settings_reach_the_objects_only_after_the_migration() {
 
     fixture.upgrade("--set word=new --set migration=fail --wait", 1).await;
     assert_eq!(env.object("v1", "Service", "own").await["spec"]["selector"]["word"], "none");
+    let is_held = |it: &Value| condition(it, "ControllersHeld") == "True/ControllersHeld";
+    env.wait_for_application("web", "held controllers", is_held).await;
     fixture.upgrade("--set word=new --set migration=succeed --wait", 0).await;
     has(env, "Service", "own", "/spec/selector/word", json!("new")).await;
+    env.wait_for_application("web", "no held controllers", |it| !is_held(it)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
