@@ -62,7 +62,7 @@ static TABLE: LazyLock<HashMap<&'static str, Function>> = LazyLock::new(|| {
         regexp::FUNCTIONS,
         text::FUNCTIONS,
     ];
-    let more = [semver::FUNCTIONS, crypto::certificate::FUNCTIONS];
+    let more = [semver::FUNCTIONS, crypto::certificate::FUNCTIONS, date::helm_durations::FUNCTIONS];
     parts
         .into_iter()
         .chain(more)

@@ -1,6 +1,7 @@
 //! Times and durations. "Now" is what the host passed in; the local zone is UTC.
 
 mod duration;
+pub(super) mod helm_durations;
 mod layout;
 
 use std::fmt;
@@ -50,7 +51,6 @@ pub(super) const FUNCTIONS: &[Entry] = &[
             Value::Str(text) => parse_nanos(text).unwrap_or(0),
             Value::Int64(n) => *n,
             Value::Object(object) => match &**object {
-                Object::Duration(nanos) => *nanos,
                 Object::Time(time) => now(call).seconds.saturating_sub(time.seconds).saturating_mul(1_000_000_000),
                 _ => 0,
             },

@@ -19,6 +19,11 @@ const QUOTED_MAX: usize = 4096;
 pub(super) const FUNCTIONS: &[Entry] = &[
     ("include", "sa", include),
     ("tpl", "sa", tpl),
+    // These four are Deckhouse's. They also log there, but only in a debug mode.
+    ("include_debug", "sa", include),
+    ("tpl_debug", "sa", tpl),
+    ("dump_debug", "a", |_, _| Ok(Value::str(""))),
+    ("printf_debug", "s*a", |_, _| Ok(Value::str(""))),
     ("required", "sa", |_, args| match any(args, 1) {
         Value::Nil => Err(Fault::Fail(s(args, 0).to_string())),
         Value::Str(text) if text.is_empty() => Err(Fault::Fail(s(args, 0).to_string())),

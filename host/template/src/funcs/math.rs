@@ -63,7 +63,6 @@ pub(super) fn to_int(value: &Value) -> i64 {
             };
             gofmt::parse_int(text).unwrap_or(0)
         }
-        Value::Object(object) => object.as_int().unwrap_or(0),
         _ => 0,
     }
 }

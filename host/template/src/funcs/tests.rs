@@ -30,6 +30,36 @@ fn dates_follow_go_layouts() {
     }
 }
 
+/// Recorded from Helm 4.3.2.
+#[test]
+fn durations_take_texts_and_seconds() {
+    for (expression, expected) in [
+        (r#"durationSeconds "1h2m3.5s""#, "3723.5"),
+        (r#"durationMilliseconds " 2.5 ""#, "2500"),
+        ("durationMicroseconds .Values.n", "3000000"),
+        ("durationNanoseconds -7", "-7000000000"),
+        (r#"durationMinutes "1_0""#, "0.16666666666666666"),
+        (r#"durationHours "-90m""#, "-1.5"),
+        (r#"durationDays "1d""#, "0"),
+        (r#"durationWeeks "1_0""#, "1.6534391534391536e-05"),
+        (r#"durationRoundTo "-90m" "1h""#, "-2h0m0s"),
+        (r#"durationTruncateTo "-90m" "1h""#, "-1h0m0s"),
+        (r#"durationRoundTo 90 "x""#, "1m30s"),
+        ("(mustToDuration 90).Minutes", "1.5"),
+        ("mustToDuration 90 | int", "0"),
+        ("mustToDuration 900 | durationRound", "0s"),
+    ] {
+        assert_eq!(eval(expression), expected, "{expression}");
+    }
+    assert!(eval(r#"mustToDuration "1d""#).contains(r#"could not parse duration "1d""#));
+}
+
+#[test]
+fn the_debug_functions_add_nothing_to_the_output() {
+    assert_eq!(eval(r#"list (dump_debug .) (printf_debug "%d" 1) (tpl_debug "{{ .Values.n }}" .) | join ",""#), ",,3");
+    assert_eq!(eval(r#"define "a" }}b{{ end }}{{ include_debug "a" ."#), "b");
+}
+
 #[test]
 fn answers_of_helm_that_the_differential_test_found() {
     for (expression, expected) in [

@@ -96,7 +96,7 @@ pub(crate) fn intercept(
     args: &[Value],
     site: impl Fn() -> Frame,
 ) -> Answer {
-    let nests = matches!(function.name, "include" | "tpl");
+    let nests = matches!(function.name, "include" | "tpl" | "include_debug" | "tpl_debug");
     if call.run.tracker.is_none() || !(nests || generates(function.name)) {
         return (function.call)(call, args);
     }

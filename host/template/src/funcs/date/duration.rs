@@ -2,6 +2,15 @@
 
 use crate::value::Value;
 
+pub(super) const SECOND: i64 = 1_000_000_000;
+pub(super) const MINUTE: i64 = 60 * SECOND;
+pub(super) const HOUR: i64 = 60 * MINUTE;
+
+/// Converts the whole units and the rest separately, as Go does, which decides the last digit.
+pub(super) fn in_units(nanos: i64, unit: i64) -> f64 {
+    (nanos / unit) as f64 + (nanos % unit) as f64 / unit as f64
+}
+
 /// `time.Duration.String`.
 pub(crate) fn duration_text(nanos: i64) -> String {
     let sign = if nanos < 0 { "-" } else { "" };
@@ -35,11 +44,11 @@ pub(crate) fn duration_text(nanos: i64) -> String {
 }
 
 pub(crate) fn duration_method(nanos: i64, name: &str) -> Option<Value> {
-    let per = |unit: i64| Some(Value::Float(nanos as f64 / unit as f64));
+    let per = |unit: i64| Some(Value::Float(in_units(nanos, unit)));
     match name {
-        "Hours" => per(3_600_000_000_000),
-        "Minutes" => per(60_000_000_000),
-        "Seconds" => per(1_000_000_000),
+        "Hours" => per(HOUR),
+        "Minutes" => per(MINUTE),
+        "Seconds" => per(SECOND),
         "Milliseconds" => Some(Value::Int64(nanos / 1_000_000)),
         "Microseconds" => Some(Value::Int64(nanos / 1_000)),
         "Nanoseconds" => Some(Value::Int64(nanos)),
