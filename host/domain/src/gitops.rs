@@ -15,6 +15,8 @@ pub const TRACKING_ID: &str = "argocd.argoproj.io/tracking-id";
 pub const SUBSTITUTE: &str = "kustomize.toolkit.fluxcd.io/substitute";
 
 pub(crate) const SYNC_OPTIONS: &str = "argocd.argoproj.io/sync-options";
+const ARGO_CD: &str = "argocd-controller";
+const KUSTOMIZE_CONTROLLER: &str = "kustomize-controller";
 
 /// The tool that applies an object from Git.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +33,11 @@ impl GitOwner {
     /// Reads the `metadata` of an object.
     #[must_use]
     pub fn of(metadata: &Value) -> Option<Self> {
+        Self::all_of(metadata).next()
+    }
+
+    /// An object that has moved to another tool can have the marks of both.
+    fn all_of(metadata: &Value) -> impl Iterator<Item = Self> {
         let label = |name: &str| metadata["labels"][name].as_str();
         let of_flux = |group: &str| {
             let [namespace, name] = ["namespace", "name"].map(|key| label(&format!("{group}.toolkit.fluxcd.io/{key}")));
@@ -38,16 +45,32 @@ impl GitOwner {
         };
         let has_written = |manager| managers(metadata).any(|it| it["manager"] == manager);
         let tracked = metadata["annotations"][TRACKING_ID].as_str().and_then(|it| it.split(':').next());
-        let labelled = label(INSTANCE_LABEL).filter(|_| has_written("argocd-controller"));
+        let labelled = label(INSTANCE_LABEL).filter(|_| has_written(ARGO_CD));
         let of_argo = tracked.or(label("argocd.argoproj.io/instance")).or(labelled);
         let tools = [
-            ("Flux Kustomization", of_flux("kustomize"), "kustomize-controller"),
+            ("Flux Kustomization", of_flux("kustomize"), KUSTOMIZE_CONTROLLER),
             ("Flux HelmRelease", of_flux("helm"), "helm-controller"),
-            ("Argo CD application", of_argo.map(str::to_owned), "argocd-controller"),
+            ("Argo CD application", of_argo.map(str::to_owned), ARGO_CD),
         ];
-        let (kind, name, manager) =
-            tools.into_iter().find(|(_, name, manager)| name.is_some() || has_written(manager))?;
-        Some(Self { kind, name: name.unwrap_or_default(), manager })
+        let tools = tools.into_iter().filter(move |(_, name, manager)| name.is_some() || has_written(manager));
+        tools.map(|(kind, name, manager)| Self { kind, name: name.unwrap_or_default(), manager })
+    }
+
+    /// Whether this tool spares an object that has left Git. Each ignores the marks of the others.
+    fn keeps(&self, metadata: &Value) -> bool {
+        let annotation = |name: &str| metadata["annotations"][name].as_str().unwrap_or_default();
+        let has_flux_mark = |(key, value): &(&str, &str)| {
+            let key = format!("kustomize.toolkit.fluxcd.io/{key}");
+            let marks = [annotation(&key), metadata["labels"][&key].as_str().unwrap_or_default()];
+            marks.iter().any(|it| it.eq_ignore_ascii_case(value))
+        };
+        match self.manager {
+            KUSTOMIZE_CONTROLLER => {
+                [("prune", "disabled"), ("reconcile", "disabled"), ("ssa", "ignore")].iter().any(has_flux_mark)
+            }
+            ARGO_CD => annotation(SYNC_OPTIONS).split(',').any(|it| it.trim() == "Prune=false"),
+            _ => annotation("helm.sh/resource-policy") == "keep",
+        }
     }
 
     /// Whether it writes the object with server-side apply.
@@ -73,13 +96,13 @@ fn managers(metadata: &Value) -> impl Iterator<Item = &Value> {
 /// Whether the Kustomization or Argo CD application of this name deletes an object that has left Git.
 #[must_use]
 pub fn is_prunable_by(owner: &str, metadata: &Value) -> bool {
-    let mark =
-        |name: &str| metadata["annotations"][name].as_str().or(metadata["labels"][name].as_str()).unwrap_or_default();
-    let name = GitOwner::of(metadata).map_or_else(|| mark(INSTANCE_LABEL).to_owned(), |it| it.name);
-    let is_kept =
-        ["prune", "reconcile"].iter().any(|it| mark(&format!("kustomize.toolkit.fluxcd.io/{it}")) == "disabled")
-            || mark(SYNC_OPTIONS).contains("Prune=false");
-    !is_kept && !name.is_empty() && (name == owner || name.rsplit(['/', '_']).next() == Some(owner))
+    let mut owners = Vec::from_iter(GitOwner::all_of(metadata));
+    if owners.is_empty() {
+        let name = metadata["labels"][INSTANCE_LABEL].as_str().unwrap_or_default().to_owned();
+        owners.push(GitOwner { kind: "Argo CD application", name, manager: ARGO_CD });
+    }
+    let is_meant = |name: &str| !name.is_empty() && (name == owner || name.rsplit(['/', '_']).next() == Some(owner));
+    owners.iter().any(|it| is_meant(&it.name) && !it.keeps(metadata))
 }
 
 /// Whether an Application is written and deleted together with the objects that it needs, in no particular order.
@@ -111,6 +134,24 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_the_marks_of_the_tool_that_prunes_keep_an_object() {
+        for (key, value, is_pruned) in [
+            ("other", "", [true, true]),
+            ("kustomize.toolkit.fluxcd.io/prune", "Disabled", [false, true]),
+            ("kustomize.toolkit.fluxcd.io/reconcile", "disabled", [false, true]),
+            ("kustomize.toolkit.fluxcd.io/ssa", "Ignore", [false, true]),
+            (SYNC_OPTIONS, "Replace=true, Prune=false", [true, false]),
+            (SYNC_OPTIONS, "Prune=confirm", [true, true]),
+        ] {
+            let labels =
+                json!({"kustomize.toolkit.fluxcd.io/name": "apps", "kustomize.toolkit.fluxcd.io/namespace": "flux"});
+            let metadata = json!({"labels": labels, "annotations": {TRACKING_ID: "shop:a/B:c/d", key: value}});
+            assert_eq!(["flux/apps", "shop"].map(|it| is_prunable_by(it, &metadata)), is_pruned, "{key}: {value}");
+            assert!(!is_prunable_by("other", &metadata));
+        }
+    }
 
     #[test]
     fn an_owner_is_known_by_its_marks_or_its_field_manager() {
