@@ -18,6 +18,7 @@ mod operator_confirmation;
 mod operator_plan;
 mod parity;
 mod planned_repairs;
+mod recipes;
 mod release;
 mod requests;
 mod rollback;

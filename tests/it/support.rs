@@ -41,3 +41,11 @@ pub(crate) use platform::{TestPlatform, converged};
 pub(crate) use polling::{PATIENCE, Polling, eventually, with_timeout};
 pub(crate) use release::{Failed, TestRelease, helm_secret, pack, seq, unpack};
 pub(crate) use skip::{NO_PROGRAMS, SKIPPED, skip, skip_without};
+
+/// The code blocks of a page of the manual. The first line of each is a comment with the name of its file.
+pub(crate) fn files_of_page(page: &str) -> impl Iterator<Item = (&str, &str)> {
+    page.split("```").skip(1).step_by(2).map(|block| {
+        let content = block.split_once('\n').unwrap().1;
+        (content.lines().next().unwrap().split(' ').nth(1).unwrap(), content)
+    })
+}

@@ -72,3 +72,123 @@ fn a_condition_is_compared_as_in_kubectl_wait() {
     workspace.write("wait.test.yaml", &json!({"cases": cases}).to_string());
     workspace.run("barbless test --attach wait.yaml", 0).has("3 passed");
 }
+
+fn pod(spec: Value) -> Value {
+    let mut job = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "job", "annotations": {"helm.sh/hook": "pre-install"}}});
+    job["spec"]["jobTemplate"]["spec"]["template"]["spec"] = spec;
+    job
+}
+
+fn with_pod_defaults(spec: Value, settings: &Value) -> Value {
+    let objects = render(&pod(spec), "pod-defaults", settings, 0).objects();
+    objects.iter().find(|it| it["kind"] == "CronJob").unwrap()["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+        .clone()
+}
+
+#[test]
+fn pod_defaults_keep_what_the_chart_has_set_unless_they_overwrite() {
+    let container = |name: &str, resources: Value| json!({"name": name, "resources": resources});
+    let own = json!({
+        "nodeSelector": {"pool": "chart"}, "tolerations": null, "imagePullSecrets": [{"name": "own"}],
+        "initContainers": [container("none", Value::Null)],
+        "containers": [container("large", json!({"requests": {"memory": "1Gi"}})), container("small", json!({"limits": {"memory": "32Mi"}}))],
+    });
+    let defaults = json!({"requests": {"memory": "64Mi"}, "limits": {"memory": "512Mi"}});
+    let mut settings = json!({
+        "nodeSelector": {"pool": "ours", "os": "linux"}, "tolerations": [{"key": "a"}], "imagePullSecrets": ["added"], "resources": defaults,
+    });
+    let mut expected = own.clone();
+    expected["nodeSelector"]["os"] = "linux".into();
+    expected["tolerations"] = settings["tolerations"].clone();
+    expected["imagePullSecrets"] = json!([{"name": "own"}, {"name": "added"}]);
+    expected["initContainers"][0]["resources"] = defaults.clone();
+    assert_eq!(with_pod_defaults(own.clone(), &settings), expected);
+
+    settings["overwrite"] = true.into();
+    expected["nodeSelector"]["pool"] = "ours".into();
+    expected["containers"] = json!([container("large", defaults.clone()), container("small", defaults)]);
+    assert_eq!(with_pod_defaults(own, &settings), expected);
+}
+
+#[test]
+fn a_pod_that_cannot_be_restricted_is_named_with_the_reason() {
+    let root =
+        json!({"containers": [{"name": "a", "securityContext": {"runAsUser": 0, "capabilities": {"add": ["CHOWN"]}}}]});
+    render(&pod(root.clone()), "pod-defaults", &json!({"restricted": true}), 1)
+        .has("CronJob job sets runAsUser: 0 in container a, sets capabilities");
+    assert_eq!(with_pod_defaults(root.clone(), &json!({"restricted": true, "exempt": ["job"]})), root);
+    let settings = json!({"restricted": true, "overwrite": true, "runAsUser": 1000});
+    let context = json!({"allowPrivilegeEscalation": false, "capabilities": {"add": [], "drop": ["ALL"]}});
+    let expected = json!({
+        "securityContext": {"runAsNonRoot": true, "runAsUser": 1000, "seccompProfile": {"type": "RuntimeDefault"}},
+        "containers": [{"name": "a", "securityContext": context}],
+    });
+    assert_eq!(with_pod_defaults(root, &settings), expected);
+    let on_node = json!({"hostNetwork": true, "containers": [], "volumes": [{"name": "a", "hostPath": {"path": "/"}}]});
+    render(&pod(on_node), "pod-defaults", &settings, 1).has("uses hostNetwork, uses a hostPath volume");
+}
+
+fn ingress(annotations: Value, path: &str) -> Value {
+    let backend = json!({"service": {"name": "web", "port": {"name": "secure"}}});
+    let http = json!({"paths": [{"path": path, "pathType": "ImplementationSpecific", "backend": backend}]});
+    let spec = json!({"tls": [{"hosts": ["a.test"]}], "rules": [{"host": "a.test", "http": http}, {"host": "b.test", "http": http}]});
+    let mut ingress =
+        json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "web"}, "spec": spec});
+    ingress["metadata"]["annotations"] = annotations;
+    ingress
+}
+
+#[test]
+fn each_host_of_an_ingress_gets_a_route_and_one_with_tls_a_redirect() {
+    let printed =
+        render(&ingress(Value::Null, "/shop"), "ingress-to-httproute", &json!({"gateway": {"name": "edge"}}), 0);
+    let objects = printed.has("needs an HTTPS listener for a.test").objects();
+    let routes = objects.iter().filter(|it| it["kind"] == "HTTPRoute" || it["kind"] == "Ingress");
+    let matches = json!([{"path": {"type": "PathPrefix", "value": "/shop"}}]);
+    let serves = json!([{"matches": matches, "backendRefs": [{"name": "web", "port": 443}]}]);
+    let redirect = json!({"type": "RequestRedirect", "requestRedirect": {"scheme": "https", "statusCode": 308}});
+    let redirects = json!([{"matches": matches, "filters": [redirect]}]);
+    assert_eq!(
+        json!(Vec::from_iter(routes.map(|it| json!([it["metadata"]["name"], it["spec"]])))),
+        json!([
+            ["web-a-test", {"parentRefs": [{"name": "edge", "port": 443}], "hostnames": ["a.test"], "rules": serves}],
+            ["web-a-test-http", {"parentRefs": [{"name": "edge", "port": 80}], "hostnames": ["a.test"], "rules": redirects}],
+            ["web-b-test", {"parentRefs": [{"name": "edge"}], "hostnames": ["b.test"], "rules": serves}],
+        ])
+    );
+}
+
+#[test]
+fn what_no_route_can_express_is_refused_by_name() {
+    let mut settings = json!({"gateway": {"name": "edge"}});
+    let annotated = ingress(json!({"nginx.ingress.kubernetes.io/auth-url": "https://login.test"}), "/");
+    render(&annotated, "ingress-to-httproute", &settings, 1).has("nginx.ingress.kubernetes.io/auth-url");
+    render(&ingress(Value::Null, "/api(/.*)"), "ingress-to-httproute", &settings, 1).has("/api(/.*) is a pattern");
+    render(&Value::Null, "ingress-to-httproute", &settings, 1).has("renders no Ingress");
+    settings["ignoreAnnotations"] = json!(["nginx.*"]);
+    assert!(!render(&annotated, "ingress-to-httproute", &settings, 0).stdout.contains("auth-url"));
+}
+
+#[test]
+fn both_extensions_work_as_a_post_renderer() {
+    let workspace = Workspace::new(&format!("{OBJECTS}---\n{}", ingress(Value::Null, "/")));
+    let entry =
+        |name: &str, settings: Value| json!({"packageName": name, "packageVersion": "1.0.0", "settings": settings});
+    let extensions = [
+        entry("pod-defaults", json!({"restricted": true})),
+        entry("ingress-to-httproute", json!({"gateway": {"name": "edge"}})),
+    ];
+    workspace.write("a.yaml", &json!({"extensions": extensions}).to_string());
+    let printed = workspace.run("barbless post-render --attach a.yaml", 0);
+    printed.has("kind: HTTPRoute").has("runAsNonRoot: true");
+    assert!(printed.objects().iter().all(|it| it["kind"] != "Ingress"));
+}
+
+#[test]
+fn the_extension_of_the_guide_labels_a_chart() {
+    let workspace = Workspace::new(OBJECTS);
+    for (name, content) in crate::support::files_of_page(include_str!("../../../docs/guides/publish-an-extension.md")) {
+        workspace.write(name, content);
+    }
+    workspace.run("barbless render chart --attach team.yaml", 0).has("team: shop");
+}

@@ -48,8 +48,10 @@ macro_rules! built_in {
 }
 
 /// Applications name their versions and approvals cover them, so a released version stays, with its behaviour.
-const BUILT_IN: [BuiltIn; 6] = built_in![
+const BUILT_IN: [BuiltIn; 8] = built_in![
     "image-mirror",
+    "ingress-to-httproute",
+    "pod-defaults",
     "resize-volumes",
     "restart-on-change",
     "values-from-object",

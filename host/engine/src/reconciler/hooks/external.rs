@@ -1,7 +1,7 @@
 //! Answers the `cluster` and `http` requests of a hook, within its grant.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use barbless_cluster::ListBound;
@@ -13,6 +13,7 @@ use barbless_domain::limits::Limit;
 use barbless_domain::outage::is_outage;
 use barbless_domain::run::{Clock, RunEnd};
 use barbless_sandbox::{PendingResponse, Responder};
+use serde_json::json;
 
 use self::cluster::{ReadError, parse, read};
 use crate::reconciler::environment::clock::elapsed_ms;
@@ -83,6 +84,18 @@ impl<'a> Granted<'a> {
         let has_met_outage = matches!(&response, Err(ReadError::Api(error)) if is_outage(error.reason()));
         self.is_read_unanswered.store(has_met_outage, Ordering::Relaxed);
         response.unwrap_or_else(Response::from)
+    }
+
+    /// Answers a read of `NAME/health`, for `wait-for-object`: the object, with its verdict in the field `health`.
+    async fn with_health(&self, collection: &Collection, name: &str) -> Result<Response, Response> {
+        let mut response = self.objects(collection, &Request::Get(collection.clone(), name.to_owned())).await?;
+        if let Response::Objects(objects) = &mut response {
+            for object in objects {
+                let assessed = self.env.services.health.assess(&Arc::new(object.clone()), &[]).await;
+                object["health"] = json!(assessed.member.health());
+            }
+        }
+        Ok(response)
     }
 
     async fn objects(&self, collection: &Collection, request: &Request) -> Result<Response, Response> {
@@ -178,6 +191,9 @@ impl Responder for Granted<'_> {
     fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
         Box::pin(async move {
             match request {
+                Request::Get(collection, name) if let Some(name) = name.strip_suffix("/health") => {
+                    Box::pin(self.with_health(collection, name)).await.unwrap_or_else(|error| error)
+                }
                 Request::Get(collection, _) | Request::List(collection, _) => {
                     self.objects(collection, request).await.unwrap_or_else(|error| error)
                 }
