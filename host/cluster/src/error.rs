@@ -200,6 +200,11 @@ impl Error {
         self.code() == Some(404)
     }
 
+    /// The API server tells a missing namespace from a missing object in its message.
+    pub(crate) fn is_missing_namespace(&self) -> bool {
+        matches!(self, Self::Api(refusal) if refusal.code == 404 && refusal.message.starts_with("namespaces "))
+    }
+
     /// Whether an earlier attempt of the same request may have been carried out.
     pub(crate) fn is_in_doubt(&self) -> bool {
         matches!(self, Self::Api(error) if error.in_doubt)

@@ -160,7 +160,39 @@ impl Cluster {
         operation: &Operation,
         jq: &dyn Jq,
     ) -> Performed {
-        let result = match Box::pin(self.resolve_target(operation)).await {
+        let outcome = self.try_perform(application, manager, operation, jq).await;
+        outcome.unwrap_or_else(|refusal| Performed::of(refusal.into_result(operation)))
+    }
+
+    /// The same for a dry run, which makes no namespace. An object in one that an earlier step makes is `Skipped`.
+    pub(crate) async fn perform_dry(
+        &self,
+        application: &ApplicationId,
+        manager: &str,
+        operation: &Operation,
+        jq: &dyn Jq,
+    ) -> Performed {
+        let namespace = &operation.target.namespace;
+        let is_made_earlier = namespace == application.namespace() || self.predicts_namespace(namespace);
+        match self.try_perform(application, manager, operation, jq).await {
+            Ok(performed) => performed,
+            Err(Refusal::Request(error)) if is_made_earlier && error.is_missing_namespace() => {
+                let mut after = operation.action.object().cloned();
+                after.iter_mut().for_each(|it| it["metadata"]["namespace"] = namespace.as_str().into());
+                Performed { after, ..Performed::of(OperationResult::Skipped) }
+            }
+            Err(refusal) => Performed::of(refusal.into_result(operation)),
+        }
+    }
+
+    async fn try_perform(
+        &self,
+        application: &ApplicationId,
+        manager: &str,
+        operation: &Operation,
+        jq: &dyn Jq,
+    ) -> Outcome {
+        match Box::pin(self.resolve_target(operation)).await {
             Ok(None) => Ok(Performed::of(OperationResult::Unchanged)),
             Ok(Some(resource)) => {
                 let mut operation = operation.clone();
@@ -174,8 +206,7 @@ impl Cluster {
                 }
             }
             Err(error) => Err(error.into()),
-        };
-        result.unwrap_or_else(|refusal| Performed::of(refusal.into_result(operation)))
+        }
     }
 
     /// `None` if no version of the kind is served, so that the object cannot exist, and the operation tolerates that.
@@ -402,7 +433,9 @@ impl Work<'_> {
         {
             Ok(applied) => Ok(compared(live, applied)),
             // It went away between look and apply: once more, as a creation.
-            Err(error) if live.is_some() && error.is_not_found() => Err(lost_race(&self.operation.target)),
+            Err(error) if live.is_some() && error.is_not_found() && !error.is_missing_namespace() => {
+                Err(lost_race(&self.operation.target))
+            }
             Err(error) => Err(error.into()),
         }
     }
@@ -424,7 +457,9 @@ impl Work<'_> {
         let stored = self.cluster.replace_in(&self.target(), subresource, self.manager, &after).await;
         let stored = match stored {
             // It went away after it was read.
-            Err(error) if error.is_not_found() => return Err(lost_race(&self.operation.target)),
+            Err(error) if error.is_not_found() && !error.is_missing_namespace() => {
+                return Err(lost_race(&self.operation.target));
+            }
             // The version was replaced, perhaps by this: what a patch makes of the result would have it twice.
             Err(error) if error.is_lost_race() && error.is_in_doubt() => {
                 let written = Written { before, after: &after, subresource: self.operation.subresource };

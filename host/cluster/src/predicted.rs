@@ -180,11 +180,17 @@ impl Cluster {
         self.predicted.as_ref()?.lock().get(target).cloned()
     }
 
+    pub(crate) fn predicts_namespace(&self, name: &str) -> bool {
+        let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Namespace".to_owned() };
+        let namespace = ObjectRef { gvk, namespace: String::new(), name: name.to_owned() };
+        matches!(self.prediction(&namespace), Some(Prediction::Created(_)))
+    }
+
     /// Keeps the result of an operation whose target has its namespace.
     pub(crate) async fn predict(&self, operation: &Operation, foreseen: &ForeseenOperation) {
         let Some(writes) = &self.predicted else { return };
         let target = &operation.target;
-        if matches!(foreseen.result, OperationResult::Failed { .. } | OperationResult::Skipped) {
+        if matches!(foreseen.result, OperationResult::Failed { .. }) {
             return;
         }
         if matches!(operation.action, Action::Delete { .. }) && foreseen.before.is_some() {

@@ -154,7 +154,7 @@ impl Cluster {
         operation: &Operation,
         jq: &dyn Jq,
     ) -> ForeseenOperation {
-        let Performed { result, before, after } = self.perform_seen(application, manager, operation, jq).await;
+        let Performed { result, before, after } = self.perform_dry(application, manager, operation, jq).await;
         let foreseen = ForeseenOperation { result, before, after };
         self.predict(operation, &foreseen).await;
         foreseen
@@ -413,7 +413,7 @@ impl Look<'_> {
                 }
             }
             // A dry run does not make the namespace that an earlier step makes.
-            Error::Api(refusal) if refusal.code == 404 && refusal.message.starts_with("namespaces ") => {
+            error if error.is_missing_namespace() => {
                 PlannedChange::Untried(format!("namespace {:?} does not exist yet", target.namespace))
             }
             error => refused(&error),

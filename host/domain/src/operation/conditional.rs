@@ -46,6 +46,21 @@ impl Action {
         matches!(self, Self::ApplyWith { force: true, .. })
     }
 
+    /// Internal. The whole object that it writes, unless it is a patch or a deletion.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn object(&self) -> Option<&Value> {
+        match self {
+            Self::Create { object }
+            | Self::CreateIfNotExists { object }
+            | Self::CreateOrUpdate { object }
+            | Self::Update { object }
+            | Self::ApplyWith { object, .. }
+            | Self::Apply { object } => Some(object),
+            Self::MergePatch { .. } | Self::JsonPatch { .. } | Self::JqPatch { .. } | Self::Delete { .. } => None,
+        }
+    }
+
     /// Internal. The `resourceVersion` that the live object must have.
     #[doc(hidden)]
     #[must_use]

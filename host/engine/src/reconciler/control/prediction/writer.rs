@@ -285,7 +285,12 @@ impl Writer {
                     object.reason = Some(reason.clone());
                     object.notes.push(self.secrets.mask_text(message));
                 }
-                OperationResult::Done | OperationResult::Unchanged | OperationResult::Skipped => {
+                OperationResult::Skipped => {
+                    object.change = Change::Unknown;
+                    object.notes.push(format!("untried: namespace {:?} does not exist yet", object.target.namespace));
+                    object.difference = self.objects(None, foreseen.after.as_ref());
+                }
+                OperationResult::Done | OperationResult::Unchanged => {
                     let of = |object: &Option<Value>| object.as_ref().map(|it| part_of(operation, it));
                     let (before, after) = (of(&foreseen.before), of(&foreseen.after));
                     object.change = match (&before, &after) {
