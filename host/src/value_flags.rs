@@ -60,7 +60,7 @@ impl ValueFlags {
         let mut given = Map::new();
         for path in &self.values {
             let bad = |code: &str, why: &str| Report::new(code, why).at(source::shown(path));
-            let document = barbless_yaml::from_str(&text_of(path)?, serde_saphyr::Options::default());
+            let document = barbless_yaml::from_str(&text_of(path)?, barbless_yaml::kubectl_options());
             match document.map_err(|error| bad(Code::BadYaml.as_str(), &error.to_string()).exit(Exit::Usage))? {
                 Value::Object(more) => template::merge(&mut given, more),
                 Value::Null => {}

@@ -252,7 +252,9 @@ pub fn read_bounded(path: &Path, most: u64) -> Result<Vec<u8>, Report> {
         Report::new(Code::FileUnreadable.as_str(), error.to_string()).exit(exit)
     };
     let file = fs::File::open(path).map_err(unreadable)?;
-    let mut bytes = Vec::new();
+    // A package keeps these bytes, and a growing buffer would have up to twice their size.
+    let size = file.metadata().map_or(0, |it| it.len().min(most));
+    let mut bytes = Vec::with_capacity(usize::try_from(size).unwrap_or(0));
     file.take(most.saturating_add(1)).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 > most {
         return Err(Report::new(Code::FileTooLarge.as_str(), format!("larger than {most} bytes")));

@@ -12,7 +12,7 @@ use crate::report::{Exit, Report};
 /// If it cannot be read, or is neither.
 pub fn read_document(path: &Path) -> Result<serde_json::Value, Report> {
     let (place, text) = (path.display().to_string(), read_text(path)?);
-    barbless_yaml::from_str(&text, serde_saphyr::Options::default()).map_err(|error| Report {
+    barbless_yaml::from_str(&text, barbless_yaml::kubectl_options()).map_err(|error| Report {
         hint: barbless_domain::package::document::unicode_space(&text),
         ..Report::new(Code::BadYaml.as_str(), describe(&error)).at(place)
     })

@@ -17,6 +17,15 @@ pub use normalize::normalize;
 use serde::de::DeserializeOwned;
 use serde_saphyr::{Error, Options};
 
+/// Internal. The options with which `0644` is octal, as for kubectl.
+#[doc(hidden)]
+#[must_use]
+pub fn kubectl_options() -> Options {
+    let mut options = Options::default();
+    options.legacy_octal_numbers = true;
+    options
+}
+
 /// Deserializes a single document. Empty documents around it, such as after a final `---`, are ignored.
 ///
 /// # Errors

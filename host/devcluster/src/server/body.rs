@@ -33,7 +33,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Decoded, ApiError> {
         }
         Err(_) => {
             let text = barbless_yaml::decode(bytes).map_err(|_| ApiError::bad_request("the body is not UTF-8"))?;
-            let value = barbless_yaml::from_str::<Value>(&text, serde_saphyr::Options::default())
+            let value = barbless_yaml::from_str::<Value>(&text, barbless_yaml::kubectl_options())
                 .map_err(|error| ApiError::bad_request(format!("error converting YAML to JSON: {error}")))?;
             let value = crate::json::whole_numbers(value);
             if is_deeper(&value, DEPTH_MAX) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::event::Failure;
 use crate::identity::ApplicationId;
 use crate::package::document::Document;
 use crate::package::{Package, PackageSource, PackageType, dotted};
@@ -23,6 +24,20 @@ pub(crate) const ENABLED_SCRIPT: &str = "enabled";
 const NAMES_MAX: usize = 30;
 /// Characters of one name.
 const NAME_CHARACTERS: usize = 160;
+
+/// Internal. Refuses to render a package without the values that Deckhouse would decrypt. Helm ignores the file in a bare chart.
+///
+/// # Errors
+/// If the package has `secret-values.yaml`.
+#[doc(hidden)]
+pub fn refuse_secret_values(source: &PackageSource) -> Result<(), Failure> {
+    if source.is_bare_chart() || source.get("secret-values.yaml").is_none() {
+        return Ok(());
+    }
+    Err(Code::SecretValuesNotSupported
+        .failure("the package has secret-values.yaml, which Barbless cannot decrypt")
+        .hint("remove the file, and pass its values in a Secret with spec.settingsFrom"))
+}
 
 /// Finds hooks among the files that are left out of a bundle.
 #[derive(Debug, Default)]

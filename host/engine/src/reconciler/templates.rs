@@ -135,7 +135,10 @@ fn render_with<T>(
         TemplateSource::Chart(files) => {
             (Cow::Borrowed(files), TemplateContext { values: view.values.take(), ..TemplateContext::default() })
         }
-        TemplateSource::Package(package) => (Cow::Owned(files_of(package, "")), package_context(package, &mut view)),
+        TemplateSource::Package(package) => {
+            barbless_domain::deckhouse::ignored::refuse_secret_values(&package.source)?;
+            (Cow::Owned(files_of(package, "")), package_context(package, &mut view))
+        }
     };
     let has_integers = !view.integers.is_empty();
     if has_integers {
