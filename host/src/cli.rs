@@ -457,6 +457,10 @@ pub struct Plan {
     /// Kubeconfig context to use.
     #[arg(long, alias = "kube-context", value_name = "NAME", conflicts_with = "data_dir")]
     pub context: Option<String>,
+    /// Namespace of the operator. Anyone who can write to it is trusted with your token. Default:
+    /// $BARBLESS_OPERATOR_NAMESPACE, or barbless-system.
+    #[arg(long, value_name = "NAMESPACE", conflicts_with = "data_dir")]
+    pub(crate) operator_namespace: Option<String>,
     /// Plan against a copy of the cluster that `barbless dev --data-dir` keeps in this folder.
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,

@@ -120,3 +120,36 @@ fn objects(stream: &str) -> Vec<Value> {
     all.sort_by_key(|it| (it["kind"].to_string(), it["metadata"]["name"].to_string()));
     all
 }
+
+#[test]
+fn lint_takes_the_value_flags() {
+    let workspace = Workspace::new("{{ if not .Values.word }}{{ fail \"no word\" }}{{ end }}");
+    workspace.write("a.yaml", "word: a");
+    workspace.run("barbless lint chart", 1).has("no word");
+    for flags in ["--set word=a", "-f a.yaml", "--settings a.yaml"] {
+        workspace.run(&format!("barbless lint chart {flags}"), 0);
+    }
+}
+
+#[test]
+fn a_package_reads_octal_settings_and_refuses_encrypted_values() {
+    let workspace = Workspace::new(
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {mode: 'is {{ .Values.mode }}'} }",
+    );
+    workspace.write("a.yaml", "mode: 0644");
+    workspace.write("chart/secret-values.yaml", "password: 1000abcd");
+    workspace.run("barbless render chart -f a.yaml", 0).has("is 420");
+    workspace.write("chart/package.yaml", "{type: Application, name: chart, version: 1.0.0}");
+    workspace.write("chart/openapi/settings.yaml", "{type: object, properties: {mode: {type: integer}}}");
+    workspace.run("barbless render chart -f a.yaml", 1).has("SecretValuesNotSupported");
+    fs::remove_file(workspace.path("chart/secret-values.yaml")).unwrap();
+    workspace.run("barbless render chart -f a.yaml", 0).has("is 420");
+}
+
+#[test]
+fn a_plan_prints_the_remedy_of_a_denial_once() {
+    let workspace = Workspace::new(OBJECTS);
+    workspace.script("beforeHelm", "ctx.patches.delete({ apiVersion: 'v1', kind: 'ConfigMap', name: 'old' });");
+    let Printed { stdout, stderr } = workspace.run("barbless plan chart --no-cluster --attach team.js", 6);
+    assert_eq!((stdout + &stderr).matches("requestPermissions([").count(), 1);
+}

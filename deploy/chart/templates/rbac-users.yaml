@@ -22,6 +22,16 @@ rules:
   - {apiGroups: [deckhouse.io], resources: [applications], verbs: [get, list, watch]}
   - {apiGroups: [deckhouse.io], resources: [applications/inspect], verbs: [get]}
 ---
+# For `barbless plan --manifests` in CI. It cannot write, but reads the credentials in PackageRepositories.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "barbless.metadata" (list . (print $global ":plan") "") }}
+rules:
+  - apiGroups: [deckhouse.io]
+    resources: [applications, applicationapprovals, applicationpackages, applicationpackageversions, packagerepositories]
+    verbs: [get, list]
+  - {apiGroups: [deckhouse.io], resources: [applications/inspect], verbs: [get, plan]}
+---
 # For `barbless run`. No other role includes it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

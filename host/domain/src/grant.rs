@@ -474,7 +474,9 @@ fn out_of_reach(application: &ApplicationId, what: &impl fmt::Display, namespace
         return deny(Code::BadNamespace.as_str(), what, why, "use at most 63 lower-case letters, digits and '-'");
     }
     let why = format!("the hooks of this application may only name namespace '{}'", application.namespace());
-    deny(Code::ForeignNamespace.as_str(), what, why, "leave the namespace empty")
+    let hint = "leave the namespace empty for that one. No hook of an application watches or writes another, but an \
+                attachment can get its objects on a schedule, if an administrator lists them in `attachmentGrants[].reads`";
+    deny(Code::ForeignNamespace.as_str(), what, why, hint)
 }
 
 fn allows_operation(application: &ApplicationId, grant: &Grant, operation: &Operation, scope: Scope) -> Decision {

@@ -19,6 +19,8 @@ use crate::reason::Code;
 mod accept;
 #[doc(hidden)]
 pub mod access;
+#[doc(hidden)]
+pub mod access_changes;
 pub mod adoption;
 #[doc(hidden)]
 pub mod cause;

@@ -2,11 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use barbless_cluster::Record;
+use barbless_domain::attachment::Resolved;
+use barbless_domain::grant::Permission;
+use barbless_domain::grant::difference::describe;
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
+use barbless_domain::release::access_changes::{attachment_changes, new_permissions};
 use barbless_domain::release::scope::GuardedWrite;
 use barbless_domain::release::scope::ObjectChanges;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::report::Exit;
 
 mod document;
 mod draft;
@@ -36,6 +44,15 @@ pub struct Review {
     /// Each attachment with its permissions. Only a release in a cluster has them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<String>,
+    /// The package version of the last revision, if the plan has another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous_version: Option<String>,
+    /// The permissions that the last revision did not request.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub new_permissions: Vec<String>,
+    /// The attachments that are removed, added or changed, each after `- `, `+ ` or `~ `.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub attachment_changes: Vec<String>,
     /// The revisions whose records are deleted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pruned_revisions: Vec<u32>,
@@ -69,6 +86,9 @@ impl Review {
             document,
             permissions: Vec::new(),
             attachments: Vec::new(),
+            previous_version: None,
+            new_permissions: Vec::new(),
+            attachment_changes: Vec::new(),
             pruned_revisions: Vec::new(),
             changed_secret_keys: Vec::new(),
             deleted_data: Vec::new(),
@@ -102,6 +122,37 @@ impl Review {
             }
         }
         review
+    }
+
+    /// Notes how the version and the attachments differ from those of the last revision.
+    pub(crate) fn compare_with(&mut self, last: &Record, attachments: &[Resolved]) {
+        self.previous_version = Some(last.package.1.clone()).filter(|it| *it != self.document.version);
+        let recorded = last.identity().map(|it| it.attachments.all).unwrap_or_default();
+        self.attachment_changes = attachment_changes(&last.application, &recorded, attachments);
+    }
+
+    /// Lists the permissions of the package, and those that are new.
+    pub(crate) fn set_permissions(&mut self, id: &ApplicationId, permissions: &[Permission], last: Option<&Record>) {
+        self.permissions = permissions.iter().map(|it| describe(id, it)).collect();
+        self.new_permissions = new_permissions(id, last.and_then(Record::identity).as_ref(), permissions);
+    }
+
+    /// How the program ends. Other attachments are a difference even if they change no object.
+    #[must_use]
+    pub fn exit(&self) -> Exit {
+        match self.document.exit() {
+            Exit::Ok if !self.attachment_changes.is_empty() => Exit::Difference,
+            exit => exit,
+        }
+    }
+
+    /// The counts of the plan, in one line.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        match self.attachment_changes.len() {
+            0 => self.document.summary.words(),
+            count => format!("{}; {}", self.document.summary.words(), counted(count, "attachment change")),
+        }
     }
 
     /// The problems of the objects that are known to fail.

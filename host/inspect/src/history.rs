@@ -8,6 +8,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseObject;
+use barbless_domain::release::access_changes::attachment_changes;
 use barbless_engine::documents::{ObjectChange, Redacted, Revision, RevisionChanges, RollbackPlan, convert};
 use barbless_engine::format::text_of;
 use barbless_engine::reconciler::{Inspection, RollbackPrediction, RollbackRequest};
@@ -49,6 +50,8 @@ pub(super) async fn revision(
         return Ok(Redacted::new(&plan, mask.secrets()).with_review(plan.review.as_ref()));
     }
     let previous = history.iter().rfind(|it| it.revision < record.revision);
+    let attachments =
+        |of: Option<&Record>| of.and_then(Record::identity).map(|it| it.attachments.all).unwrap_or_default();
     let document = RevisionChanges {
         revision: item(record, options.show_secrets),
         compared_with: previous.map(|it| it.revision),
@@ -58,6 +61,7 @@ pub(super) async fn revision(
             record,
             &mask,
         ),
+        attachment_changes: attachment_changes(&record.application, &attachments(previous), &attachments(Some(record))),
     };
     Ok(Redacted::new(&document, mask.secrets()))
 }

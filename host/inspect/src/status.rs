@@ -5,6 +5,7 @@ use std::time::Duration;
 use barbless_cluster::{Cluster, Error, LeaseHolder, MODULE, crd};
 use barbless_domain::approval::{APPROVAL_REQUIRED, requested_id};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::reason::Code;
 use barbless_domain::request::Requests;
 use barbless_engine::documents::{
     ApplicationRow, ApplicationSummary, PendingDeletion, Redacted, Status, Tree, convert,
@@ -242,6 +243,9 @@ fn summary(application: &Value) -> ApplicationSummary {
         repository: text(&spec["packageRepositoryName"]),
         version: text(version),
         current_version: text(&status["currentVersion"]["version"]),
+        rolled_back: list(&status["conditions"])
+            .iter()
+            .any(|it| matches!(Code::parse(text_of(&it["reason"])), Some(Code::RolledBack | Code::UpgradeRolledBack))),
         maintenance: text(&spec["maintenance"]),
         standalone_release: None,
         state: status["summary"]["state"].as_str().unwrap_or("Unknown").to_owned(),

@@ -38,14 +38,15 @@ pub enum Language {
 /// `barbless lint`
 #[derive(Debug, clap::Args)]
 pub struct Lint {
-    /// Folder of the package or Helm chart, or a chart archive (.tgz).
+    /// Folder of the package or Helm chart; a chart archive (.tgz);
+    /// `oci://HOST/PATH/NAME[:TAG]`, a chart name with --repo, `REPO/NAME` as in Helm, or the URL of an archive.
     #[arg(default_value = ".")]
     pub package: PathBuf,
     /// Fail on warnings too.
     #[arg(long)]
     pub strict: bool,
-    /// Settings (YAML or JSON file). Default: those of dev.yaml, before and after its change.
-    #[arg(short = 'f', long, value_name = "FILE")]
+    /// Settings, as with --values. Default without any value flag: those of dev.yaml, before and after its change.
+    #[arg(long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
     /// The platform (YAML file: `version`, `modules`, `values`). Default: `platform` of dev.yaml.
     #[arg(long, value_name = "FILE")]
@@ -56,6 +57,10 @@ pub struct Lint {
     /// Its attachments.
     #[command(flatten)]
     pub attachments: super::AttachFlags,
+    #[command(flatten)]
+    pub(crate) source: super::ChartSource,
+    #[command(flatten)]
+    pub(crate) values: super::ValueFlags,
     #[command(flatten)]
     pub(crate) manifests: super::manifests::ManifestsFlag,
 }

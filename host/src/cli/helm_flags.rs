@@ -110,7 +110,7 @@ const FLAGS: &[HelmFlag] = &[
     switch(&["--disable-openapi-validation"], CHARTS, NoEffect),
     switch(&["--hide-secret"], &["install", "upgrade"], NoEffect),
     valued(&["--cert-file", "--key-file", "--keyring"], CHARTS, Refused(USE_HELM_PULL)),
-    switch(&["--pass-credentials", "--verify"], CHARTS, Refused(USE_HELM_PULL)),
+    switch(&["--pass-credentials", "--pass-credentials-all", "--verify"], CHARTS, Refused(USE_HELM_PULL)),
     switch(&["--insecure-skip-tls-verify"], CHARTS, Refused("trust the server's certificate with --ca-file")),
     switch(&["--enable-dns"], CHARTS, Refused("templates cannot resolve names; pass the address as a value")),
     switch(&["--generate-name", "-g"], CHARTS, Refused("write a name before the chart, such as web-$(date +%s)")),
@@ -118,7 +118,7 @@ const FLAGS: &[HelmFlag] = &[
     valued(&["--post-renderer", "--post-renderer-args"], CHARTS, Refused("pass patches or a script with --attach")),
     valued(
         &["--description"],
-        &["install", "upgrade", "uninstall"],
+        &["install", "upgrade", "rollback", "uninstall"],
         Refused("remove it; a revision has no description of yours"),
     ),
     valued(&["--labels", "-l"], CHARTS, Refused("remove it; with an operator, label the Application with kubectl")),
@@ -169,6 +169,8 @@ const FLAGS: &[HelmFlag] = &[
         &["history"],
         Refused("all kept revisions are listed, oldest first; shorten the list with tail"),
     ),
+    // The description of a rollback always names its target.
+    switch(&["--show-rollback-revision"], &["history"], NoEffect),
     valued(&["--revision"], &["status"], Refused("use `barbless history`, or `barbless get notes --revision NUMBER`")),
     switch(&["--show-resources", "--show-desc"], &["status"], Refused("use `barbless tree` and `barbless history`")),
 ];

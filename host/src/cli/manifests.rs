@@ -9,12 +9,14 @@ use super::Output;
 
 const MARKDOWN: &str = "markdown";
 /// The arguments that have an effect beside `--manifests`. The others would contradict the manifests.
-const COMPATIBLE: [&str; 15] = [
+const COMPATIBLE: [&str; 17] = [
     "package",
     "namespace",
     "platform",
+    "limit",
     "kubeconfig",
     "context",
+    "operator_namespace",
     "no_cluster",
     "prune",
     "show_secrets",

@@ -23,11 +23,14 @@ struct Findings {
 }
 
 pub(super) async fn command(
-    Lint { package, strict, settings, platform, limits, attachments, manifests: _ }: Lint,
+    Lint { package, strict, settings, platform, limits, attachments, source, values, manifests: _ }: Lint,
 ) -> Result<Exit, Report> {
+    let chart = crate::source::resolve(&package, &source).await?;
+    let package = chart.path.clone();
     local_package::manifest(&package)?;
     local_package::build_sources(&package, &Ui::new(true), local_package::Unbuilt::Try)?;
-    let mut findings = findings(&Permissions { settings, platform, limits, attachments, ..arguments(&package) }).await;
+    let mut findings =
+        findings(&Permissions { settings, platform, limits, attachments, values, ..arguments(&package) }).await;
     findings.warnings.extend(build::overlooked::warnings(&package).iter().map(|it| format!("warning: {it}")));
     let (errors, warnings) = (findings.errors.len(), findings.warnings.len());
     output::print(&format!("{}errors: {errors}, warnings: {warnings}\n", findings.text()))?;

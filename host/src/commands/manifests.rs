@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use barbless_domain::reason::Code;
+use barbless_engine::flags::Limits;
 use barbless_engine::report::{Exit, Report, printable};
 
 use self::commit::Commit;
@@ -32,7 +33,8 @@ pub(super) async fn plan(args: &Plan) -> Result<Exit, Report> {
         PlanTarget::Empty | PlanTarget::Kept(_) => None,
     };
     let namespace = args.namespace_flag.given(&args.namespace).or(live.as_ref().map(LiveCluster::default_namespace));
-    let (mut planner, commit) = open(&args.manifests.paths, namespace, &args.package, args.platform.as_deref()).await?;
+    let (mut planner, commit) =
+        open(&args.manifests.paths, namespace, &args.package, args.platform.as_deref(), &args.limits).await?;
     planner.shows_secrets = args.show_secrets;
     if args.prune.is_none() {
         commit.require_applications()?;
@@ -70,7 +72,8 @@ pub(super) async fn render(args: &Render) -> Result<Exit, Report> {
         .hint("to see what the manifests do in a cluster, use barbless plan --manifests"));
     }
     let namespace = args.namespace_flag.given(&args.namespace);
-    let (planner, commit) = open(&args.manifests.paths, namespace, &args.package, args.platform.as_deref()).await?;
+    let (planner, commit) =
+        open(&args.manifests.paths, namespace, &args.package, args.platform.as_deref(), &args.limits).await?;
     commit.require_applications()?;
     let mut errors = commit.errors.clone();
     for document in commit.applications() {
@@ -89,7 +92,8 @@ pub(super) async fn render(args: &Render) -> Result<Exit, Report> {
 
 /// Reports what the plan for an empty cluster finds.
 pub(super) async fn lint(args: &Lint) -> Result<Exit, Report> {
-    let (planner, commit) = open(&args.manifests.paths, None, &args.package, args.platform.as_deref()).await?;
+    let (planner, commit) =
+        open(&args.manifests.paths, None, &args.package, args.platform.as_deref(), &args.limits).await?;
     commit.require_applications()?;
     let approvals = commit.approvals();
     let mut errors = commit.errors.clone();
@@ -121,10 +125,11 @@ async fn open(
     namespace: Option<&str>,
     packages: &Path,
     platform: Option<&Path>,
+    limits: &Limits,
 ) -> Result<(LocalPlanner, Commit), Report> {
     let of_environment = namespace_from_environment()?;
     let namespace = namespace.or(of_environment.as_deref()).unwrap_or("default");
-    let planner = Box::pin(LocalPlanner::start(packages, platform)).await?;
+    let planner = Box::pin(LocalPlanner::start(packages, platform, limits.overrides())).await?;
     let commit = Box::pin(Commit::of(files::read(paths), namespace, &planner)).await;
     Ok((planner, commit))
 }

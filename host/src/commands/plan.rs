@@ -79,12 +79,13 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
     })?;
     let document = &review.document;
     match document.problems.first() {
-        None => Ok(document.exit()),
+        None => Ok(review.exit()),
         Some(problem) => Err(Report {
             code: problem.reason.clone(),
             message: problem.message.clone(),
             place: None,
-            hint: problem.hint.clone(),
+            // The text of the plan has it.
+            hint: problem.hint.clone().filter(|_| !problem.denied || args.output != crate::cli::Output::Table),
             exit: document.exit(),
         }),
     }

@@ -338,7 +338,7 @@ async fn a_tenant_cannot_reuse_the_values_that_a_rollback_has_replaced() {
     assert_eq!(env.config_map("web-config").await["data"]["values"], r#"{"word":"first"}"#);
 
     let warned = fixture.planned(&format!("{upgrade} --set word=third {as_tenant}"), 0).await;
-    assert!(warned.contains("; 1 hook\n"), "{warned}");
+    assert!(warned.contains("; 1 hook; 1 attachment change\n"), "{warned}");
     assert!(warned.contains("gets the attachments of its Application again"), "{warned}");
     assert_eq!(env.config_map("web-config").await["data"]["values"], r#"{"word":"third"}"#);
 }
@@ -398,4 +398,16 @@ async fn one_approval_shows_and_covers_the_package_and_its_attachments() {
     }
     env.ready("web").await;
     env.shows("web", "note", "patched".into()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_that_rbac_forbids_lists_the_rules_to_add() {
+    let permissions = json!([{"apiGroups": [RBAC], "kinds": ["Role"], "verbs": ["apply"]}]);
+    let grant = json!({"packages": ["*"], "permissions": permissions, "serviceAccount": "deployer"});
+    let fixture = PlanFixture::start(json!({"grants": [grant]}), &[SECURE]).await;
+    let rules = [rule("", &["configmaps", "secrets"], &["*"]), rule(crd::GROUP, &["applications/inspect"], &["get"])];
+    fixture.user("deployer", "Role", &rules).await;
+    chart(&fixture.env.path("packages"), "web", &[ROLE]);
+    let shown = fixture.planned("install web packages/web --repository local --yes", 6).await;
+    assert!(shown.contains("error[RbacMissing]") && shown.contains("resources: [roles], verbs: [get, list"), "{shown}");
 }

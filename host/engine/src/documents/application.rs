@@ -18,6 +18,9 @@ pub struct ApplicationSummary {
     pub repository: Option<String>,
     pub version: Option<String>,
     pub current_version: Option<String>,
+    /// Whether a rollback holds, so that `version` is not being installed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub rolled_back: bool,
     pub maintenance: Option<String>,
     pub state: String,
     pub message: Option<String>,

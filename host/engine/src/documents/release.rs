@@ -75,6 +75,9 @@ pub struct RevisionChanges {
     pub revision: Revision,
     pub compared_with: Option<u32>,
     pub changes: Vec<ObjectChange>,
+    /// The attachments that it has removed, added or changed, each after `- `, `+ ` or `~ `.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub attachment_changes: Vec<String>,
 }
 
 /// What a rollback would do now.

@@ -36,7 +36,7 @@ mod origin;
 mod passwords;
 pub(crate) mod planning;
 mod preflight;
-mod progress;
+pub(crate) mod progress;
 pub(crate) mod remaining;
 pub(crate) mod removal;
 mod rename;

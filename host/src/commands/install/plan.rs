@@ -7,7 +7,6 @@ use barbless_domain::release::ReleaseStatus;
 use barbless_engine::reconciler::{self, DeletionApproval};
 use barbless_engine::report::Exit;
 use barbless_engine::report::Report;
-use barbless_engine::review::Document;
 use barbless_engine::review::Review;
 
 use super::application::Draft;
@@ -50,7 +49,7 @@ pub(in crate::commands) async fn review(
     };
     let Target { session, release, reconciler, mut draft } = Box::pin(Target::resolve(&request, check)).await?;
     let mut preview = Box::pin(predict(plan, &session, &request, &release, reconciler, &mut draft)).await?;
-    note_repetition(&mut preview.review.document, &release, reconciler);
+    note_repetition(&mut preview.review, &release, reconciler);
     preview.review.document.notes.extend(release.git_warning(ApplicationWrite::Upgrade));
     if let Some(path) = plan.out.as_deref().filter(|_| preview.review.document.problems.is_empty()) {
         Box::pin(plan_file::write(path, &session, &release, &preview)).await?;
@@ -64,7 +63,9 @@ pub(in crate::commands) async fn review(
 }
 
 /// A new revision alone is no difference, so such a plan loses the reason that would make it exit with 3.
-fn note_repetition(document: &mut Document, release: &Release, reconciler: Reconciler) {
+fn note_repetition(review: &mut Review, release: &Release, reconciler: Reconciler) {
+    let has_same_attachments = review.attachment_changes.is_empty();
+    let document = &mut review.document;
     let last = release.history.last().filter(|it| it.status == ReleaseStatus::Deployed && !it.written_by_helm);
     // Without an operator, the record is the only place of the version and the values.
     let is_repeated = match reconciler {
@@ -73,7 +74,7 @@ fn note_repetition(document: &mut Document, release: &Release, reconciler: Recon
             last.is_some_and(|it| it.package.1 == document.version) && document.settings.is_empty()
         }
     };
-    if !is_repeated || release.held_rollback().is_some() || document.reason.is_none() {
+    if !is_repeated || !has_same_attachments || release.held_rollback().is_some() || document.reason.is_none() {
         return;
     }
     let reason = document.reason.take();

@@ -31,6 +31,13 @@ use crate::commands::install::{ask, ask_if_allowed, fall_back, report_of};
 use crate::commands::names;
 use crate::output;
 
+const AS_INSTALLATION: &str = "the operator plans nothing that is not approved, and you may not try it on the release, so this \
+     is shown as a first installation; it omits what an upgrade would change or delete";
+
+fn is_refused_by_rbac(report: &Report) -> bool {
+    matches!(Code::parse(&report.code), Some(Code::Forbidden | Code::RbacMissing | Code::OperatorRbacMissing))
+}
+
 pub(super) struct LiveCluster<'a> {
     session: Session,
     args: &'a Plan,
@@ -176,10 +183,19 @@ impl<'a> LiveCluster<'a> {
             }
             Err(why) => why,
         };
+        let awaits_approval = why.code == Code::AwaitingApproval;
         let source = fall_back(document.locate(why));
         let version = ask(session, session.cluster.version()).await?;
         let target = Target { cluster: &session.cluster, description: session.operator_cluster(), version };
-        let mut plan = Box::pin(planner.plan(&application, sources, target)).await?;
+        let mut plan = match Box::pin(planner.plan(&application, sources, target)).await {
+            // Whoever may only plan still learns what there is to approve.
+            Err(report) if awaits_approval && is_refused_by_rbac(&report) => {
+                let mut plan = Box::pin(planner.plan_offline(commit, document)).await?;
+                plan.review.document.notes.push(AS_INSTALLATION.to_owned());
+                plan
+            }
+            plan => plan?,
+        };
         plan.review.source = Some(source);
         Ok(plan)
     }
@@ -190,8 +206,8 @@ impl<'a> LiveCluster<'a> {
         request: &DraftRequest,
         has_new_extensions: bool,
     ) -> Result<DraftResponse, Report> {
-        if self.args.platform.is_some() {
-            return Err(Report::new(Code::BadArguments.as_str(), "--platform applies only to a local plan"));
+        if self.args.platform.is_some() || !self.args.limits.overrides().is_empty() {
+            return Err(Report::new(Code::BadArguments.as_str(), "--platform and --limit apply only to a local plan"));
         }
         if has_new_extensions {
             return Err(Report::new(

@@ -55,7 +55,11 @@ pub(super) struct Target<'a> {
 }
 
 impl LocalPlanner {
-    pub(super) async fn start(packages: &Path, platform: Option<&Path>) -> Result<Self, Report> {
+    pub(super) async fn start(
+        packages: &Path,
+        platform: Option<&Path>,
+        limits: LimitOverrides,
+    ) -> Result<Self, Report> {
         let devcluster = local_cluster::start(None, false).await?;
         let cluster = Cluster::new(local_cluster::client_of(&devcluster));
         cluster.establish_crds().await?;
@@ -63,7 +67,7 @@ impl LocalPlanner {
             _devcluster: devcluster,
             catalogue: Catalogue::new(cluster.clone(), vec![packages.to_owned()], None),
             cluster,
-            sandbox: plan::sandbox(&Grants::AsAsked, LimitOverrides::default())?,
+            sandbox: plan::sandbox(&Grants::AsAsked, limits)?,
             packages: packages.to_owned(),
             platform: local_platform::described(packages, platform)?,
             shows_secrets: false,

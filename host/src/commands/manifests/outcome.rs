@@ -37,6 +37,15 @@ pub(super) struct Outcome {
     error: Option<ProblemPart>,
 }
 
+/// Only the operator knows that its grant needs the approvals that a plan lacks.
+fn is_approval_needed(review: &Review) -> bool {
+    match &review.source {
+        Some(PlanSource::Operator) => true,
+        Some(PlanSource::LocalFallback { reason, .. }) => *reason == Code::AwaitingApproval,
+        None => false,
+    }
+}
+
 impl Outcome {
     pub(super) fn of_file(report: &Report) -> Self {
         let Report { code, message, place, hint, exit } = report.clone();
@@ -56,8 +65,7 @@ impl Outcome {
         let mut missing_approvals = Vec::new();
         let review = plan.and_then(|mut plan| {
             missing_approvals = missing(&document.object, &plan, approvals)?;
-            // Only the operator knows that its grant needs them.
-            if !missing_approvals.is_empty() && plan.review.source == Some(PlanSource::Operator) {
+            if !missing_approvals.is_empty() && is_approval_needed(&plan.review) {
                 plan.review.document.problems.push(ProblemPart {
                     reason: Code::AwaitingApproval.as_str().to_owned(),
                     message: "nothing of this is applied until it is approved".to_owned(),
@@ -84,17 +92,17 @@ impl Outcome {
         for approval in &self.missing_approvals {
             text += &format!("---\n{}", output::yaml(approval)?);
         }
-        Ok(match self.plan.as_ref().and_then(|it| it.source.as_ref()) {
+        Ok(match self.plan.as_ref().is_some_and(is_approval_needed) {
             _ if text.is_empty() => text,
-            Some(PlanSource::Operator) => format!("missing approval:\n{text}"),
-            _ => format!("missing approval, if the grant needs one:\n{text}"),
+            true => format!("missing approval:\n{text}"),
+            false => format!("missing approval, if the grant needs one:\n{text}"),
         })
     }
 
     fn exit(&self) -> Exit {
         match (&self.error, &self.plan) {
             (Some(error), _) => report_of(error).exit,
-            (None, Some(plan)) => plan.document.exit(),
+            (None, Some(plan)) => plan.exit(),
             (None, None) => Exit::Difference,
         }
     }
@@ -106,12 +114,17 @@ impl Outcome {
                 title,
                 summary: error.reason.clone(),
                 alerts: vec!["fails"],
+                changes: String::new(),
                 details: self.report(error).to_string(),
             },
             (None, Some(plan)) => Section::of(plan),
-            (None, None) => {
-                Section { title, summary: "delete".to_owned(), alerts: Vec::new(), details: ORPHANED.to_owned() }
-            }
+            (None, None) => Section {
+                title,
+                summary: "delete".to_owned(),
+                alerts: Vec::new(),
+                changes: String::new(),
+                details: ORPHANED.to_owned(),
+            },
         };
         if !self.missing_approvals.is_empty() {
             section.alerts.push("lacks an approval");

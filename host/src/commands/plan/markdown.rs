@@ -2,7 +2,7 @@
 
 use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report, printable};
-use barbless_engine::review::Review;
+use barbless_engine::review::{PlanSource, Review};
 
 use crate::cli::Plan;
 
@@ -16,6 +16,9 @@ pub(crate) struct Section {
     pub(crate) summary: String,
     /// What a reviewer must not miss.
     pub(crate) alerts: Vec<&'static str>,
+    /// A diff, which is shown at once.
+    pub(crate) changes: String,
+    /// The rest, which is folded.
     pub(crate) details: String,
 }
 
@@ -30,16 +33,23 @@ impl Section {
         let alerts = [
             (!review.deleted_data.is_empty(), "deletes data"),
             (!review.changed_secret_keys.is_empty(), "changes a Secret"),
+            (!review.new_permissions.is_empty(), "has new permissions"),
+            (review.attachment_changes.iter().any(|it| it.starts_with('-')), "removes an attachment"),
+            (matches!(review.source, Some(PlanSource::LocalFallback { .. })), "is not the operator's plan"),
             (!document.problems.is_empty(), "fails"),
         ];
         let title = document.application.replacen('.', "/", 1);
-        let counts = document.summary.words().replacen("plan: ", "", 1);
+        let counts = review.summary().replacen("plan: ", "", 1);
         let alerts = alerts.into_iter().filter_map(|(holds, text)| holds.then_some(text)).collect();
-        if document.exit() == Exit::Ok && document.notes.is_empty() {
-            return Self { title, summary: "no change".to_owned(), alerts, details: String::new() };
+        if review.exit() == Exit::Ok && document.notes.is_empty() {
+            let (changes, details) = Default::default();
+            return Self { title, summary: "no change".to_owned(), alerts, changes, details };
         }
-        let summary = format!("{} {} {}: {counts}", document.action, document.package, document.version);
-        Self { title, summary, alerts, details: super::text::print(&review, false) }
+        let action = if document.action == "none" { "keep" } else { &document.action };
+        let previous = review.previous_version.as_ref().map(|it| format!("{it} → ")).unwrap_or_default();
+        let summary = format!("{action} {} {previous}{}: {counts}", document.package, document.version);
+        let [changes, details] = super::text::print_in_parts(&review);
+        Self { title, summary, alerts, changes, details }
     }
 
     fn heading(&self) -> String {
@@ -67,7 +77,9 @@ pub(crate) fn print(sections: &[Section]) -> String {
         let mut text = format!("### Barbless plan\n\n{} to review, {unchanged} unchanged\n", changed.len());
         for section in &changed {
             text += &section.heading();
-            text += &block(&section.details, share);
+            text.extend(block("diff", &section.changes, share));
+            let details = block("text", &section.details, share);
+            text.extend(details.map(|it| format!("\n<details><summary>Details</summary>\n{it}\n</details>\n")));
         }
         if text.len() <= BYTES_MAX {
             return text;
@@ -86,14 +98,14 @@ fn whole_lines(text: &str, bytes: usize) -> &str {
     text[..text.floor_char_boundary(bytes)].trim_end_matches(|it| it != '\n')
 }
 
-fn block(details: &str, bytes: usize) -> String {
-    if bytes == 0 {
-        return String::new();
+fn block(language: &str, text: &str, bytes: usize) -> Option<String> {
+    if bytes == 0 || text.is_empty() {
+        return None;
     }
-    let shown = printable(whole_lines(details, bytes), true);
-    let cut = if details.len() > bytes { CUT } else { "" };
+    let shown = printable(whole_lines(text, bytes), true);
+    let cut = if text.len() > bytes { CUT } else { "" };
     let fence = delimiter(&shown, 3);
-    format!("\n<details><summary>Details</summary>\n\n{fence}text\n{}\n{cut}{fence}\n\n</details>\n", shown.trim_end())
+    Some(format!("\n{fence}{language}\n{}\n{cut}{fence}\n", shown.trim_end()))
 }
 
 fn code(text: &str) -> String {
@@ -115,6 +127,7 @@ mod tests {
             title: title.to_owned(),
             summary: "upgrade".to_owned(),
             alerts: Vec::new(),
+            changes: details.to_owned(),
             details: details.to_owned(),
         }
     }
@@ -123,7 +136,9 @@ mod tests {
     fn no_text_leaves_its_code() {
         let text = print(&[section("a`\n# b", "````\n</details>\r@all\n")]);
         assert!(text.contains("`` a`\\n# b ``"), "{text}");
-        assert!(text.contains("\n`````text\n````\n</details>\\r@all\n`````\n"), "{text}");
+        for language in ["diff", "text"] {
+            assert!(text.contains(&format!("\n`````{language}\n````\n</details>\\r@all\n`````\n")), "{text}");
+        }
     }
 
     #[test]

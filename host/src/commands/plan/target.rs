@@ -38,10 +38,12 @@ impl PlanTarget {
         if let Some(dir) = &args.data_dir {
             return Ok(Self::Kept(dir.clone()));
         }
+        let of_environment = Connection::from_environment()?;
         let connection = Connection {
             kubeconfig: args.kubeconfig.clone(),
             context: args.context.clone(),
-            ..Connection::from_environment()?
+            operator_namespace: args.operator_namespace.clone().unwrap_or(of_environment.operator_namespace),
+            ..of_environment
         };
         Ok(if connection.names_cluster() && !args.no_cluster {
             Self::Cluster(Box::new(connection))

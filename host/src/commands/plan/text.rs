@@ -26,27 +26,37 @@ const CONDITIONS_MAX: usize = 5;
 #[must_use]
 pub(crate) fn print(review: &Review, colour: bool) -> String {
     let document = &review.document;
-    let mut page = Page { text: String::new(), colour };
-    page.head(document);
-    if let Some(PlanSource::LocalFallback { .. }) = review.source {
-        page.line(YELLOW, LOCAL_FALLBACK);
-    }
+    let mut page = Page::new(if colour { Style::Terminal } else { Style::Plain });
+    page.head(review);
     page.settings(document);
     page.hooks(document);
     page.steps(document);
     page.objects(document);
-    if !review.bookkeeping.is_empty() {
-        page.text.push('\n');
-        page.line("", &format!("temporary bookkeeping of the release: {}", review.bookkeeping.join(", ")));
-    }
-    page.section("permissions", &review.permissions);
-    page.section("attachments", &review.attachments);
-    let pruned = Vec::from_iter(review.pruned_revisions.iter().map(|it| format!("revision {it}")));
-    page.section("deleted from the history", &pruned);
-    page.section("Secret keys that change", &review.changed_secret_keys);
-    page.section("DATA IS DELETED", &review.deleted_data);
-    page.rest(document);
+    page.access(review);
+    page.section("attachments that change", &review.attachment_changes);
+    page.losses(review);
+    page.rest(review);
     page.text
+}
+
+/// The plan for a comment: what changes, as a diff, and everything else.
+#[must_use]
+pub(super) fn print_in_parts(review: &Review) -> [String; 2] {
+    let document = &review.document;
+    let mut changes = Page::new(Style::Diff);
+    let permissions = Vec::from_iter(review.new_permissions.iter().map(|it| format!("+ {it}")));
+    changes.section("new permissions", &permissions);
+    changes.section("attachments that change", &review.attachment_changes);
+    changes.losses(review);
+    changes.settings(document);
+    changes.objects(document);
+    let mut details = Page::new(Style::Plain);
+    details.head(review);
+    details.hooks(document);
+    details.steps(document);
+    details.access(review);
+    details.rest(review);
+    [changes.text.trim_start().to_owned(), details.text]
 }
 
 /// The plan of a command that writes. Only `--dry-run` shows the steps, and the content of new objects.
@@ -63,17 +73,29 @@ pub(crate) fn print_for(review: &Review, is_dry_run: bool) -> String {
     print(&review, coloured())
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Style {
+    Plain,
+    Terminal,
+    /// For a Markdown block of the language `diff`, which colours a line by its first character.
+    Diff,
+}
+
 struct Page {
     text: String,
-    colour: bool,
+    style: Style,
 }
 
 impl Page {
+    fn new(style: Style) -> Self {
+        Self { text: String::new(), style }
+    }
+
     /// One line, in a colour.
     fn line(&mut self, colour: &str, text: &str) {
         let text = printable(text, false);
         // Writing to a String cannot fail.
-        let _ = match self.colour && !colour.is_empty() {
+        let _ = match self.style == Style::Terminal && !colour.is_empty() {
             true => writeln!(self.text, "{colour}{text}{RESET}"),
             false => writeln!(self.text, "{text}"),
         };
@@ -88,13 +110,30 @@ impl Page {
         if !lines.is_empty() {
             self.heading(title);
         }
+        let indent = if self.style == Style::Diff { "" } else { "  " };
         for line in lines {
-            self.line("", &format!("  {line}"));
+            self.line("", &format!("{indent}{line}"));
         }
     }
 
-    fn head(&mut self, document: &Document) {
-        let Document { application, package, version, cluster, action, revision, reason, .. } = document;
+    fn access(&mut self, review: &Review) {
+        if !review.bookkeeping.is_empty() {
+            self.text.push('\n');
+            self.line("", &format!("temporary bookkeeping of the release: {}", review.bookkeeping.join(", ")));
+        }
+        self.section("permissions", &review.permissions);
+        self.section("attachments", &review.attachments);
+    }
+
+    fn losses(&mut self, review: &Review) {
+        let pruned = Vec::from_iter(review.pruned_revisions.iter().map(|it| format!("revision {it}")));
+        self.section("deleted from the history", &pruned);
+        self.section("Secret keys that change", &review.changed_secret_keys);
+        self.section("DATA IS DELETED", &review.deleted_data);
+    }
+
+    fn head(&mut self, review: &Review) {
+        let Document { application, package, version, cluster, action, revision, reason, .. } = &review.document;
         // Only the name of an application has its namespace.
         let subject = match application.split_once('.') {
             Some((namespace, name)) => format!("release {namespace}/{name}"),
@@ -113,6 +152,9 @@ impl Page {
             Some(reason) => self.line("", &format!("{action}, {revision}: {reason}")),
             None if action == "none" => self.line("", &format!("nothing to apply, {revision}")),
             None => self.line("", &format!("{action}, {revision}")),
+        }
+        if let Some(PlanSource::LocalFallback { .. }) = review.source {
+            self.line(YELLOW, LOCAL_FALLBACK);
         }
     }
 
@@ -229,21 +271,23 @@ impl Page {
         self.difference(indent, &object.difference);
     }
 
-    fn rest(&mut self, document: &Document) {
+    fn rest(&mut self, review: &Review) {
+        let document = &review.document;
         if !document.notes.is_empty() {
             self.heading("notes");
             for note in &document.notes {
                 self.line("", &format!("  {note}"));
             }
         }
-        if !document.problems.is_empty() {
+        let problems = Vec::from_iter(document.problems.iter().filter(|it| !is_shown_with_hook(document, it)));
+        if !problems.is_empty() {
             self.heading("problems");
-            for problem in &document.problems {
-                self.problem("  ", problem);
-            }
+        }
+        for problem in problems {
+            self.problem("  ", problem);
         }
         self.text.push('\n');
-        self.line(BOLD, &document.summary.words());
+        self.line(BOLD, &review.summary());
     }
 
     fn problem(&mut self, indent: &str, problem: &ProblemPart) {
@@ -258,6 +302,7 @@ impl Page {
     }
 
     fn difference(&mut self, indent: &str, difference: &Difference) {
+        let indent = if self.style == Style::Diff { "" } else { indent };
         for line in &difference.lines {
             let colour = match line.as_bytes().first() {
                 Some(b'+') => GREEN,
@@ -271,6 +316,14 @@ impl Page {
             self.line(CYAN, &format!("{indent}… {} more", counted(difference.lines_cut, "line")));
         }
     }
+}
+
+/// Whether it is a denied operation, whose remedy stands with its hook.
+fn is_shown_with_hook(document: &Document, problem: &ProblemPart) -> bool {
+    document.hooks.iter().any(|hook| {
+        let mut denials = hook.operations.iter().filter_map(|it| it.denied.as_ref());
+        denials.any(|it| problem.message == format!("hook '{}': {}", hook.hook, it.message))
+    })
 }
 
 fn colour_of(change: Change) -> &'static str {

@@ -70,6 +70,8 @@ export interface ApplicationRow {
   pending: string | null;
   ready: boolean;
   repository: string | null;
+  /** Whether a rollback holds, so that `version` is not being installed. */
+  rolledBack?: boolean;
   /** The name of a release that was installed without an operator, and so has no Application. */
   standaloneRelease?: string;
   state: string;
@@ -449,6 +451,8 @@ export interface Revision {
 
 /** A revision with its diff. */
 export interface RevisionChanges {
+  /** The attachments that it has removed, added or changed, each after `- `, `+ ` or `~ `. */
+  attachmentChanges?: string[];
   /** Why it was made. Absent in revisions of Helm, and of 0.1.4 and earlier. */
   cause?: string;
   changes: ObjectChange[];
@@ -590,6 +594,8 @@ export interface Scheduling {
 
 /** A plan as `barbless plan -o json` prints it, with what its confirmation covers. Only some of its fields are listed here. */
 export interface ScopedReview {
+  /** The attachments that are removed, added or changed, each after `- `, `+ ` or `~ `. */
+  attachmentChanges?: string[];
   /** Each attachment with its permissions. Only a release in a cluster has them. */
   attachments?: string[];
   /** The Secrets in which the release keeps its own state while the plan runs, each as `Secret/NAME`. */
@@ -598,9 +604,13 @@ export interface ScopedReview {
   changedSecretKeys?: string[];
   /** The PVCs, Namespaces and CRDs that are deleted, the CRDs that lose fields, and the passwords that are generated again. */
   deletedData?: string[];
+  /** The permissions that the last revision did not request. */
+  newPermissions?: string[];
   objectChanges: unknown;
   /** The permissions that the package gets, in words. Only a release in a cluster has them. */
   permissions?: string[];
+  /** The package version of the last revision, if the plan has another one. */
+  previousVersion?: string;
   /** The revisions whose records are deleted. */
   prunedRevisions?: number[];
   scope: unknown;
@@ -680,6 +690,8 @@ export interface Status {
   ready: boolean;
   recentRuns: RecentRun[] | null;
   repository: string | null;
+  /** Whether a rollback holds, so that `version` is not being installed. */
+  rolledBack?: boolean;
   runningHelmHooks?: string[];
   skipDeleteHooks: boolean;
   skippedHooks: string[];

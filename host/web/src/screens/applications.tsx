@@ -32,9 +32,10 @@ function sorted(rows: Row[]): Row[] {
   return keyed.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ row }) => row);
 }
 
-export function Version({ row }: { row: Pick<Row, "version" | "currentVersion"> }) {
-  const { version, currentVersion } = row;
+export function Version({ row }: { row: Pick<Row, "version" | "currentVersion" | "rolledBack"> }) {
+  const { version, currentVersion, rolledBack } = row;
   const isChanging = currentVersion && version && currentVersion.replace(/^v/, "") !== version.replace(/^v/, "");
+  if (rolledBack) return <>{`${currentVersion ?? ""} (rolled back${isChanging ? ` from ${version}` : ""})`}</>;
   return <>{isChanging ? `${currentVersion} → ${version}` : version || currentVersion}</>;
 }
 

@@ -56,6 +56,7 @@ async fn each_commit_does_what_its_plan_says() {
         assert_eq!(approvals.len(), missing, "{planned}");
         objects.extend_from_slice(approvals);
         let comment = plan(&objects, "-o markdown", 3).await;
+        assert_eq!(comment.contains("**has new permissions**"), colour == "red", "{comment}");
         assert!(comment.contains(&format!("team: {team}")) && comment.contains(colour), "{comment}");
         assert!(!comment.contains(PASSWORD) && !comment.contains("127.0.0.1"), "{comment}");
         assert_ne!(env.config_map("web-config").await["data"]["team"], team);
@@ -151,8 +152,59 @@ async fn a_release_must_be_protected_before_label_tracking_takes_it_over() {
 
 #[test]
 fn a_flag_without_an_effect_is_refused() {
-    for flag in ["--history-max=3", "--limit=memory=64Mi"] {
+    for flag in ["--history-max=3", "--force-conflicts"] {
         let output = crate::support::barbless_command().args(["plan", "--manifests", "git", flag]).output().unwrap();
         assert!(text(&output.stderr).contains("cannot be used with"), "{}", text(&output.stderr));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_role_that_cannot_write_sees_a_removed_script_and_a_coloured_diff() {
+    let grant = json!({"packages": ["*"], "asRequested": true, "attachments": "Allowed"});
+    let fixture = PlanFixture::start(json!({"grants": [grant]}), &[SECURE]).await;
+    let env = &fixture.env;
+    chart(&env.path("packages"), "web", &[]);
+    let backup = json!([{"name": "backup", "script": "import { hook } from 'barbless'; hook('a', { afterHelm: 1 }, () => {});"}]);
+    sync(env, &[application("web", json!({"hooks": backup}))]).await;
+    env.ready("web").await;
+    let roles = crate::operator::chart::rendered(json!({})).unwrap();
+    let role = roles.iter().find(|it| it["metadata"]["name"].as_str().unwrap().ends_with(":plan")).unwrap();
+    let rules = [role["rules"].as_array().unwrap(), &[rule("", &["configmaps"], &["get"])][..]].concat();
+    write(&env.path("token"), fixture.user("ci", "ClusterRole", &rules).await.as_bytes());
+    let plan = async |spec: Value, code| {
+        write(&env.path("git/all.yaml"), stream(&[application("web", spec)]).as_bytes());
+        fixture.planned("plan --manifests git -o markdown", code).await
+    };
+
+    assert!(plan(json!({"hooks": backup}), 0).await.contains("0 to review"));
+    let comment = plan(json!({}), 3).await;
+    assert!(comment.contains("**removes an attachment**") && comment.contains("\n- backup (script)"), "{comment}");
+    let comment = plan(json!({"hooks": backup, "settings": {"colour": "red"}}), 3).await;
+    assert!(comment.contains("```diff\nobjects\n") && comment.contains("\n+  values: "), "{comment}");
+
+    sync(env, &[application("web", json!({}))]).await;
+    env.wait_for_application("web", "the second generation", |it| it["status"]["observedGeneration"] == 2).await;
+    env.ready("web").await;
+    assert!(plan(json!({}), 0).await.contains("0 to review"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operation_in_a_namespace_that_is_yet_to_come_is_untried() {
+    let grant = json!({"packages": ["*"], "asRequested": true});
+    let fixture = PlanFixture::start(json!({"grants": [grant]}), &[SECURE]).await;
+    let script = "import { hook } from 'barbless'; hook('a', { beforeHelm: 1 }, (ctx) => {
+        const note = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'note' } };
+        ctx.patches.create(note);
+        ctx.patches.mergePatch(note, { data: { a: 'b' } });
+    });";
+    let permissions = "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [create, patch]}]";
+    fixture.env.publish(&crate::support::with_script(&plain("web", "1.0.0", permissions), "hooks/main.js", script));
+    let mut object = application("web", json!({}));
+    object["metadata"]["namespace"] = format!("{}-new", fixture.env.api.namespace()).into();
+    write(&fixture.env.path("git/all.yaml"), stream(&[object]).as_bytes());
+    // The operator of this test manages one namespace, so the plan is a local one.
+    let plan = fixture.run("plan packages --manifests git", 3).await.stdout;
+    let limited = fixture.run("plan packages --manifests git --limit memory=1Mi", 1).await;
+    assert!(limited.stderr.contains("memory"), "{}", limited.stderr);
+    assert!(plan.contains("? create ConfigMap") && plan.contains("? merge-patch ConfigMap"), "{plan}");
 }

@@ -11,7 +11,6 @@ use barbless_domain::event::Failure;
 use barbless_domain::external::http::requested_hosts;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::grant::difference::describe;
 use barbless_domain::install::approvals::ApprovalNeeds;
 use barbless_domain::package::{Manifest, PackageSource};
 use barbless_domain::reason::{Code, ExitClass};
@@ -49,7 +48,7 @@ impl DraftSubject<'_> {
         let id = &self.application.id;
         let run = &prediction.run;
         let mut review = prediction.review.clone();
-        review.permissions = self.permissions.iter().map(|it| describe(id, it)).collect();
+        review.set_permissions(id, &self.permissions, run.planned.as_ref().and_then(|it| it.last.as_ref()));
         review.attachments = run.attachments.iter().map(|it| it.summary(id)).collect();
         if !run.applies && run.planned.as_ref().is_some_and(|it| it.is_held_back()) {
             review.document.problems.push(rollback_holds());

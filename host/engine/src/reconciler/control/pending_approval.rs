@@ -9,7 +9,6 @@ use barbless_domain::attachment::policy::{AttachmentRequest, references};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
-use barbless_domain::grant::difference::describe;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::Package;
 use barbless_domain::reason::Code;
@@ -68,7 +67,7 @@ impl Trial {
                     return ApprovalPlan { problem, ..ApprovalPlan::default() };
                 }
             };
-        review.permissions = permissions.iter().map(|it| describe(&id, it)).collect();
+        review.set_permissions(&id, permissions, run.planned.as_ref().and_then(|it| it.last.as_ref()));
         review.attachments = run.attachments.iter().map(|it| it.summary(&id)).collect();
         let scope = PlanScope {
             release: format!("{}/{}", id.namespace(), id.release_name()),

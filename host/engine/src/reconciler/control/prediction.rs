@@ -19,6 +19,7 @@ use super::dry_run::{DryRun, dry_run};
 use crate::progress::Notice;
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
+use crate::reconciler::release::progress::MANAGER;
 use crate::redaction::Redactor;
 use crate::redaction::secrets::Secrets;
 use crate::report::Report;
@@ -104,6 +105,7 @@ impl Prediction {
         let cluster = services.cluster.with_record_source(input.requests.take_over_from.as_deref());
         let mut notices = services.notices.subscribe();
         let redactor = Arc::clone(&instance.redactor);
+        let installer = instance.installer();
         let run = Box::pin(dry_run(services, instance, input)).await;
         let mut after_render = BTreeSet::new();
         loop {
@@ -123,7 +125,17 @@ impl Prediction {
                 Err(_) => break,
             }
         }
-        let mut prediction = Box::pin(Self::describe(&cluster, run, subject, &redactor)).await?;
+        let plan = run.planned.as_ref().map(|it| Arc::clone(&it.plan));
+        let described = Box::pin(Self::describe(&cluster, run, subject, &redactor)).await;
+        let is_forbidden = match &described {
+            Ok(it) => it.review.document.problems.iter().any(|it| it.reason == Code::Forbidden),
+            Err(report) => report.code == Code::Forbidden,
+        };
+        // One error with all missing rules takes the place of the API server's refusals.
+        if let Some(plan) = plan.filter(|_| is_forbidden) {
+            Box::pin(cluster.check_rbac(&plan, installer, MANAGER)).await?;
+        }
+        let mut prediction = described?;
         prediction.review.document.summary.hooks += after_render.len();
         Ok(prediction)
     }
@@ -188,6 +200,11 @@ impl Prediction {
             writes.extend(live_secret_changes(std::slice::from_ref(corrected)));
         }
         let mut review = Review::new(document, &writes);
+        // While a rollback holds, its record keeps the attachments that it has restored.
+        let planned = run.planned.as_ref().filter(|it| run.applies || !it.is_held_back());
+        if let Some(last) = planned.and_then(|it| it.last.as_ref()) {
+            review.compare_with(last, &run.attachments);
+        }
         review.bookkeeping = bookkeeping(&run, &foreseen);
         for (object, keys) in run.planned.iter().filter(|_| run.applies).flat_map(|it| &it.replaced_passwords) {
             let describe = |key| {

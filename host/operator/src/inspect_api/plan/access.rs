@@ -1,7 +1,7 @@
 //! Who may have a draft planned, and what they see of the plan.
 //!
-//! The dry run has the operator's credentials and leaves no trace in the cluster. So the caller needs the access for writing
-//! the draft, and sees only what they could read afterwards.
+//! The dry run has the operator's credentials and leaves no trace in the cluster. So the caller needs the verb `plan` or the
+//! access for writing the draft, and sees only what they could read afterwards.
 
 use std::collections::BTreeMap;
 
@@ -23,6 +23,8 @@ use crate::inspect_api::ownership;
 use crate::shared::Shared;
 
 const HIDDEN: &str = "the difference is hidden, because you may not get such objects";
+const MAY_NOT_PLAN: &str =
+    "ask an administrator for that, or for the verb `plan` on applications/inspect, which the chart's role `plan` has";
 
 /// How much of a plan the user may see.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -66,7 +68,10 @@ pub(in crate::inspect_api) async fn admit(
     require(cluster, user, inspect(id)).await?;
     ownership::check_scope(shared, &Scope::One(id.clone()), None)?;
     let live = Box::pin(cluster.application(id)).await?;
-    require(cluster, user, write(Access { subresource: "", ..inspect(id) }, live.is_some())).await?;
+    if !is_allowed(cluster, user, Access { verb: "plan", ..inspect(id) }).await? {
+        let written = require(cluster, user, write(Access { subresource: "", ..inspect(id) }, live.is_some())).await;
+        written.map_err(|it| if it.exit == Exit::Denied { it.hint(MAY_NOT_PLAN) } else { it })?;
+    }
     Ok(live)
 }
 

@@ -7,6 +7,7 @@ import { type Subject, apiPath, spelled } from "../../api/subject";
 import { CliFooter } from "../../components/command";
 import { Card, Empty } from "../../components/layout";
 import { Loaded } from "../../components/loaded";
+import { AttachmentChanges } from "../../components/losses";
 import { State } from "../../components/state";
 import { Relative } from "../../components/time";
 import { count } from "../../format";
@@ -18,7 +19,7 @@ function Changes({ subject, revision, isLast }: { subject: Subject; revision: Re
   const [isAsking, setAsking] = useState(false);
   const path = apiPath(subject, `history?revision=${revision.revision}`);
   const resource = useResource<List<RevisionChanges>>(path, { once: true, version: revision.status });
-  const { comparedWith, changes = [] } = resource.data?.items[0] ?? {};
+  const { comparedWith, changes = [], attachmentChanges } = resource.data?.items[0] ?? {};
   return (
     <Card
       title={`Changes in revision ${revision.revision}`}
@@ -37,6 +38,7 @@ function Changes({ subject, revision, isLast }: { subject: Subject; revision: Re
       }
     >
       {revision.status === "failed" && <p class="none message">{revision.description}</p>}
+      <AttachmentChanges lines={attachmentChanges} />
       <Loaded resource={resource} what="the changes">
         {() => <ObjectChanges changes={changes} />}
       </Loaded>
@@ -71,6 +73,8 @@ export function Revisions({ subject, status }: { subject: Subject; status: Statu
                   <span class="muted">
                     {it.version} · {count(it.objects, "object")} · <Relative time={it.updated} />
                     {it.rollbackOf !== null && ` · rollback to ${it.rollbackOf}`}
+                    {it.cause && ` · ${it.cause}`}
+                    {it.requestedBy && ` by ${it.requestedBy}`}
                   </span>
                 </button>
               ))

@@ -145,6 +145,9 @@ fn describe(
         object.difference = difference::of(before.as_ref(), after.as_ref(), &mut budget);
     }
     let mut review = Review::new(document, &writes);
+    if let Some(last) = history.last() {
+        review.compare_with(last, &target.identity().map(|it| it.attachments.all).unwrap_or_default());
+    }
     review.bookkeeping = resizes::state_secrets(&preview.plan, &preview.foreseen);
     review.changes = Some(ObjectChanges::of(&preview.foreseen));
     let applied_by = match intent.mode {
