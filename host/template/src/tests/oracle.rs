@@ -1,5 +1,7 @@
 //! Two tables recorded from Helm 4.2.3: functions, and syntax, printing and YAML. Every row must give the same text or
 //! the same error, except for those listed with the reason.
+//!
+//! In all tables, the rows of the functions that Helm 4.3 added are from Helm 4.3.2.
 
 use serde_json::json;
 
