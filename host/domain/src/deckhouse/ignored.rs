@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::event::Failure;
+use crate::failure::Failure;
 use crate::identity::ApplicationId;
 use crate::package::document::Document;
 use crate::package::{Package, PackageSource, PackageType, dotted};
