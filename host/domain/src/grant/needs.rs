@@ -198,13 +198,34 @@ pub fn deny_missing_of(
 #[doc(hidden)]
 pub fn deny_missing_of_attachment(application: &ApplicationId, missing: &[MissingPermission]) -> Result<(), Failure> {
     deny_missing(application, missing).map_err(|failure| {
-        let all = consolidate(missing.iter().map(MissingPermission::permission));
-        failure.hint(format!(
-            "add to `permissions` of the attachment:\n{}or request them in the script:\n{}",
-            permission_list(&all, "  "),
-            crate::attachment::script::permissions::statement(&all).trim_end()
-        ))
+        failure.hint(Requester::Attachment.remedy(&consolidate(missing.iter().map(MissingPermission::permission))))
     })
+}
+
+/// Whose request lacks a permission.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Requester {
+    Package,
+    Attachment,
+}
+
+const ADD_TO_MANIFEST: &str = "the package's author can add to `permissions` in the manifest, and an administrator to the \
+     operator's grant if that has neither asRequested nor asApproved";
+
+impl Requester {
+    /// Who can request these permissions, and how.
+    pub(super) fn remedy(self, permissions: &[Permission]) -> String {
+        match self {
+            Self::Package => {
+                format!("{ADD_TO_MANIFEST}: {}", Vec::from_iter(permissions.iter().map(flow_mapping)).join(", "))
+            }
+            Self::Attachment => format!(
+                "whoever attaches it can add to `permissions` of the attachment:\n{}or request them in the script:\n{}",
+                permission_list(permissions, "  "),
+                crate::attachment::script::permissions::statement(permissions).trim_end()
+            ),
+        }
+    }
 }
 
 fn remedy(application: &ApplicationId, requested: &[Permission], missing: &[MissingPermission]) -> String {
@@ -216,10 +237,11 @@ fn remedy(application: &ApplicationId, requested: &[Permission], missing: &[Miss
         }
     }
     let advice = [
-        (undeclared, "add to `permissions` in the manifest, and in the grant if it lacks asRequested"),
+        (undeclared, ADD_TO_MANIFEST),
         (
             declared,
-            "the manifest requests these and only the grant lacks them; add them to the grant, or set asRequested",
+            "the manifest requests these and only the grant lacks them; an administrator can add them to the operator's grant, \
+             or set asRequested",
         ),
     ];
     let parts = advice.into_iter().filter(|(lines, _)| !lines.is_empty()).map(|(lines, advice)| {

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use self::classes::Class;
 use self::references::{CLAIM, References, v1};
-use super::needs::{MissingPermission, consolidate, flow_mapping};
+use super::needs::{MissingPermission, Requester, consolidate};
 use super::reach::{Place, Wanted};
 use super::token::TokenSecret;
 use super::{Grant, INSTANCE_LABEL, Permission, Verb, kinds, matches_glob, other_owner};
@@ -268,6 +268,7 @@ pub struct Violation {
     message: String,
     remedy: String,
     permission: Option<Permission>,
+    requester: Requester,
     /// The name of the object that it refers to.
     subject: Option<String>,
 }
@@ -279,6 +280,13 @@ impl Violation {
         self.permission
             .clone()
             .map(|permission| MissingPermission::new(self.message.clone(), permission, self.subject.clone()))
+    }
+
+    /// Internal. The same violation by an operation of an attachment, which has another remedy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_attachment(self) -> Self {
+        Self { requester: Requester::Attachment, ..self }
     }
 
     fn needing(self, permission: Permission) -> Self {
@@ -330,8 +338,9 @@ impl Policy {
             let failure = Code::PackageNotAllowed.failure(format!("this namespace may not install '{package}'"));
             (
                 DeniedBy::Compatible,
-                failure
-                    .hint("`allowedPackages` in the operator's configuration must list the package and its repository"),
+                failure.hint(
+                    "an administrator can list the package and its repository in `allowedPackages` of the operator",
+                ),
             )
         } else if in_operator_namespace {
             let failure = Code::NamespaceOfOperator.failure("this namespace has the operator and its credentials");
@@ -359,6 +368,7 @@ impl Policy {
             message: format!("{source}: {what}"),
             remedy: remedy.to_owned(),
             permission: None,
+            requester: Requester::Package,
             subject: need.subject().map(|it| it.name.clone()),
         };
         let permission_by_name = |verb, target: &ObjectRef| {
@@ -377,7 +387,11 @@ impl Policy {
         let use_of = |target: &ObjectRef, denied_by, does: &str, unread: &str| {
             let ObjectRef { gvk, name, .. } = target;
             let what = |why: &str| format!("{does} {} '{name}', which {why}", gvk.kind);
-            let consent = format!("annotate the {} with {USABLE_BY}={}", gvk.kind, consent_name(application, target));
+            let consent = format!(
+                "its owner can annotate the {} with {USABLE_BY}={}",
+                gvk.kind,
+                consent_name(application, target)
+            );
             match live {
                 Some(live) if is_own(application, target, live) || consents(application, target, live) => return None,
                 Some(live) if instance_of(live).is_some() && !(self.permits_neighbours && need.is_reference()) => {
@@ -403,7 +417,7 @@ impl Policy {
                 (*level <= self.pod_security).then(|| {
                     let what = format!("{setting} violates the Pod Security level {}", self.pod_security.as_str());
                     let enough = if *level == PodSecurity::Baseline { "privileged" } else { "baseline" };
-                    let remedy = format!("set `podSecurity: {enough}` in the grant");
+                    let remedy = format!("an administrator can set `podSecurity: {enough}` in the grant");
                     violation(Code::PodSecurityNotGranted.as_str(), DeniedBy::Compatible, what, &remedy)
                 })
             }
@@ -413,7 +427,12 @@ impl Policy {
             }
             Need::ExternalIp(address) => (!self.external_ips).then(|| {
                 let what = format!("the external IP {address} is not granted");
-                violation(Code::NotGranted.as_str(), DeniedBy::Enforce, what, "set `externalIPs: true` in the grant")
+                violation(
+                    Code::NotGranted.as_str(),
+                    DeniedBy::Enforce,
+                    what,
+                    "an administrator can set `externalIPs: true` in the grant",
+                )
             }),
             Need::CustomResource(target) => {
                 let wanted = Wanted::apply(application, target);
@@ -510,10 +529,9 @@ fn remedies(violations: &[&Violation]) -> String {
         BTreeSet::from_iter(violations.iter().map(|it| it.remedy.clone()).filter(|it| !it.is_empty()))
     };
     let mut remedies = Vec::from_iter(distinct(&others));
-    if !covered.is_empty() {
+    if let Some(first) = covered.first() {
         let permissions = consolidate(covered.iter().filter_map(|it| it.permission.as_ref()));
-        let lines = Vec::from_iter(permissions.iter().map(flow_mapping)).join(", ");
-        let grant = format!("add to `permissions` in the manifest, and in the grant if it lacks asRequested: {lines}");
+        let grant = first.requester.remedy(&permissions);
         remedies.push(Vec::from_iter(distinct(&covered).into_iter().chain([grant])).join(", or "));
     }
     remedies.join("; ")

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde_json::Value;
 
-use super::needs::flow_mapping;
+use super::needs::Requester;
 use super::object::is_in_other_namespace;
 use super::{Decision, Grant, Permission, Scope, Verb, deny, has_host_label, kinds, matches_glob};
 use crate::identity::{ApplicationId, Gvk, ObjectRef, dns_label};
@@ -135,10 +135,7 @@ impl<'a> Wanted<'a> {
 
     /// The denial, with the permission that is missing.
     pub(super) fn not_granted(&self, grant: &Grant, what: &impl fmt::Display) -> Decision {
-        let hint = format!(
-            "add to `permissions` in the manifest, and in the grant if it lacks asRequested: {}",
-            flow_mapping(&self.permission(grant))
-        );
+        let hint = Requester::Package.remedy(&[self.permission(grant)]);
         deny(Code::NotGranted.as_str(), what, format!("{self} is not granted"), hint)
     }
 }

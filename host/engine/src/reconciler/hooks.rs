@@ -449,7 +449,7 @@ pub(crate) async fn check(
             return Err(Failure::new(error.reason(), format!("{operation}: {}", error.chain())));
         }
     };
-    permissions::check_operation(env, &package.grant, operation, scope)?;
+    permissions::check_operation(env, &package.grant, &package.requested, operation, scope)?;
     Ok(match scope {
         Scope::Namespaced => operation.clone().in_namespace(env.id.namespace()),
         Scope::Cluster => operation.clone(),

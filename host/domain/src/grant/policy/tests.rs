@@ -114,6 +114,21 @@ fn a_reference_needs_ownership_consent_or_a_permission() {
 }
 
 #[test]
+fn the_remedy_names_who_can_act_and_is_written_for_a_script_if_one_asks() {
+    let configuration = Configuration::parse("c.yaml", "{kind: OperatorConfiguration, enforcement: enforce}").unwrap();
+    let trust = configuration.trust("local", "shop", "team");
+    let (target, object) = mounting("db");
+    let needs = needs_of(&target, &object);
+    let violation =
+        needs.iter().find_map(|it| trust.policy().violation((&shop(), &trust.grant(&[])), "x", it, None)).unwrap();
+    let of_package = violation.to_string();
+    assert!(of_package.contains("the package's author can add") && of_package.contains("verbs: [use]"), "{of_package}");
+    let of_script = violation.of_attachment().to_string();
+    assert!(of_script.contains("requestPermissions([") && of_script.contains(r#"verbs: ["use"]"#), "{of_script}");
+    assert!(!of_script.contains("manifest"), "{of_script}");
+}
+
+#[test]
 fn every_way_to_refer_to_an_object_is_found() {
     let container = json!({"env": [{"valueFrom": {"secretKeyRef": {"name": "env"}}}], "envFrom": [{"secretRef": {"name": "from"}}]});
     let clone = json!({"spec": {"dataSource": {"kind": "PersistentVolumeClaim", "name": "cloned"}}});

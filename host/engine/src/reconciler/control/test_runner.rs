@@ -221,7 +221,7 @@ impl HookTestRunner {
         if env.cluster.resolve(&operation.target.gvk).await.is_ok() {
             return hooks::check(env, package, operation).await;
         }
-        permissions::check_operation(env, &package.grant, operation, Scope::Namespaced)?;
+        permissions::check_operation(env, &package.grant, &package.requested, operation, Scope::Namespaced)?;
         Ok(operation.clone().in_namespace(env.id.namespace()))
     }
 }

@@ -70,10 +70,11 @@ pub(crate) fn with_granted<'a>(env: &Environment, grant: &'a Grant) -> Cow<'a, G
     grant
 }
 
-/// Checks one operation of a hook.
+/// Checks one operation of a hook. `requested` are the permissions of the manifest.
 pub(crate) fn check_operation(
     env: &Environment,
     grant: &Grant,
+    requested: &[Permission],
     operation: &Operation,
     scope: Scope,
 ) -> Result<(), Failure> {
@@ -81,11 +82,11 @@ pub(crate) fn check_operation(
     if env.purpose().is_none() {
         let result = grant::allows(id, grant, request).into_result().map_err(denied);
         return result.map_err(|failure| {
-            if !env.instance.runs_attachments() || failure.reason != Code::NotGranted {
+            if failure.reason != Code::NotGranted {
                 return failure;
             }
             let missing = MissingPermission::of_request(id, grant, request, "hook");
-            let hint = needs::deny_missing_of_attachment(id, &missing).err().and_then(|it| it.hint);
+            let hint = require(env, requested, &missing).err().and_then(|it| it.hint);
             Failure { hint: hint.or(failure.hint), ..failure }
         });
     }

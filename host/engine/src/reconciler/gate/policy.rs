@@ -144,6 +144,9 @@ async fn violations(env: &Environment, grant: &Grant, mut review: Review<'_>) ->
         }
         violations.extend(policy.violation((&env.id, grant), &source.to_string(), &need, live.as_ref()));
     }
+    if env.instance.runs_attachments() {
+        violations = violations.into_iter().map(Violation::of_attachment).collect();
+    }
     Ok(violations)
 }
 
