@@ -82,7 +82,10 @@ async fn items_of(
 ) -> Result<Vec<Item>, Report> {
     let Query { scope, view, options } = query;
     if let Some(handle) = handle(replica, id).filter(|_| *view == View::Uninstall) {
-        let review = Box::pin(handle.plan_uninstall(options.skip_hooks == Some(true))).await?;
+        let mut review = Box::pin(handle.plan_uninstall(options.skip_hooks == Some(true))).await?;
+        if options.hide_differences {
+            review.hide_differences();
+        }
         return Ok(vec![(None, Redacted::review(&review))]);
     }
     let plan = match handle(replica, id).filter(|_| *view == View::Approval) {

@@ -68,9 +68,9 @@ async fn handle(
     headers: HeaderMap,
 ) -> Response {
     let answer = async {
-        let query = Query::parse(&uri)?;
+        let mut query = Query::parse(&uri)?;
         let review = api.reviews.acquire().await;
-        let user = Box::pin(auth::admit(&api.shared, &headers, &chain.0, &query)).await?;
+        let user = Box::pin(auth::admit(&api.shared, &headers, &chain.0, &mut query)).await?;
         drop(review);
         if query.reveals() {
             tracing::warn!(user = user.username, path = uri.path(), "secrets are revealed");

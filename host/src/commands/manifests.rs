@@ -22,6 +22,7 @@ mod files;
 mod live;
 mod local;
 mod outcome;
+mod unapproved;
 
 pub(super) async fn plan(args: &Plan) -> Result<Exit, Report> {
     markdown::check_flags(args)?;

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::TaskError;
+use crate::difference::Difference;
 use crate::review::{Change, HookPart, ObjectPart, Review, SerializedReview};
 
 /// A plan as `barbless plan -o json` prints it, with what its confirmation covers. Only some of its fields are listed here.
@@ -38,6 +39,16 @@ impl ScopedReview {
     /// Only the command knows the name of the cluster.
     pub fn set_cluster(&mut self, cluster: String) {
         self.review.review.document.cluster = cluster;
+    }
+
+    /// Leaves only the names of what changes.
+    pub fn hide_differences(&mut self) {
+        let document = &mut self.review.review.document;
+        let operations = document.hooks.iter_mut().flat_map(|it| &mut it.operations).map(|it| &mut it.object);
+        document.objects.iter_mut().chain(operations).for_each(|it| it.difference = Difference::default());
+        document.hooks.iter_mut().for_each(|it| it.values = Difference::default());
+        document.settings = Difference::default();
+        self.scope.changes = None;
     }
 
     pub fn to_review(&self) -> Review {

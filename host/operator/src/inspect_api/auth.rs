@@ -19,12 +19,12 @@ const AUTHENTICATED: &str = "system:authenticated";
 const COMMON_NAME: [u64; 4] = [2, 5, 4, 3];
 const ORGANIZATION: [u64; 4] = [2, 5, 4, 10];
 
-/// The user, if they may ask this.
+/// The user, if they may ask this. It narrows the query to what they may see.
 pub(super) async fn admit(
     shared: &Shared,
     headers: &HeaderMap,
     chain: &[CertificateDer<'_>],
-    query: &Query,
+    query: &mut Query,
 ) -> Result<User, Report> {
     let cluster = &shared.cluster;
     let user = identify(cluster, headers, chain).await?;
@@ -48,9 +48,15 @@ pub(super) async fn admit(
         super::ownership::check(shared, query)?;
         // Whoever may change the Application could also apply that revision, or uninstall it.
         let may_change = is_allowed(cluster, &user, Access { verb: "patch", subresource: "", ..access }).await?;
+        let may_plan = query.view == View::Uninstall
+            && !may_change
+            && is_allowed(cluster, &user, Access { verb: "plan", ..access }).await?;
         for id in leader::ids(shared, &query.scope)?.iter().filter(|id| id.is_module() || !may_change) {
             let records = Access { verb: "list", resource: "secrets", namespace: id.namespace(), ..Access::default() };
-            require(cluster, &user, records).await?;
+            match require(cluster, &user, records).await {
+                Err(denial) if denial.exit == Exit::Denied && may_plan => query.options.hide_differences = true,
+                allowed => allowed?,
+            }
         }
     }
     if query.reveals() {

@@ -7,13 +7,13 @@ use barbless_domain::catalogue::LOCAL;
 use barbless_domain::catalogue::usage::Kind;
 use barbless_domain::gitops::{GitOwner, INSTANCE_LABEL};
 use barbless_domain::grant::approval::Approval;
-use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::install::label_tracking::check_label_tracking;
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::{inherited_values, value_pointers};
 use barbless_engine::documents::ScopedReview;
 use barbless_engine::format::{list, text_of};
-use barbless_engine::report::{Report, printable};
+use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::review::{DraftPlan, DraftRequest, DraftResponse, Review};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::query::{Options, Query, Scope, View};
@@ -23,16 +23,14 @@ use serde_json::Value;
 use super::commit::Commit;
 use super::files::{Document, invalid};
 use super::local::{LocalPlanner, Target};
-use super::outcome::Outcome;
+use super::outcome::{Outcome, PRUNED};
+use super::unapproved::mark_as_upgrade;
 use crate::cli::{Connection, Plan};
 use crate::commands::debug::Session;
 use crate::commands::install::manifests::live_objects;
 use crate::commands::install::{ask, ask_if_allowed, fall_back, report_of};
 use crate::commands::names;
 use crate::output;
-
-const AS_INSTALLATION: &str = "the operator plans nothing that is not approved, and you may not try it on the release, so this \
-     is shown as a first installation; it omits what an upgrade would change or delete";
 
 fn is_refused_by_rbac(report: &Report) -> bool {
     matches!(Code::parse(&report.code), Some(Code::Forbidden | Code::RbacMissing | Code::OperatorRbacMissing))
@@ -191,8 +189,19 @@ impl<'a> LiveCluster<'a> {
             // Whoever may only plan still learns what there is to approve.
             Err(report) if awaits_approval && is_refused_by_rbac(&report) => {
                 let mut plan = Box::pin(planner.plan_offline(commit, document)).await?;
-                plan.review.document.notes.push(AS_INSTALLATION.to_owned());
+                if object["status"].is_object() {
+                    let options = Options { skip_hooks: Some(true), ..Options::default() };
+                    let uninstall = Box::pin(self.plan_uninstall(&application.id, options)).await;
+                    mark_as_upgrade(&mut plan.review, uninstall.ok().as_ref());
+                }
                 plan
+            }
+            Err(report) if awaits_approval && report.code == Code::PackageNotFound => {
+                let message =
+                    "it needs an approval, so the operator does not plan it, and only the operator has its package";
+                return Err(Report::new(Code::AwaitingApproval.as_str(), message)
+                    .hint("pass a folder with the operator's packages, as in `barbless plan FOLDER --manifests FILE`")
+                    .exit(Exit::Denied));
             }
             plan => plan?,
         };
@@ -307,7 +316,7 @@ impl<'a> LiveCluster<'a> {
         }
         let mut outcomes = Vec::new();
         for live in absent.into_iter().filter(|it| it["metadata"]["deletionTimestamp"].is_null()) {
-            let document = Document { place: "pruned".to_owned(), object: live.clone() };
+            let document = Document { place: PRUNED.to_owned(), object: live.clone() };
             if self.is_pruned(live) {
                 outcomes.push(Outcome::of_review(&document, Box::pin(self.uninstall(live)).await));
             } else if let Some(owner) = owner_of(live).filter(|it| owners.contains(it) && self.args.prune.is_none()) {
@@ -324,14 +333,17 @@ impl<'a> LiveCluster<'a> {
         if live["spec"]["deletionPolicy"] == "Orphan" {
             return Ok(None);
         }
-        let query =
-            Query { scope: Scope::One(names::parse(live)?.id), view: View::Uninstall, options: Options::default() };
+        self.plan_uninstall(&names::parse(live)?.id, Options::default()).await.map(Some)
+    }
+
+    async fn plan_uninstall(&self, id: &ApplicationId, options: Options) -> Result<Review, Report> {
+        let query = Query { scope: Scope::One(id.clone()), view: View::Uninstall, options };
         let mut plans: Vec<ScopedReview> = self.session.items(&query).await?;
         let plan =
             plans.pop().ok_or_else(|| Report::new(Code::BadAnswer.as_str(), "the operator's response has no plan"))?;
         let mut review = plan.to_review();
         review.document.cluster = self.session.operator_cluster();
-        Ok(Some(review))
+        Ok(review)
     }
 }
 

@@ -18,6 +18,8 @@ use crate::commands::plan::markdown::{self, Section};
 use crate::commands::plan::text;
 use crate::output;
 
+/// The source of an Application that the manifests no longer have.
+pub(super) const PRUNED: &str = "pruned";
 const ORPHANED: &str = "the Application is deleted, and its deletionPolicy keeps the release";
 
 /// With neither a plan nor an error, a pruned Application leaves its release.
@@ -113,22 +115,20 @@ impl Outcome {
             (Some(error), _) => Section {
                 title,
                 summary: error.reason.clone(),
-                alerts: vec!["fails"],
-                changes: String::new(),
-                details: self.report(error).to_string(),
+                alerts: Vec::from_iter(
+                    (self.source == PRUNED).then_some("is uninstalled").into_iter().chain(["fails"]),
+                ),
+                changes: self.report(error).to_string(),
+                ..Section::default()
             },
             (None, Some(plan)) => Section::of(plan),
-            (None, None) => Section {
-                title,
-                summary: "delete".to_owned(),
-                alerts: Vec::new(),
-                changes: String::new(),
-                details: ORPHANED.to_owned(),
-            },
+            (None, None) => {
+                Section { title, summary: "delete".to_owned(), details: ORPHANED.to_owned(), ..Section::default() }
+            }
         };
         if !self.missing_approvals.is_empty() {
             section.alerts.push("lacks an approval");
-            section.details = format!("{}---\n\n{}", self.approvals_text()?, section.details);
+            section.approvals = self.approvals_text()?;
         }
         Ok(section)
     }

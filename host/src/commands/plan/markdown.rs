@@ -11,12 +11,15 @@ const BYTES_MAX: usize = 60_000;
 const CUT: &str = "… cut; run the command without -o markdown for the rest\n";
 
 /// What is said about one Application or file.
+#[derive(Default)]
 pub(crate) struct Section {
     pub(crate) title: String,
     pub(crate) summary: String,
     /// What a reviewer must not miss.
     pub(crate) alerts: Vec<&'static str>,
-    /// A diff, which is shown at once.
+    /// The approvals to add, as YAML.
+    pub(crate) approvals: String,
+    /// The problems and a diff, which are shown at once.
     pub(crate) changes: String,
     /// The rest, which is folded.
     pub(crate) details: String,
@@ -42,14 +45,17 @@ impl Section {
         let counts = review.summary().replacen("plan: ", "", 1);
         let alerts = alerts.into_iter().filter_map(|(holds, text)| holds.then_some(text)).collect();
         if review.exit() == Exit::Ok && document.notes.is_empty() {
-            let (changes, details) = Default::default();
-            return Self { title, summary: "no change".to_owned(), alerts, changes, details };
+            return Self { title, summary: "no change".to_owned(), alerts, ..Self::default() };
         }
         let action = if document.action == "none" { "keep" } else { &document.action };
         let previous = review.previous_version.as_ref().map(|it| format!("{it} → ")).unwrap_or_default();
         let summary = format!("{action} {} {previous}{}: {counts}", document.package, document.version);
         let [changes, details] = super::text::print_in_parts(&review);
-        Self { title, summary, alerts, changes, details }
+        Self { title, summary, alerts, changes, details, approvals: String::new() }
+    }
+
+    fn needs_review(&self) -> bool {
+        [&self.approvals, &self.changes, &self.details].iter().any(|it| !it.is_empty())
     }
 
     fn heading(&self) -> String {
@@ -69,7 +75,7 @@ pub(crate) fn check_flags(args: &Plan) -> Result<(), Report> {
 
 /// Alerts come first, and the longest details are cut first.
 pub(crate) fn print(sections: &[Section]) -> String {
-    let mut changed = Vec::from_iter(sections.iter().filter(|it| !it.details.is_empty()));
+    let mut changed = Vec::from_iter(sections.iter().filter(|it| it.needs_review()));
     changed.sort_by_key(|it| it.alerts.is_empty());
     let unchanged = sections.len() - changed.len();
     let mut share = BYTES_MAX;
@@ -77,6 +83,7 @@ pub(crate) fn print(sections: &[Section]) -> String {
         let mut text = format!("### Barbless plan\n\n{} to review, {unchanged} unchanged\n", changed.len());
         for section in &changed {
             text += &section.heading();
+            text.extend(block("yaml", &section.approvals, share));
             text.extend(block("diff", &section.changes, share));
             let details = block("text", &section.details, share);
             text.extend(details.map(|it| format!("\n<details><summary>Details</summary>\n{it}\n</details>\n")));
@@ -126,9 +133,9 @@ mod tests {
         Section {
             title: title.to_owned(),
             summary: "upgrade".to_owned(),
-            alerts: Vec::new(),
             changes: details.to_owned(),
             details: details.to_owned(),
+            ..Section::default()
         }
     }
 

@@ -35,15 +35,18 @@ pub(crate) fn print(review: &Review, colour: bool) -> String {
     page.access(review);
     page.section("attachments that change", &review.attachment_changes);
     page.losses(review);
-    page.rest(review);
+    page.section("notes", &document.notes);
+    page.problems(document.problems.iter().filter(|it| !is_shown_with_hook(document, it)));
+    page.summary(review);
     page.text
 }
 
-/// The plan for a comment: what changes, as a diff, and everything else.
+/// The plan for a comment: its problems and what changes, as a diff, and everything else.
 #[must_use]
 pub(super) fn print_in_parts(review: &Review) -> [String; 2] {
     let document = &review.document;
     let mut changes = Page::new(Style::Diff);
+    changes.problems(document.problems.iter());
     let permissions = Vec::from_iter(review.new_permissions.iter().map(|it| format!("+ {it}")));
     changes.section("new permissions", &permissions);
     changes.section("attachments that change", &review.attachment_changes);
@@ -55,7 +58,8 @@ pub(super) fn print_in_parts(review: &Review) -> [String; 2] {
     details.hooks(document);
     details.steps(document);
     details.access(review);
-    details.rest(review);
+    details.section("notes", &document.notes);
+    details.summary(review);
     [changes.text.trim_start().to_owned(), details.text]
 }
 
@@ -271,21 +275,16 @@ impl Page {
         self.difference(indent, &object.difference);
     }
 
-    fn rest(&mut self, review: &Review) {
-        let document = &review.document;
-        if !document.notes.is_empty() {
-            self.heading("notes");
-            for note in &document.notes {
-                self.line("", &format!("  {note}"));
+    fn problems<'a>(&mut self, problems: impl Iterator<Item = &'a ProblemPart>) {
+        for (index, problem) in problems.enumerate() {
+            if index == 0 {
+                self.heading("problems");
             }
-        }
-        let problems = Vec::from_iter(document.problems.iter().filter(|it| !is_shown_with_hook(document, it)));
-        if !problems.is_empty() {
-            self.heading("problems");
-        }
-        for problem in problems {
             self.problem("  ", problem);
         }
+    }
+
+    fn summary(&mut self, review: &Review) {
         self.text.push('\n');
         self.line(BOLD, &review.summary());
     }

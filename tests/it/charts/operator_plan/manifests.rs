@@ -158,6 +158,51 @@ fn a_flag_without_an_effect_is_refused() {
     }
 }
 
+/// The token of the new ServiceAccount `ci`, which has the chart's role `plan` and can find the operator.
+async fn planning_account(fixture: &PlanFixture) -> String {
+    let roles = crate::operator::chart::rendered(json!({})).unwrap();
+    let role = roles.iter().find(|it| it["metadata"]["name"].as_str().unwrap().ends_with(":plan")).unwrap();
+    let reads = [rule("", &["configmaps", "pods/proxy"], &["get"]), rule("coordination.k8s.io", &["leases"], &["get"])];
+    fixture.user("ci", "ClusterRole", &[role["rules"].as_array().unwrap(), &reads[..]].concat()).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_role_that_cannot_write_sees_what_is_deleted_by_an_unapproved_change_and_by_pruning() {
+    let grant = json!({"packages": ["*"], "asRequested": true, "attachments": "Approved"});
+    let fixture = PlanFixture::start(json!({"grants": [grant]}), &[SECURE]).await;
+    let env = &fixture.env;
+    let claim = "{{ if not .Values.small }}{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+                 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi} } } }{{ end }}";
+    chart(&env.path("packages"), "web", &[("templates/claim.yaml", claim), LOGIN]);
+    sync(env, &[application("web", json!({"settings": {"password": PASSWORD}}))]).await;
+    env.ready("web").await;
+    planning_account(&fixture).await;
+    let namespace = env.api.namespace();
+    let mut kubeconfig: Value = serde_json::from_slice(&std::fs::read(env.path("kubeconfig")).unwrap()).unwrap();
+    kubeconfig["users"] = json!([{"name": "ci", "user": {"as": format!("system:serviceaccount:{namespace}:ci")}}]);
+    kubeconfig["contexts"][0]["context"]["user"] = "ci".into();
+    write(&env.path("ci.kubeconfig"), kubeconfig.to_string().as_bytes());
+    let flags = "--manifests git -o markdown --kubeconfig ci.kubeconfig";
+    let visible = |comment: &str| comment.split("<details>").next().unwrap().to_owned();
+
+    let hooks =
+        json!([{"name": "new", "script": "import { hook } from 'barbless'; hook('a', { afterHelm: 1 }, () => {});"}]);
+    let unapproved = application("web", json!({"settings": {"small": true}, "hooks": hooks}));
+    write(&env.path("git/all.yaml"), stream(&[unapproved]).as_bytes());
+    let comment = visible(&fixture.run(&format!("plan packages {flags}"), 6).await.stdout);
+    for expected in ["**deletes data**", "kind: ApplicationApproval", "probably delete: PersistentVolumeClaim/data\n"] {
+        assert!(comment.contains(expected), "{comment}");
+    }
+    let comment = fixture.run(&format!("plan git {flags}"), 6).await.stdout;
+    assert!(comment.contains("pass a folder with the operator's packages"), "{comment}");
+
+    let other = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "other"}});
+    write(&env.path("git/all.yaml"), stream(&[other]).as_bytes());
+    let comment = fixture.planned(&format!("plan {flags} --prune flux/{namespace}"), 3).await;
+    assert!(visible(&comment).contains("uninstall web") && comment.contains("**deletes data**"), "{comment}");
+    assert!(!comment.contains(PASSWORD), "{comment}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_role_that_cannot_write_sees_a_removed_script_and_a_coloured_diff() {
     let grant = json!({"packages": ["*"], "asRequested": true, "attachments": "Allowed"});
@@ -167,10 +212,7 @@ async fn a_role_that_cannot_write_sees_a_removed_script_and_a_coloured_diff() {
     let backup = json!([{"name": "backup", "script": "import { hook } from 'barbless'; hook('a', { afterHelm: 1 }, () => {});"}]);
     sync(env, &[application("web", json!({"hooks": backup}))]).await;
     env.ready("web").await;
-    let roles = crate::operator::chart::rendered(json!({})).unwrap();
-    let role = roles.iter().find(|it| it["metadata"]["name"].as_str().unwrap().ends_with(":plan")).unwrap();
-    let rules = [role["rules"].as_array().unwrap(), &[rule("", &["configmaps"], &["get"])][..]].concat();
-    write(&env.path("token"), fixture.user("ci", "ClusterRole", &rules).await.as_bytes());
+    write(&env.path("token"), planning_account(&fixture).await.as_bytes());
     let plan = async |spec: Value, code| {
         write(&env.path("git/all.yaml"), stream(&[application("web", spec)]).as_bytes());
         fixture.planned("plan --manifests git -o markdown", code).await
