@@ -128,6 +128,24 @@ fn a_pod_that_cannot_be_restricted_is_named_with_the_reason() {
     render(&pod(on_node), "pod-defaults", &settings, 1).has("uses hostNetwork, uses a hostPath volume");
 }
 
+#[test]
+fn no_setting_of_pod_defaults_is_without_effect() {
+    let mut job = pod(json!({"containers": []}));
+    job["spec"]["jobTemplate"]["spec"]["template"]["metadata"] = json!({"labels": {"app": "job"}});
+    let settings = json!({"runAsUser": 1000, "topologySpreadConstraints": [{"topologyKey": "zone"}]});
+    let objects = render(&job, "pod-defaults", &settings, 0).objects();
+    let spec_of = |kind: &str| objects.iter().find(|it| it["kind"] == kind).unwrap()["spec"].clone();
+    let spread = json!([{"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": "job"}}}]);
+    assert_eq!(
+        spec_of("CronJob")["jobTemplate"]["spec"]["template"]["spec"],
+        json!({"containers": [], "securityContext": {"runAsUser": 1000}, "topologySpreadConstraints": spread})
+    );
+
+    render(&job, "pod-defaults", &json!({"restricted": true, "exempt": ["jbo"]}), 1).has("there is no workload jbo");
+    let resources = json!({"requests": {"memory": "1Gi"}, "limits": {"memory": "512Mi"}});
+    render(&job, "pod-defaults", &json!({"resources": resources}), 1).has("above its limit 512Mi");
+}
+
 fn ingress(annotations: Value, path: &str) -> Value {
     let backend = json!({"service": {"name": "web", "port": {"name": "secure"}}});
     let http = json!({"paths": [{"path": path, "pathType": "ImplementationSpecific", "backend": backend}]});
@@ -170,6 +188,31 @@ fn what_no_route_can_express_is_refused_by_name() {
 }
 
 #[test]
+fn a_gateway_replaces_the_ingresses_of_one_class() {
+    let mut internal = ingress(json!({"kubernetes.io/ingress.class": "internal"}), "/");
+    internal["metadata"]["name"] = "admin".into();
+    let mut public = ingress(Value::Null, "/");
+    public["spec"]["ingressClassName"] = "public".into();
+    public["spec"]["rules"][0]["host"] = "a-b.test".into();
+    public["spec"]["rules"][1]["host"] = "a.b.test".into();
+    let workspace = Workspace::new(&format!("{OBJECTS}---\n{internal}\n---\n{public}"));
+    let render = |settings: Value, code| {
+        let extension = json!({"packageName": "ingress-to-httproute", "packageVersion": "1.0.0", "settings": settings});
+        workspace.write("a.yaml", &json!({"extensions": [extension]}).to_string());
+        workspace.run("barbless render chart --attach a.yaml", code)
+    };
+
+    render(json!({"gateway": {"name": "edge"}}), 1).has("set `ingressClassName`");
+    render(json!({"gateway": {"name": "infra/edge"}, "ingressClassName": "public"}), 1).has("gateway.name");
+    render(json!({"gateway": {"name": "edge"}, "httpPort": 443}), 1).has("must differ");
+    let objects = render(json!({"gateway": {"name": "edge"}, "ingressClassName": "public"}), 0).objects();
+    let names =
+        |kind: &str| Vec::from_iter(objects.iter().filter(|it| it["kind"] == kind).map(|it| &it["metadata"]["name"]));
+    assert_eq!(names("Ingress"), ["admin"]);
+    assert_eq!(names("HTTPRoute"), ["web-a-b-test", "web-a-b-test-2"]);
+}
+
+#[test]
 fn both_extensions_work_as_a_post_renderer() {
     let workspace = Workspace::new(&format!("{OBJECTS}---\n{}", ingress(Value::Null, "/")));
     let entry =
@@ -191,4 +234,5 @@ fn the_extension_of_the_guide_labels_a_chart() {
         workspace.write(name, content);
     }
     workspace.run("barbless render chart --attach team.yaml", 0).has("team: shop");
+    workspace.run("barbless lint team-label", 0);
 }

@@ -2,6 +2,7 @@ import { type KubernetesObject, hook } from "barbless";
 
 interface Settings {
   gateway: { name: string; namespace?: string };
+  ingressClassName?: string;
   httpPort: number;
   httpsPort: number;
   redirectStatus: number;
@@ -22,6 +23,7 @@ interface Path {
 interface Ingress extends KubernetesObject {
   metadata: { name: string; namespace?: string; labels?: object | null; annotations?: Record<string, unknown> | null };
   spec?: {
+    ingressClassName?: string | null;
     defaultBackend?: Backend | null;
     rules?: { host?: string | null; http?: { paths?: Path[] | null } | null }[] | null;
     tls?: { hosts?: string[] | null }[] | null;
@@ -52,6 +54,7 @@ class Translator {
   readonly #settings: Settings;
   readonly #services: Service[];
   readonly #certified: string[];
+  readonly #names = new Set<string>();
 
   constructor(settings: Settings, ingresses: Ingress[], services: Service[]) {
     this.#settings = settings;
@@ -66,7 +69,7 @@ class Translator {
     const route = (suffix: string, host: string, port: number | undefined, rules: object[]) => ({
       apiVersion: "gateway.networking.k8s.io/v1",
       kind: "HTTPRoute",
-      metadata: { name: `${name}-${suffix}`, namespace, labels: labels ?? undefined, annotations },
+      metadata: { name: this.#unique(`${name}-${suffix}`), namespace, labels: labels ?? undefined, annotations },
       spec: { parentRefs: [{ ...this.#settings.gateway, port }], hostnames: host ? [host] : undefined, rules },
     });
     const all = ingress.spec?.rules ?? [];
@@ -87,6 +90,14 @@ class Translator {
     });
     const fallback = ingress.spec?.defaultBackend;
     return fallback ? [...routes, route("default-backend", "", undefined, [{ backendRefs: this.#backendOf(ingress, fallback) }])] : routes;
+  }
+
+  /** The hosts `a-b.test` and `a.b.test` would give their routes the same name. */
+  #unique(name: string): string {
+    let unique = name;
+    for (let number = 2; this.#names.has(unique); number++) unique = `${name}-${number}`;
+    this.#names.add(unique);
+    return unique;
   }
 
   #refuse(ingress: Ingress, problem: string): void {
@@ -134,12 +145,28 @@ class Translator {
   }
 }
 
-hook<Settings>("replace", { afterRender: 10 }, (ctx) => {
-  const rendered = ctx.rendered();
-  const ingresses: Ingress[] = rendered.filter((it) => it.kind === "Ingress" && it.apiVersion === "networking.k8s.io/v1");
-  if (ingresses.length === 0 && !ctx.settings.optional) {
-    throw new Error("the chart renders no Ingress of networking.k8s.io/v1; enable it in the values, or set `optional: true`");
+function classOf({ metadata, spec }: Ingress): string {
+  const annotated = metadata.annotations?.["kubernetes.io/ingress.class"];
+  return spec?.ingressClassName || (typeof annotated === "string" ? annotated : "");
+}
+
+/** Classes often separate internal from public hosts, so one Gateway does not get several. */
+function select(all: Ingress[], { ingressClassName, optional }: Settings): Ingress[] {
+  const ingresses = all.filter((it) => ingressClassName === undefined || classOf(it) === ingressClassName);
+  const classes = [...new Set(ingresses.map((it) => JSON.stringify(classOf(it))))];
+  if (classes.length > 1) throw new Error(`the Ingresses have the classes ${classes.join(", ")}; set \`ingressClassName\` to the one that this Gateway replaces`);
+  if (ingresses.length === 0 && !optional) {
+    const ofClass = ingressClassName === undefined ? "" : ` with the class ${JSON.stringify(ingressClassName)}`;
+    throw new Error(`the chart renders no Ingress of networking.k8s.io/v1${ofClass}; enable it in the values, or set \`optional: true\``);
   }
+  return ingresses;
+}
+
+hook<Settings>("replace", { afterRender: 10 }, (ctx) => {
+  if (ctx.settings.httpPort === ctx.settings.httpsPort) throw new Error("httpPort and httpsPort must differ");
+  const rendered = ctx.rendered();
+  const all = rendered.filter((it) => it.kind === "Ingress" && it.apiVersion === "networking.k8s.io/v1") as Ingress[];
+  const ingresses = select(all, ctx.settings);
   const services = rendered.filter((it) => it.kind === "Service" && it.apiVersion === "v1");
   const translator = new Translator(ctx.settings, ingresses, services);
   const routes = ingresses.flatMap((it) => translator.routesOf(it));

@@ -5,8 +5,9 @@ properties:
     type: object
     required: [name]
     properties:
-      name: {type: string, minLength: 1}
+      name: {type: string, pattern: '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$'}
       namespace: {type: string, minLength: 1, description: The default is the namespace of each route.}
+  ingressClassName: {type: string, description: Replace only the Ingresses of this class. An empty text selects those without one.}
   httpPort: {type: integer, default: 80, description: The port of the Gateway's HTTP listener.}
   httpsPort: {type: integer, default: 443, description: The port of its HTTPS listener.}
   redirectStatus: {type: integer, default: 308, enum: [301, 302, 307, 308], description: For the redirect to HTTPS. Gateway API before 1.5 has only 301 and 302.}

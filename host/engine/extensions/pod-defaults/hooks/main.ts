@@ -6,13 +6,14 @@ type Nullable<T> = { [Key in keyof T]?: T[Key] | null };
 type Quantities = Record<string, string | number>;
 type Resources = Nullable<{ requests: Quantities; limits: Quantities }>;
 type Toleration = Nullable<{ key: string; effect: string }>;
+type Spread = Nullable<{ labelSelector: object }>;
 type Profile = Nullable<{ type: string }>;
 
 interface Placement {
   nodeSelector: Record<string, string>;
   tolerations: Toleration[];
   affinity: Record<string, object>;
-  topologySpreadConstraints: object[];
+  topologySpreadConstraints: Spread[];
   priorityClassName: string;
 }
 
@@ -55,21 +56,26 @@ interface PodFields extends Placement {
 
 type Pod = Nullable<PodFields>;
 
+interface Template {
+  metadata?: Nullable<{ labels: object }> | null;
+  spec: Pod;
+}
+
 const VOLUME_FIELDS = ["name", "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "image", "persistentVolumeClaim", "projected", "secret"];
 
 const isObject = (node: unknown): node is Record<string, unknown> => typeof node === "object" && node !== null;
 const containersOf = (pod: Pod) => [...(pod.initContainers ?? []), ...(pod.containers ?? [])];
 
-/** The specs below each key that ends with `template`, which also finds those of custom resources. */
-function templatesIn(node: unknown, key = ""): Pod[] {
+/** Looks below each key that ends with `template`, which also finds those of custom resources. */
+function templatesIn(node: unknown, key = ""): Template[] {
   if (!isObject(node)) return [];
-  if (/template$/i.test(key) && isObject(node.spec) && Array.isArray(node.spec.containers)) return [node.spec];
+  if (/template$/i.test(key) && isObject(node.spec) && Array.isArray(node.spec.containers)) return [node as unknown as Template];
   return Object.entries(node).flatMap(([inner, value]) => templatesIn(value, inner));
 }
 
-function podsOf(object: KubernetesObject): Pod[] {
+function templatesOf(object: KubernetesObject): Template[] {
   if (object.kind === "CustomResourceDefinition") return [];
-  return object.apiVersion === "v1" && object.kind === "Pod" ? [object.spec as Pod] : templatesIn(object);
+  return object.apiVersion === "v1" && object.kind === "Pod" ? [object as unknown as Template] : templatesIn(object);
 }
 
 function merged<T>(own: Record<string, T> | null | undefined, defaults: Record<string, T>, overwrite: boolean): Record<string, T> {
@@ -77,7 +83,15 @@ function merged<T>(own: Record<string, T> | null | undefined, defaults: Record<s
   return overwrite ? { ...set, ...defaults } : { ...defaults, ...set };
 }
 
-function place(pod: Pod, settings: Settings): void {
+/** The selector of a workload's own Pods. */
+function selectorOf(workload: KubernetesObject, template: Template): object | undefined {
+  const selector = isObject(workload.spec) ? workload.spec.selector : undefined;
+  if (isObject(selector) && (selector.matchLabels ?? selector.matchExpressions)) return selector;
+  const matchLabels = template.metadata?.labels ?? {};
+  return Object.keys(matchLabels).length > 0 ? { matchLabels } : undefined;
+}
+
+function place(pod: Pod, settings: Settings, selector?: object): void {
   const { nodeSelector, tolerations, affinity, topologySpreadConstraints, priorityClassName, overwrite } = settings;
   if (nodeSelector) pod.nodeSelector = merged(pod.nodeSelector, nodeSelector, overwrite);
   if (affinity) pod.affinity = merged(pod.affinity, affinity, overwrite);
@@ -86,7 +100,10 @@ function place(pod: Pod, settings: Settings): void {
     const [winners, others] = overwrite ? [tolerations, pod.tolerations ?? []] : [pod.tolerations ?? [], tolerations];
     pod.tolerations = [...winners, ...others.filter((it) => !winners.map(taintOf).includes(taintOf(it)))];
   }
-  if (topologySpreadConstraints && (overwrite || !pod.topologySpreadConstraints?.length)) pod.topologySpreadConstraints = topologySpreadConstraints;
+  if (topologySpreadConstraints && (overwrite || !pod.topologySpreadConstraints?.length)) {
+    // A constraint without a selector counts no Pod, and so spreads nothing.
+    pod.topologySpreadConstraints = topologySpreadConstraints.map((it) => ({ ...it, labelSelector: it.labelSelector ?? selector }));
+  }
   if (priorityClassName && (overwrite || !pod.priorityClassName)) pod.priorityClassName = priorityClassName;
 }
 
@@ -137,7 +154,7 @@ function nodeAccessOf(pod: Pod): string[] {
 }
 
 /** Returns what keeps the Pod from meeting `restricted`. */
-function restrict(pod: Pod, { overwrite, runAsUser }: Settings): string[] {
+function restrict(pod: Pod, { overwrite }: Settings): string[] {
   const obstacles = nodeAccessOf(pod).map((it) => `uses ${it}`);
   const contextOf = (owner: Pod | Container, where: string) => {
     const context = (owner.securityContext ??= {});
@@ -152,7 +169,6 @@ function restrict(pod: Pod, { overwrite, runAsUser }: Settings): string[] {
   const ofPod = contextOf(pod, "");
   ofPod.runAsNonRoot ??= true;
   if (isLinux) ofPod.seccompProfile ??= { type: "RuntimeDefault" };
-  if (isLinux && runAsUser) ofPod.runAsUser = overwrite ? runAsUser : (ofPod.runAsUser ?? runAsUser);
   for (const container of containersOf(pod)) {
     const context = contextOf(container, ` in container ${container.name}`);
     if (!isLinux) continue;
@@ -162,24 +178,45 @@ function restrict(pod: Pod, { overwrite, runAsUser }: Settings): string[] {
   return obstacles;
 }
 
+function setUser(pod: Pod, { overwrite, runAsUser }: Settings): void {
+  if (!runAsUser || pod.os?.name === "windows") return;
+  const context = (pod.securityContext ??= {});
+  context.runAsUser = overwrite ? runAsUser : (context.runAsUser ?? runAsUser);
+}
+
+function checkSettings({ resources, exempt, optional }: Settings, workloads: KubernetesObject[]): void {
+  for (const [name, request] of Object.entries(resources?.requests ?? {})) {
+    const limit = resources?.limits?.[name];
+    if (limit !== undefined && compare(limit, request) < 0) throw new Error(`resources: the request ${request} for ${name} is above its limit ${limit}`);
+  }
+  if (optional) return;
+  const names = workloads.map((it) => it.metadata.name);
+  if (names.length === 0) throw new Error("no object has a Pod template; remove the extension, or set `optional: true`");
+  const unknown = (exempt ?? []).filter((it) => !names.includes(it));
+  if (unknown.length > 0) throw new Error(`exempt: there is no workload ${unknown.join(", ")}; use ${names.join(", ")}, or set \`optional: true\``);
+}
+
 hook<Settings>("set", { afterRender: 10 }, (ctx) => {
   const { settings } = ctx;
   const rendered = ctx.rendered();
-  const workloads = rendered.filter((it) => podsOf(it).length > 0);
-  if (workloads.length === 0 && !settings.optional) throw new Error("no object has a Pod template; remove the extension, or set `optional: true`");
+  const workloads = rendered.filter((it) => templatesOf(it).length > 0);
+  checkSettings(settings, workloads);
   const problems: string[] = [];
   for (const workload of workloads) {
     const { name, namespace } = workload.metadata;
     const accounts = rendered.filter((it) => it.kind === "ServiceAccount" && (!it.metadata.namespace || !namespace || it.metadata.namespace === namespace));
-    for (const pod of podsOf(workload)) {
-      place(pod, settings);
+    for (const template of templatesOf(workload)) {
+      const pod = template.spec;
+      place(pod, settings, selectorOf(workload, template));
       if (settings.imagePullSecrets?.length) addPullSecrets(pod, settings.imagePullSecrets, accounts);
       // The containers must stay within the resources of the whole Pod.
       const hasPodResources = Object.keys({ ...pod.resources?.requests, ...pod.resources?.limits }).length > 0;
       for (const container of containersOf(pod)) {
         if (settings.resources && !hasPodResources) setResources(container, settings.resources, settings.overwrite);
       }
-      const obstacles = settings.restricted && !settings.exempt?.includes(name) ? restrict(pod, settings) : [];
+      if (settings.exempt?.includes(name)) continue;
+      const obstacles = settings.restricted ? restrict(pod, settings) : [];
+      setUser(pod, settings);
       if (obstacles.length > 0) problems.push(`${workload.kind} ${name} ${obstacles.join(", ")}`);
     }
     ctx.patches.createOrUpdate(workload);

@@ -16,10 +16,10 @@ properties:
       requests: {type: object, additionalProperties: {x-kubernetes-int-or-string: true}}
       limits: {type: object, additionalProperties: {x-kubernetes-int-or-string: true}}
   restricted: {type: boolean, default: false, description: Make each Pod meet the Pod Security level restricted.}
-  runAsUser: {type: integer, minimum: 1, description: With restricted. The user of Pods that name none.}
+  runAsUser: {type: integer, minimum: 1, description: The user of Pods that name none.}
   exempt:
-    description: The names of the workloads that restricted leaves alone.
+    description: The names of the workloads that restricted and runAsUser leave alone.
     type: array
     items: {type: string}
   overwrite: {type: boolean, default: false, description: Replace what the chart has set.}
-  optional: {type: boolean, default: false, description: Do not fail if there is no Pod template.}
+  optional: {type: boolean, default: false, description: Do not fail if there is no Pod template or no workload of a name in exempt.}
