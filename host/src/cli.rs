@@ -461,6 +461,16 @@ pub struct Plan {
     /// $BARBLESS_OPERATOR_NAMESPACE, or barbless-system.
     #[arg(long, value_name = "NAMESPACE", conflicts_with = "data_dir")]
     pub(crate) operator_namespace: Option<String>,
+    /// Connect to the leader at this address, for example through `kubectl port-forward`. Default:
+    /// $BARBLESS_OPERATOR_ADDRESS.
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "data_dir")]
+    pub(crate) operator_address: Option<String>,
+    /// File with a bearer token for the operator. Default: $BARBLESS_OPERATOR_TOKEN_FILE.
+    #[arg(long, value_name = "FILE", conflicts_with = "data_dir")]
+    pub(crate) operator_token_file: Option<String>,
+    /// Timeout for each query of the cluster or the operator; 0 means no limit. Default: 60s.
+    #[arg(long, value_name = "DURATION", value_parser = duration, conflicts_with = "data_dir")]
+    pub(crate) request_timeout: Option<Duration>,
     /// Plan against a copy of the cluster that `barbless dev --data-dir` keeps in this folder.
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,

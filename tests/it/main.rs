@@ -17,6 +17,7 @@ mod fixtures;
 mod gitops;
 mod harness;
 mod health;
+mod hints;
 mod hooks;
 mod hostile;
 mod languages;

@@ -157,7 +157,10 @@ impl Limit {
             Unit::Bytes => "SIZE (such as 256Mi)",
             Unit::Count => "NUMBER",
         };
-        format!("raise {self} in the operator's configuration or the grant, or pass --limit {}={example}", self.key())
+        format!(
+            "raise {self} in the operator's configuration or the grant; for dev, plan and render, pass --limit {}={example}",
+            self.key()
+        )
     }
 
     /// A value as a user would write it: `64Mi`, `30s`.

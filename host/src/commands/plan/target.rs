@@ -43,6 +43,9 @@ impl PlanTarget {
             kubeconfig: args.kubeconfig.clone(),
             context: args.context.clone(),
             operator_namespace: args.operator_namespace.clone().unwrap_or(of_environment.operator_namespace),
+            operator_address: args.operator_address.clone().or(of_environment.operator_address),
+            operator_token_file: args.operator_token_file.clone().or(of_environment.operator_token_file),
+            request_timeout: args.request_timeout.unwrap_or(of_environment.request_timeout),
             ..of_environment
         };
         Ok(if connection.names_cluster() && !args.no_cluster {
