@@ -17,12 +17,12 @@ use crate::cli::{Plan, Render};
 use crate::connection::namespace_from_environment;
 use crate::output;
 
+mod approximation;
 mod commit;
 mod files;
 mod live;
 mod local;
 mod outcome;
-mod unapproved;
 
 pub(super) async fn plan(args: &Plan) -> Result<Exit, Report> {
     markdown::check_flags(args)?;

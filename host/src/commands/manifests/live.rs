@@ -20,11 +20,11 @@ use barbless_inspect::query::{Options, Query, Scope, View};
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use super::approximation::mark_as_upgrade;
 use super::commit::Commit;
 use super::files::{Document, invalid};
 use super::local::{LocalPlanner, Target};
 use super::outcome::{Outcome, PRUNED};
-use super::unapproved::mark_as_upgrade;
 use crate::cli::{Connection, Plan};
 use crate::commands::debug::Session;
 use crate::commands::install::manifests::live_objects;
@@ -182,12 +182,13 @@ impl<'a> LiveCluster<'a> {
             Err(why) => why,
         };
         let awaits_approval = why.code == Code::AwaitingApproval;
+        let needs_administrator = awaits_approval || request.repository_spec.is_some() || !changed.is_empty();
         let source = fall_back(document.locate(why));
         let version = ask(session, session.cluster.version()).await?;
         let target = Target { cluster: &session.cluster, description: session.operator_cluster(), version };
         let mut plan = match Box::pin(planner.plan(&application, sources, target)).await {
-            // Whoever may only plan still learns what there is to approve.
-            Err(report) if awaits_approval && is_refused_by_rbac(&report) => {
+            // Whoever may only plan still learns what is installed, and what there is to approve.
+            Err(report) if needs_administrator && is_refused_by_rbac(&report) => {
                 let mut plan = Box::pin(planner.plan_offline(commit, document)).await?;
                 if object["status"].is_object() {
                     let options = Options { skip_hooks: Some(true), ..Options::default() };

@@ -41,7 +41,7 @@ pub(crate) fn print(review: &Review, colour: bool) -> String {
     page.text
 }
 
-/// The plan for a comment: its problems and what changes, as a diff, and everything else.
+/// The plan for a comment: its problems, its notes and what changes, as a diff, and everything else.
 #[must_use]
 pub(super) fn print_in_parts(review: &Review) -> [String; 2] {
     let document = &review.document;
@@ -51,6 +51,7 @@ pub(super) fn print_in_parts(review: &Review) -> [String; 2] {
     changes.section("new permissions", &permissions);
     changes.section("attachments that change", &review.attachment_changes);
     changes.losses(review);
+    changes.section("notes", &document.notes);
     changes.settings(document);
     changes.objects(document);
     let mut details = Page::new(Style::Plain);
@@ -58,7 +59,6 @@ pub(super) fn print_in_parts(review: &Review) -> [String; 2] {
     details.hooks(document);
     details.steps(document);
     details.access(review);
-    details.section("notes", &document.notes);
     details.summary(review);
     [changes.text.trim_start().to_owned(), details.text]
 }

@@ -171,7 +171,9 @@ async fn a_role_that_cannot_write_sees_what_is_deleted_by_an_unapproved_change_a
     let grant = json!({"packages": ["*"], "asRequested": true, "attachments": "Approved"});
     let fixture = PlanFixture::start(json!({"grants": [grant]}), &[SECURE]).await;
     let env = &fixture.env;
-    let claim = "{{ if not .Values.small }}{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+    // A real control plane binds no volume to it.
+    let claim = "{{ if not .Values.small }}{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, annotations: \
+                 {argocd.argoproj.io/ignore-healthcheck: 'true', werf.io/track-termination-mode: NonBlocking} }, \
                  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi} } } }{{ end }}";
     chart(&env.path("packages"), "web", &[("templates/claim.yaml", claim), LOGIN]);
     sync(env, &[application("web", json!({"settings": {"password": PASSWORD}}))]).await;
@@ -188,13 +190,29 @@ async fn a_role_that_cannot_write_sees_what_is_deleted_by_an_unapproved_change_a
     let hooks =
         json!([{"name": "new", "script": "import { hook } from 'barbless'; hook('a', { afterHelm: 1 }, () => {});"}]);
     let unapproved = application("web", json!({"settings": {"small": true}, "hooks": hooks}));
-    write(&env.path("git/all.yaml"), stream(&[unapproved]).as_bytes());
+    write(&env.path("git/all.yaml"), stream(std::slice::from_ref(&unapproved)).as_bytes());
     let comment = visible(&fixture.run(&format!("plan packages {flags}"), 6).await.stdout);
     for expected in ["**deletes data**", "kind: ApplicationApproval", "probably delete: PersistentVolumeClaim/data\n"] {
         assert!(comment.contains(expected), "{comment}");
     }
     let comment = fixture.run(&format!("plan git {flags}"), 6).await.stdout;
     assert!(comment.contains("pass a folder with the operator's packages"), "{comment}");
+    let json = fixture.run(&format!("plan packages {}", flags.replace("markdown", "json")), 6).await.stdout;
+    let approvals = serde_json::from_str::<Value>(&json).unwrap()["items"][0]["missingApprovals"].take();
+    write(&env.path("git/all.yaml"), (stream(&[unapproved]) + &stream(approvals.as_array().unwrap())).as_bytes());
+    let comment = visible(&fixture.run(&format!("plan packages {flags}"), 3).await.stdout);
+    assert!(comment.contains("**deletes data**") && !comment.contains("**fails**"), "{comment}");
+
+    let server = ChartServer::start(|_, _| None).await;
+    let packed = archive("1.0.0", "word");
+    server.put("/index.yaml", index(&[entry("1.0.0", "web.tgz", &packed)]));
+    server.put("/web.tgz", packed);
+    let repository = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "PackageRepository", "metadata": {"name": namespace},
+        "spec": {"registry": {"repo": format!("http://{}", server.host)}, "charts": [{"name": "web"}]}});
+    let new = application("new", json!({"packageRepositoryName": namespace}));
+    write(&env.path("git/all.yaml"), stream(&[repository, new]).as_bytes());
+    let comment = visible(&fixture.run(&format!("plan {flags}"), 3).await.stdout);
+    assert!(comment.contains("install web 1.0.0") && !comment.contains("this upgrade"), "{comment}");
 
     let other = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "other"}});
     write(&env.path("git/all.yaml"), stream(&[other]).as_bytes());
