@@ -185,9 +185,10 @@ function setUser(pod: Pod, { overwrite, runAsUser }: Settings): void {
 }
 
 function checkSettings({ resources, exempt, optional }: Settings, workloads: KubernetesObject[]): void {
-  for (const [name, request] of Object.entries(resources?.requests ?? {})) {
-    const limit = resources?.limits?.[name];
-    if (limit !== undefined && compare(limit, request) < 0) throw new Error(`resources: the request ${request} for ${name} is above its limit ${limit}`);
+  for (const [name, given] of Object.entries({ ...resources?.requests, ...resources?.limits })) {
+    // The comparison also rejects a text that is no quantity.
+    const [request, limit] = [resources?.requests?.[name] ?? given, resources?.limits?.[name] ?? given];
+    if (compare(limit, request) < 0) throw new Error(`resources: the request ${request} for ${name} is above its limit ${limit}`);
   }
   if (optional) return;
   const names = workloads.map((it) => it.metadata.name);

@@ -1,7 +1,16 @@
 type: object
 properties:
   nodeSelector: {type: object, additionalProperties: {type: string}}
-  tolerations: {type: array, items: {type: object, additionalProperties: true}}
+  tolerations:
+    type: array
+    items:
+      type: object
+      properties:
+        key: {type: string}
+        operator: {type: string}
+        value: {type: string}
+        effect: {type: string}
+        tolerationSeconds: {type: integer}
   affinity: {type: object, additionalProperties: true}
   topologySpreadConstraints: {type: array, items: {type: object, additionalProperties: true}}
   priorityClassName: {type: string}
