@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::reach::{Place, Wanted};
 use super::token::TokenSecret;
 use super::{Grant, Permission, Request, Scope, Verb, kinds, verbs_of};
+use crate::attachment::script::permissions as script;
 use crate::failure::Failure;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::reason::Code;
@@ -198,7 +199,12 @@ pub fn deny_missing_of(
 #[doc(hidden)]
 pub fn deny_missing_of_attachment(application: &ApplicationId, missing: &[MissingPermission]) -> Result<(), Failure> {
     deny_missing(application, missing).map_err(|failure| {
-        failure.hint(Requester::Attachment.remedy(&consolidate(missing.iter().map(MissingPermission::permission))))
+        let all = consolidate(missing.iter().map(MissingPermission::permission));
+        failure.hint(format!(
+            "whoever attaches it can add to `permissions` of the attachment:\n{}or request them in the script:\n{}",
+            permission_list(&all, "  "),
+            script::statement(&all).trim_end()
+        ))
     })
 }
 
@@ -213,16 +219,15 @@ const ADD_TO_MANIFEST: &str = "the package's author can add to `permissions` in 
      operator's grant if that has neither asRequested nor asApproved";
 
 impl Requester {
-    /// Who can request these permissions, and how.
+    /// Who can request these permissions and how, in one line.
     pub(super) fn remedy(self, permissions: &[Permission]) -> String {
         match self {
             Self::Package => {
                 format!("{ADD_TO_MANIFEST}: {}", Vec::from_iter(permissions.iter().map(flow_mapping)).join(", "))
             }
             Self::Attachment => format!(
-                "whoever attaches it can add to `permissions` of the attachment:\n{}or request them in the script:\n{}",
-                permission_list(permissions, "  "),
-                crate::attachment::script::permissions::statement(permissions).trim_end()
+                "whoever attaches it can add to `requestPermissions` in the script, or to `permissions` of the attachment: {}",
+                Vec::from_iter(permissions.iter().map(script::literal)).join(", ")
             ),
         }
     }

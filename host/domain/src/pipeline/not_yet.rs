@@ -34,7 +34,7 @@ impl App {
         if now >= deadline {
             *failure = Code::HookWaitTimedOut
                 .failure(format!("{} (for more than {} s)", failure.message, timeout.as_secs()))
-                .hint("provide what the hook waits for; it keeps running. spec.release.timeout sets the deadline");
+                .hint("provide what the hook waits for, and end its backoff with `barbless retry`; spec.release.timeout sets the deadline");
             return false;
         }
         let delay = self.intervals.lifecycle.wait(1, failure.retry_after_ms);

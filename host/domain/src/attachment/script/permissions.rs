@@ -117,14 +117,16 @@ pub fn statement(permissions: &[Permission]) -> String {
 }
 
 fn items(permissions: &[Permission]) -> String {
-    let item = |permission: &Permission| {
-        let document = json!(permission);
-        let keys = ["apiGroups", "kinds", "verbs", "names", "namespaces", "cluster"];
-        let fields =
-            keys.iter().filter_map(|key| Some(format!("{key}: {}", document.get(key)?).replace("\",\"", "\", \"")));
-        format!("\n  {{ {} }},", Vec::from_iter(fields).join(", "))
-    };
-    permissions.iter().map(item).collect()
+    permissions.iter().map(|it| format!("\n  {},", literal(it))).collect()
+}
+
+/// A permission in JavaScript, which is valid YAML too.
+pub(crate) fn literal(permission: &Permission) -> String {
+    let document = json!(permission);
+    let keys = ["apiGroups", "kinds", "verbs", "names", "namespaces", "cluster"];
+    let fields =
+        keys.iter().filter_map(|key| Some(format!("{key}: {}", document.get(key)?).replace("\",\"", "\", \"")));
+    format!("{{ {} }}", Vec::from_iter(fields).join(", "))
 }
 
 /// The script with these permissions added. Text is only inserted. `None` if the result would not request them.

@@ -124,7 +124,7 @@ fn the_remedy_names_who_can_act_and_is_written_for_a_script_if_one_asks() {
     let of_package = violation.to_string();
     assert!(of_package.contains("the package's author can add") && of_package.contains("verbs: [use]"), "{of_package}");
     let of_script = violation.of_attachment().to_string();
-    assert!(of_script.contains("requestPermissions([") && of_script.contains(r#"verbs: ["use"]"#), "{of_script}");
+    assert!(of_script.contains("`requestPermissions`") && of_script.contains(r#"verbs: ["use"]"#), "{of_script}");
     assert!(!of_script.contains("manifest"), "{of_script}");
 }
 

@@ -8,7 +8,7 @@ use crate::reconciler::package::attachments::AttachedAs;
 
 fn remedy(attached: &AttachedAs, field: &str) -> String {
     let AttachedAs { name, digest, .. } = attached;
-    format!("its grant needs `attachmentGrants: [{{name: {name}, digest: {digest:?}, {field}}}]`")
+    format!("an administrator can add `attachmentGrants: [{{name: {name}, digest: {digest:?}, {field}}}]` to the grant")
 }
 
 pub(super) fn http_grant(
