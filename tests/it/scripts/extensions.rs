@@ -144,7 +144,9 @@ fn no_setting_of_pod_defaults_is_without_effect() {
     render(&job, "pod-defaults", &json!({"restricted": true, "exempt": ["jbo"]}), 1).has("there is no workload jbo");
     let resources = json!({"requests": {"memory": "1Gi"}, "limits": {"memory": "512Mi"}});
     render(&job, "pod-defaults", &json!({"resources": resources}), 1).has("above its limit 512Mi");
-    render(&job, "pod-defaults", &json!({"resources": {"limits": {"memory": "512MB"}}}), 1).has("512MB");
+    render(&job, "pod-defaults", &json!({"resources": {"limits": {"memory": "512MB"}}}), 1)
+        .has("resources.limits.memory: ");
+    render(&job, "pod-defaults", &json!({"resources": {"limits": {"cpu": 0.5}}}), 0).has("cpu: 0.5");
     render(&job, "pod-defaults", &json!({"tolerations": [{"kye": "a"}]}), 1).has("kye");
 }
 

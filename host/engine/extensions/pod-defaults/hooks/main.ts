@@ -1,5 +1,5 @@
 import { type KubernetesObject, hook } from "barbless";
-import { compare } from "barbless/quantity";
+import { compare, toNumber } from "barbless/quantity";
 
 /** A template can render `null` for any field. */
 type Nullable<T> = { [Key in keyof T]?: T[Key] | null };
@@ -184,11 +184,22 @@ function setUser(pod: Pod, { overwrite, runAsUser }: Settings): void {
   context.runAsUser = overwrite ? runAsUser : (context.runAsUser ?? runAsUser);
 }
 
+function checkQuantities(path: string, quantities?: Quantities | null): void {
+  for (const [name, quantity] of Object.entries(quantities ?? {})) {
+    try {
+      toNumber(quantity);
+    } catch (error) {
+      throw new Error(`${path}.${name}: ${(error as Error).message}`, { cause: error });
+    }
+  }
+}
+
 function checkSettings({ resources, exempt, optional }: Settings, workloads: KubernetesObject[]): void {
-  for (const [name, given] of Object.entries({ ...resources?.requests, ...resources?.limits })) {
-    // The comparison also rejects a text that is no quantity.
-    const [request, limit] = [resources?.requests?.[name] ?? given, resources?.limits?.[name] ?? given];
-    if (compare(limit, request) < 0) throw new Error(`resources: the request ${request} for ${name} is above its limit ${limit}`);
+  checkQuantities("resources.requests", resources?.requests);
+  checkQuantities("resources.limits", resources?.limits);
+  for (const [name, request] of Object.entries(resources?.requests ?? {})) {
+    const limit = resources?.limits?.[name];
+    if (limit !== undefined && compare(limit, request) < 0) throw new Error(`resources: the request ${request} for ${name} is above its limit ${limit}`);
   }
   if (optional) return;
   const names = workloads.map((it) => it.metadata.name);

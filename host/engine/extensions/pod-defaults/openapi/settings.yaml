@@ -22,8 +22,8 @@ properties:
     description: For each container, including init containers.
     type: object
     properties:
-      requests: {type: object, additionalProperties: {x-kubernetes-int-or-string: true}}
-      limits: {type: object, additionalProperties: {x-kubernetes-int-or-string: true}}
+      requests: {type: object, additionalProperties: true}
+      limits: {type: object, additionalProperties: true}
   restricted: {type: boolean, default: false, description: Make each Pod meet the Pod Security level restricted.}
   runAsUser: {type: integer, minimum: 1, description: The user of Pods that name none.}
   exempt:
