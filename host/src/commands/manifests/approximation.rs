@@ -3,8 +3,8 @@
 use barbless_domain::release::data_loss::holds_data;
 use barbless_engine::review::{Change, ObjectPart, Review, short};
 
-const AS_INSTALLATION: &str = "this upgrade is shown as a first installation in an empty cluster; for the exact plan, merge \
-     its approval and repository first";
+const AS_INSTALLATION: &str = "this upgrade is shown as a first installation, so the cluster may still refuse it; for the exact \
+     plan, merge its approval and repository first";
 
 /// Says that `installation` stands for an upgrade, and what that would delete. `uninstall` lists the objects of the release.
 pub(super) fn mark_as_upgrade(installation: &mut Review, uninstall: Option<&Review>) {
@@ -26,5 +26,7 @@ pub(super) fn mark_as_upgrade(installation: &mut Review, uninstall: Option<&Revi
         }
     };
     installation.deleted_data.extend(dropped.iter().filter(|it| holds_data(&it.gvk)).map(ToString::to_string));
+    "upgrade".clone_into(&mut installation.document.action);
+    installation.document.reason = None;
     installation.document.notes.splice(..0, [AS_INSTALLATION.to_owned(), deletions]);
 }

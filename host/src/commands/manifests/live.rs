@@ -255,6 +255,9 @@ impl<'a> LiveCluster<'a> {
         let is_untried = |error: &Error| matches!(error.code(), Some(403 | 404));
         match session.within(async { Ok(dry_run.await) }).await? {
             Err(error) if is_untried(&error) => {
+                if let Some(live) = &live {
+                    Box::pin(planner.validate_update(live, manifest)).await?;
+                }
                 let mut object = planner.defaulted(manifest).await?;
                 object["status"] = live.unwrap_or_default()["status"].take();
                 Ok(object)

@@ -24,7 +24,7 @@ use barbless_engine::reconciler::{
 use barbless_engine::report::{Report, failure_of, printable};
 use barbless_engine::review::DraftPlan;
 use barbless_sandbox::Sandbox;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::commit::{Commit, Sources};
 use super::files::{Document, invalid};
@@ -92,6 +92,22 @@ impl LocalPlanner {
         self.cluster.for_dry_runs().apply_object(MANAGER, namespace, object).await.map_err(|it| invalid(it.chain()))
     }
 
+    /// Applies the rules of the CRD that compare a spec with the stored one, such as those for immutable fields.
+    pub(super) async fn validate_update(&self, live: &Value, manifest: &Value) -> Result<(), Report> {
+        // The copy stays, so it has a namespace that no plan uses.
+        let namespace = format!("live-{}", text_of(&live["metadata"]["uid"]));
+        let copy = |of: &Value| {
+            let metadata = json!({"name": of["metadata"]["name"], "namespace": namespace});
+            json!({"apiVersion": of["apiVersion"], "kind": of["kind"], "metadata": metadata, "spec": of["spec"]})
+        };
+        self.cluster.ensure_namespace(&namespace).await?;
+        // A field that the manifest lacks may stay, so the copy has another manager. It fails for the fields of a newer operator.
+        if self.cluster.apply_object("live", &namespace, &copy(live)).await.is_ok() {
+            self.defaulted(&copy(manifest)).await?;
+        }
+        Ok(())
+    }
+
     /// The user's own login takes the place of the operator's Secret.
     pub(super) async fn add_repository(&self, mut object: Value) -> Result<(), Report> {
         let repository = Repository::of(&object);
@@ -107,7 +123,7 @@ impl LocalPlanner {
                 registry["password"] = login.password.into();
             }
         }
-        object["metadata"] = serde_json::json!({"name": repository.meta.name});
+        object["metadata"] = json!({"name": repository.meta.name});
         self.cluster.apply_object(MANAGER, "", &object).await?;
         Ok(())
     }

@@ -128,7 +128,7 @@ impl Outcome {
         };
         if !self.missing_approvals.is_empty() {
             section.alerts.push("lacks an approval");
-            section.approvals = self.approvals_text()?;
+            section.approvals = format!("# {}", self.approvals_text()?);
         }
         Ok(section)
     }

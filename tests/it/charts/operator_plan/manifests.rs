@@ -192,7 +192,12 @@ async fn a_role_that_cannot_write_sees_what_is_deleted_by_an_unapproved_change_a
     let unapproved = application("web", json!({"settings": {"small": true}, "hooks": hooks}));
     write(&env.path("git/all.yaml"), stream(std::slice::from_ref(&unapproved)).as_bytes());
     let comment = visible(&fixture.run(&format!("plan packages {flags}"), 6).await.stdout);
-    for expected in ["**deletes data**", "kind: ApplicationApproval", "probably delete: PersistentVolumeClaim/data\n"] {
+    for expected in [
+        "**deletes data**",
+        "` upgrade web",
+        "```yaml\n# missing approval:\n---\n",
+        "probably delete: PersistentVolumeClaim/data\n",
+    ] {
         assert!(comment.contains(expected), "{comment}");
     }
     let comment = fixture.run(&format!("plan git {flags}"), 6).await.stdout;
@@ -210,9 +215,13 @@ async fn a_role_that_cannot_write_sees_what_is_deleted_by_an_unapproved_change_a
     let repository = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "PackageRepository", "metadata": {"name": namespace},
         "spec": {"registry": {"repo": format!("http://{}", server.host)}, "charts": [{"name": "web"}]}});
     let new = application("new", json!({"packageRepositoryName": namespace}));
-    write(&env.path("git/all.yaml"), stream(&[repository, new]).as_bytes());
+    write(&env.path("git/all.yaml"), stream(&[repository.clone(), new]).as_bytes());
     let comment = visible(&fixture.run(&format!("plan {flags}"), 3).await.stdout);
     assert!(comment.contains("install web 1.0.0") && !comment.contains("this upgrade"), "{comment}");
+    let moved = application("web", json!({"packageRepositoryName": namespace}));
+    write(&env.path("git/all.yaml"), stream(&[repository, moved]).as_bytes());
+    let comment = visible(&fixture.run(&format!("plan {flags}"), 1).await.stdout);
+    assert!(comment.contains("immutable"), "{comment}");
 
     let other = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "other"}});
     write(&env.path("git/all.yaml"), stream(&[other]).as_bytes());
