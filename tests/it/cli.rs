@@ -172,10 +172,12 @@ fn inspect_can_do_without_running_the_component() {
 }
 
 #[test]
-fn the_help_and_the_readme_open_with_the_same_sentence() {
+fn the_help_opens_with_the_second_sentence_of_the_readme() {
     let one_line = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
     let help = text(&barbless(&["--help"]).stdout);
     let sentence = one_line(help.split("\n\n").next().unwrap());
-    let readme = one_line(&std::fs::read_to_string(crate::support::root().join("README.md")).unwrap());
-    assert!(readme.starts_with(&format!("# Barbless **{sentence}**")), "{sentence}");
+    let readme = std::fs::read_to_string(crate::support::root().join("README.md")).unwrap();
+    let first_paragraph = one_line(readme.split("\n\n").nth(1).unwrap());
+    let (_gain, rest) = first_paragraph.split_once(". ").unwrap();
+    assert!(rest.starts_with(&format!("**{sentence}**")), "{sentence}");
 }
