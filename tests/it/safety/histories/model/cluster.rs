@@ -24,6 +24,7 @@ pub(super) fn collection(kind: &str) -> String {
     let api = match kind {
         "CustomResourceDefinition" => return "/apis/apiextensions.k8s.io/v1/customresourcedefinitions".to_owned(),
         "Deployment" | "StatefulSet" => "apis/apps/v1",
+        "HTTPRoute" => "apis/gateway.networking.k8s.io/v1",
         "Role" => "apis/rbac.authorization.k8s.io/v1",
         _ => "api/v1",
     };

@@ -41,6 +41,8 @@ pub(super) const USER_HISTORIES: &[&str] = &[
     "barbless uninstall",
     "barbless upgrade",
     "extension image-mirror",
+    "extension ingress-to-httproute",
+    "extension pod-defaults",
     "extension resize-volumes",
     "extension restart-on-change",
     "extension values-from-object",

@@ -28,6 +28,8 @@ pub(super) const SCRATCH: &str = "scratch";
 pub(super) const ANNOUNCED: &str = "announced";
 /// The CRD in `crds/`.
 pub(super) const CRD: &str = "gadgets.example.com";
+/// What `ingress-to-httproute` makes of the Ingress.
+pub(super) const ROUTE: &str = "entry-shop-test";
 /// The start of the secret that users pass as a value. Its length is a multiple of three, so base64 keeps it a prefix.
 pub(super) const CANARY: &str = "Canary";
 pub(super) const HISTORY_LIMIT: u32 = 5;
@@ -163,6 +165,14 @@ metadata:
   annotations: {helm.sh/hook: 'post-install,pre-upgrade', devcluster.barbless.dev/run: fail}
 spec: {restartPolicy: Never, containers: [{name: main, image: example.com/migration}]}
 {{- end }}
+{{- if .Values.exposed }}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: entry}
+spec:
+  rules: [{host: shop.test, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: web, port: {number: 80} } } }]} }]
+{{- end }}
 {{- if .Values.imports }}
 ---
 apiVersion: v1
@@ -204,6 +214,18 @@ fn crd(version: u8) -> Value {
         "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}],
     });
     json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": CRD}, "spec": spec})
+}
+
+pub(super) fn route_crd() -> Value {
+    let group = "gateway.networking.k8s.io";
+    let schema = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
+    let spec = json!({
+        "group": group, "scope": "Namespaced", "names": {"kind": "HTTPRoute", "plural": "httproutes"},
+        "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}],
+    });
+    let metadata =
+        json!({"name": format!("httproutes.{group}"), "annotations": {"api-approved.kubernetes.io": "unapproved"}});
+    json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": metadata, "spec": spec})
 }
 
 pub(super) fn folder(packages: &Path, version: u8) -> PathBuf {
@@ -251,6 +273,8 @@ pub(super) enum Extension {
     ImageMirror,
     WebhookCertificate,
     ResizeVolumes,
+    PodDefaults,
+    IngressToHttpRoute,
 }
 
 impl Extension {
@@ -274,6 +298,8 @@ impl Extension {
                 &json!({"service": "web", "secretName": "certificate", "optional": true}),
             ),
             Self::ResizeVolumes => resize("db", "2Gi"),
+            Self::PodDefaults => extension("pod-defaults", &json!({"resources": {"requests": {"memory": "64Mi"}}})),
+            Self::IngressToHttpRoute => extension("ingress-to-httproute", &json!({"gateway": {"name": "edge"}})),
         }
     }
 }
@@ -388,6 +414,7 @@ impl Desired {
         values["chosen"] = self.chosen().into();
         values["fails"] = self.fails.into();
         values["rolls"] = self.has_trigger.into();
+        values["exposed"] = self.has(Extension::IngressToHttpRoute).into();
         values["imports"] = self.has_import.into();
         if self.has_legacy_value {
             values["legacy"] = "kept".into();
@@ -444,6 +471,7 @@ impl Desired {
         let permissions = json!([
             {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["watch"]},
             {"apiGroups": ["apiextensions.k8s.io"], "kinds": ["CustomResourceDefinition"], "verbs": ["apply"], "cluster": true},
+            {"apiGroups": ["gateway.networking.k8s.io"], "kinds": ["HTTPRoute"], "verbs": ["apply"]},
         ]);
         let grant = json!({"packages": ["*"], "permissions": permissions, "attachments": "Approved"});
         let rule = json!({"packages": ["*"], "attach": [extension("image-mirror", &json!({"mirrors": {"docker.io": "hub.test"}}))]});
@@ -496,6 +524,7 @@ impl Desired {
             "image": if self.has(Extension::ImageMirror) { "mirror.example.com/web" } else { "example.com/web" },
             "replicas": if self.has_resource_requests { 2 } else { 1 },
             "restartsOnChange": self.has(Extension::RestartOnChange),
+            "memory": self.has(Extension::PodDefaults).then_some("64Mi"),
         });
         let generated = json!({"isGenerated": true});
         let of_script = if self.password_script.is_some() { generated.clone() } else { json!({}) };
@@ -518,6 +547,7 @@ impl Desired {
         ];
         objects.extend(self.is_scaled.then(|| ("state-db-1", json!({"size": size}))));
         objects.extend(self.has(Extension::WebhookCertificate).then_some(("certificate", generated)));
+        objects.extend(self.has(Extension::IngressToHttpRoute).then(|| (ROUTE, json!({"hostnames": ["shop.test"]}))));
         objects.extend((!self.omits_shared).then(|| (SHARED, json!({"user": "app"}))));
         objects.extend(self.has_import.then(|| (IMPORTED, json!({"user": "app"}))));
         objects.extend((!self.has_switch).then(|| ("extra", json!({}))));
@@ -561,7 +591,9 @@ pub(super) fn fields(object: &Value) -> Value {
             "image": image,
             "replicas": spec["replicas"],
             "restartsOnChange": spec["template"]["metadata"]["annotations"][RESTART_ANNOTATION].is_string(),
+            "memory": spec["template"]["spec"]["containers"][0]["resources"]["requests"]["memory"],
         }),
+        "HTTPRoute" => spec.clone(),
         _ => object["data"].clone(),
     }
 }

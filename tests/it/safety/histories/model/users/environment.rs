@@ -10,7 +10,7 @@ use super::super::cluster::{APPLICATIONS, APPROVALS, ModelCluster, Snapshot, col
 use super::super::runner::{Log, Violation};
 use super::breakpoint::Breakpoint;
 use super::canaries::Outputs;
-use super::chart::{CRD, NEIGHBOUR, Objects};
+use super::chart::{CRD, NEIGHBOUR, Objects, ROUTE};
 use super::journal::{Change, Journal};
 use super::terminal::{Finished, Process, Prompt, Terminal};
 use crate::operator::debug::web::WebUi;
@@ -82,6 +82,8 @@ impl<'a> Environment<'a> {
         let path = format!("{}/{CRD}", collection("CustomResourceDefinition"));
         let crd = self.cluster.send("GET", &path, &json!({})).await;
         now.objects.extend(crd.is_object().then(|| (CRD.to_owned(), crd)));
+        let route = self.cluster.send("GET", &format!("{}/{ROUTE}", collection("HTTPRoute")), &json!({})).await;
+        now.objects.extend(route.is_object().then(|| (ROUTE.to_owned(), route)));
         now
     }
 

@@ -15,7 +15,7 @@ use std::path::Path;
 use fastrand::Rng;
 use serde_json::{Value, json};
 
-use super::super::cluster::Snapshot;
+use super::super::cluster::{Snapshot, collection};
 use super::super::runner::{Log, Violation};
 use super::chart::{self, AWAITED, Desired, NEIGHBOUR, Objects, SCRATCH, SOURCE};
 use super::environment::{Environment, words};
@@ -96,6 +96,7 @@ impl<'a> History<'a> {
             "provisioner": "example.com/none", "allowVolumeExpansion": true,
         });
         self.env.cluster.send("POST", "/apis/storage.k8s.io/v1/storageclasses", &class).await;
+        self.env.cluster.send("POST", &collection("CustomResourceDefinition"), &chart::route_crd()).await;
         self.env.put_config_map(SOURCE, &self.desired.source_data()).await;
         self.env.put_config_map(AWAITED, &json!({})).await;
         self.env.put_config_map(SCRATCH, &json!({})).await;

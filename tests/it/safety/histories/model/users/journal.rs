@@ -69,7 +69,7 @@ pub(super) fn is_write(request: &Request) -> bool {
 
 /// The kind that a request is about, if the chart has it.
 pub(super) fn kind_of(path: &str) -> Option<&'static str> {
-    KINDS.into_iter().chain([CRD_KIND]).find(|kind| path.starts_with(&collection(kind)))
+    KINDS.into_iter().chain([CRD_KIND, "HTTPRoute"]).find(|kind| path.starts_with(&collection(kind)))
 }
 
 #[derive(Default)]
