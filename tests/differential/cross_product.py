@@ -63,6 +63,8 @@ ACTIONS = [
 SORTED = {"keys", "values"}
 # These return the time or a new key.
 UNSTABLE = re.compile("ago|date|dateInZone|date_in_zone|htmlDate.*|gen.*Cert.*")
+# The Helm 4.2 of this test lacks these. They are from Helm 4.3 and Deckhouse, and host/template/src/funcs/tests.rs covers them.
+NOT_IN_HELM = re.compile(r"duration(\w*[sS]econds|Minutes|Hours|Days|Weeks|RoundTo|TruncateTo)|mustToDuration|\w+_debug")
 
 
 def signatures() -> dict[str, str]:
@@ -79,7 +81,7 @@ def calls() -> list[str]:
     for name, signature in signatures().items():
         letters = signature.replace("*", "")
         for at, letter in enumerate(letters):
-            if letter in "aml" and not UNSTABLE.fullmatch(name):
+            if letter in "aml" and not UNSTABLE.fullmatch(name) and not NOT_IN_HELM.fullmatch(name):
                 arguments = [ARGUMENTS.get(other, "now") for other in letters]
                 arguments[at] = "X"
                 found.append(" ".join([name, *arguments]) + (" | toStrings | sortAlpha" if name in SORTED else ""))
