@@ -1,5 +1,10 @@
 //! The operator stays within the plan that the user of a command has confirmed.
 
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn};
 use barbless_cluster::{Record, SeenApplication};
 use barbless_domain::application::Confirmation;
 use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
@@ -116,8 +121,37 @@ async fn the_plan_of_a_setting_without_effect_shows_the_next_revision() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_uninstall_leaves_an_object_that_became_part_of_the_release_after_its_plan() {
     let (env, _running) = with_operator(&[]).await;
-    let namespace = format!("--operator-namespace {}", env.api.namespace());
-    run(&env, &format!("install web packages/web --yes {}", operator_flags(&env)), 0).await;
+    stop_an_uninstall(&env).await;
+    assert_eq!(env.config_map("web-config").await["metadata"]["name"], "web-config");
+
+    run(&env, &format!("uninstall web --yes --operator-namespace {}", env.api.namespace()), 0).await;
+    assert_eq!(env.config_map("web-config").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_succeeds_if_the_operator_finishes_it_between_the_writes_of_the_command() {
+    let (env, _running) = with_operator(&[]).await;
+    stop_an_uninstall(&env).await;
+
+    // The command has confirmed its plan before it deletes the Application, so the operator goes on.
+    let delete_when_gone = async |request: Request, next: Next| {
+        if request.method() == "DELETE" {
+            let path = request.uri().path().to_owned();
+            while next.clone().run(Request::get(&path).body(Body::empty()).unwrap()).await.status() != 404 {
+                tokio::time::sleep(Duration::from_millis(40)).await;
+            }
+        }
+        next.run(request).await
+    };
+    let _server = env.serve(env.api.router().layer(from_fn(delete_when_gone))).await;
+    let shown = run(&env, &format!("uninstall web --yes --operator-namespace {}", env.api.namespace()), 0).await;
+    assert!(shown.contains("is uninstalled"), "{shown}");
+    assert_eq!(env.config_map("web-config").await, Value::Null);
+}
+
+/// Installs `web`, and deletes it with a confirmed plan that lacks its objects.
+async fn stop_an_uninstall(env: &OperatorEnv) {
+    run(env, &format!("install web packages/web --yes {}", operator_flags(env)), 0).await;
     let application = env.wait_for_application("web", "the confirmation is used", |it| !is_confirmed(it)).await;
 
     // As a command leaves it whose plan had no objects.
@@ -137,10 +171,6 @@ async fn an_uninstall_leaves_an_object_that_became_part_of_the_release_after_its
     env.cluster.delete_application(&env.id("web")).await.unwrap();
     let is_stopped = |it: &Value| it["status"].to_string().contains("would also delete ConfigMap");
     env.wait_for_application("web", "stopped", is_stopped).await;
-    assert_eq!(env.config_map("web-config").await["metadata"]["name"], "web-config");
-
-    run(&env, &format!("uninstall web --yes {namespace}"), 0).await;
-    assert_eq!(env.config_map("web-config").await, Value::Null);
 }
 
 #[tokio::test(flavor = "multi_thread")]

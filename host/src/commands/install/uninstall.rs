@@ -165,14 +165,30 @@ impl Backend for OperatorUninstall<'_> {
         check_unchanged(session, args, release, &shown.plan.scope, plan_again).await
     }
 
-    async fn carry_out(&self, Deletion { plan, spec, annotations }: Deletion) -> Result<(), Report> {
+    async fn carry_out(&self, deletion: Deletion) -> Result<(), Report> {
         let Self { session, args, release, live, .. } = *self;
-        if spec != live["spec"] || !annotations.is_empty() {
-            ask(session, session.cluster.replace_spec(live, &spec, &annotations)).await?;
+        match Box::pin(self.request(&deletion)).await {
+            Ok(deleted) => {
+                Box::pin(Submitted::new(&release.id, &deleted).wait(session, args.timeout)).await?;
+            }
+            // An earlier deletion can finish between two writes of the request.
+            Err(_) if Submitted::new(&release.id, live).read(session).await.is_ok_and(|it| it.is_null()) => {}
+            Err(report) => return Err(report),
+        }
+        report_result(session, release, &deletion.plan).await
+    }
+}
+
+impl OperatorUninstall<'_> {
+    /// Asks the operator for the deletion, and returns the Application with that request.
+    async fn request(&self, Deletion { plan, spec, annotations }: &Deletion) -> Result<Value, Report> {
+        let Self { session, release, live, .. } = *self;
+        if *spec != live["spec"] || !annotations.is_empty() {
+            ask(session, session.cluster.replace_spec(live, spec, annotations)).await?;
         }
         let mut deleted = live.clone();
         deleted["metadata"]["deletionTimestamp"] = jiff::Timestamp::now().to_string().into();
-        Box::pin(bind_operator(session, release, &deleted, &plan)).await?;
+        Box::pin(bind_operator(session, release, &deleted, plan)).await?;
         if let Err(report) = ask(session, session.cluster.delete_for_user(live)).await {
             // It would hold up a later deletion. If it stays, the status of that deletion names it.
             ask(session, session.cluster.annotate_application(&release.id, CONFIRMED_PLAN, None)).await.ok();
@@ -189,8 +205,7 @@ impl Backend for OperatorUninstall<'_> {
                 deleted["metadata"]["annotations"][COMMAND] = command.into();
             }
         }
-        Box::pin(Submitted::new(&release.id, &deleted).wait(session, args.timeout)).await?;
-        report_result(session, release, &plan).await
+        Ok(deleted)
     }
 }
 

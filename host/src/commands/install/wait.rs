@@ -87,7 +87,7 @@ impl<'a> Submitted<'a> {
     }
 
     /// Null if the object is gone.
-    async fn read(&self, session: &Session) -> Result<Value, Report> {
+    pub(super) async fn read(&self, session: &Session) -> Result<Value, Report> {
         let target = ObjectRef::of(self.written).map_err(|error| Report::of(Code::InternalError.as_str(), &error))?;
         let found = ask(session, session.cluster.get(&target)).await?;
         Ok(found.filter(|it| it["metadata"]["uid"] == self.written["metadata"]["uid"]).unwrap_or_default())
