@@ -4,11 +4,13 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+use crate::application::status::deletion_step;
 use crate::event::Failure;
 use crate::gitops::GitOwner;
 use crate::hook::HookDeclaration;
 use crate::identity::ApplicationId;
 use crate::pipeline::App;
+use crate::progress::DeletionStep;
 use crate::reason::Code;
 
 pub mod answer;
@@ -31,6 +33,20 @@ pub fn application_name(release: &str) -> String {
         true => release.to_owned(),
         false => with_hash(release, release, ApplicationId::NAME_MAX),
     }
+}
+
+/// Checks that the `deletionPolicy` of an Application says what happens to its release.
+///
+/// # Errors
+/// If it is `Orphan`, but the operator has begun the uninstall and would go on with it.
+pub fn check_deletion_policy(application: &Value) -> Result<(), Failure> {
+    let step = deletion_step(&answer::status_of(application));
+    if application["spec"]["deletionPolicy"] != "Orphan" || step.is_none_or(|it| it == DeletionStep::Finalize) {
+        return Ok(());
+    }
+    Err(Code::ReleaseInProgress
+        .failure("the uninstall has begun, and deletionPolicy: Orphan does not stop it; nothing was changed")
+        .hint("save the data that you need; then set spec.deletionPolicy to Delete, and run the command again"))
 }
 
 /// The name of a new PackageRepository with this spec. Each application gets its own, so that files in Git do not collide.

@@ -149,6 +149,22 @@ async fn an_uninstall_succeeds_if_the_operator_finishes_it_between_the_writes_of
     assert_eq!(env.config_map("web-config").await, Value::Null);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_that_has_begun_is_not_shown_as_keeping_the_release() {
+    let (env, _running) = with_operator(&[]).await;
+    stop_an_uninstall(&env).await;
+    let uninstall = format!("uninstall web --yes --no-hooks --operator-namespace {}", env.api.namespace());
+
+    env.change("web", json!({"deletionPolicy": "Orphan"})).await;
+    let refusal = run(&env, &uninstall, 1).await;
+    assert!(refusal.contains("does not stop it") && !refusal.contains("keeps the release"), "{refusal}");
+    assert_eq!(env.config_map("web-config").await["metadata"]["name"], "web-config");
+
+    env.change("web", json!({"deletionPolicy": "Delete"})).await;
+    let shown = run(&env, &uninstall, 0).await;
+    assert!(shown.contains("web-config") && shown.contains("is uninstalled"), "{shown}");
+}
+
 /// Installs `web`, and deletes it with a confirmed plan that lacks its objects.
 async fn stop_an_uninstall(env: &OperatorEnv) {
     run(env, &format!("install web packages/web --yes {}", operator_flags(env)), 0).await;

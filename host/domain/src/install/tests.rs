@@ -72,3 +72,16 @@ fn only_the_status_of_the_current_generation_counts() {
         assert_eq!(Progress::of(&application(observed, conditions)), expected, "{conditions:?}");
     }
 }
+
+#[test]
+fn a_policy_that_keeps_the_release_is_refused_once_the_uninstall_has_begun() {
+    let check = |policy: &str, step: Option<&str>| {
+        check_deletion_policy(&json!({"spec": {"deletionPolicy": policy}, "status": {"deletionStep": step}}))
+    };
+    for step in ["BeforeHooks", "Uninstall", "AfterHooks", "Purge"] {
+        assert_eq!(check("Orphan", Some(step)).unwrap_err().reason, Code::ReleaseInProgress);
+        assert!(check("Delete", Some(step)).is_ok());
+    }
+    assert!(check("Orphan", None).is_ok());
+    assert!(check("Orphan", Some("Finalize")).is_ok());
+}

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use barbless_cluster::{Record, crd};
 use barbless_domain::application::CommandRequest;
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::install::ApplicationWrite;
 use barbless_domain::install::recovery::check_uninstall;
+use barbless_domain::install::{ApplicationWrite, check_deletion_policy};
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::{self, GuardedWrite, PlanScope};
 use barbless_domain::release::{HelmHook, HookEvent};
@@ -128,6 +128,7 @@ impl Backend for OperatorUninstall<'_> {
 
     async fn review(&self) -> Result<Deletion, Report> {
         let Self { session, args, release, live, .. } = *self;
+        check_deletion_policy(live)?;
         let plan = Box::pin(preview::of_application(session, args, release)).await?;
         check_uninstall(&plan.scope, self.spared)?;
         let is_unadopted = release.is_standalone() || release.is_of_helm;
