@@ -274,6 +274,26 @@ async fn it_survives_a_rollback_after_a_failed_rotation(mode: Mode) {
     assert_eq!(password(env).await, CHOSEN);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_rollback_names_a_rotation_that_no_revision_has_yet() {
+    let fixture = ReleaseFixture::start(Mode::Operator, &[DATABASE, ("package.yaml", SECRETS)]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--wait", 0).await;
+    fixture.upgrade(&format!("{ROTATION} --wait"), 0).await;
+    let current = password(env).await;
+    env.change("web", json!({"settings": {"a": 1}, "dependsOn": [{"name": "absent"}]})).await;
+    env.wait_for_application("web", "waiting", |it| it["status"]["change"]["phase"] == "Waiting").await;
+    let items = "login/password@1,login/password@2";
+    env.cluster.annotate_application(&env.id("web"), ROTATE_SECRETS, Some(items)).await.unwrap();
+
+    let refusal = run(env, "rollback web 1 --wait --yes", 1).await;
+    assert!(refusal.contains("in the same edit remove login/password@2 from the annotation"), "{refusal}");
+    env.cluster.annotate_application(&env.id("web"), ROTATE_SECRETS, Some("login/password@1")).await.unwrap();
+    env.change("web", json!({"settings": null, "dependsOn": null})).await;
+    env.ready("web").await;
+    assert_eq!(password(env).await, current);
+}
+
 async fn it_is_rotated_by_the_retry_after_a_deletion(mode: Mode) {
     let (fixture, first) = deleted_before_its_rotation(mode).await;
     fixture.upgrade(&format!("{ROTATION} --set migration=succeed --wait"), 0).await;

@@ -135,7 +135,7 @@ pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
         .hint("set the version and the settings of that revision instead, which keeps the current values")
 }
 
-/// Internal. Corrects the advice of [`rotated_since`] while the rotation of a failed revision is still requested.
+/// Internal. Corrects the advice of a refusal such as [`rotated_since`] while these rotations are requested and not done.
 #[doc(hidden)]
 #[must_use]
 pub fn with_pending(failure: Failure, rotations: &[String]) -> Failure {

@@ -112,11 +112,10 @@ pub(super) async fn withdraw_rotations(
     Ok(())
 }
 
-/// The rotations that are still requested, and that only failed revisions have.
-pub(super) fn pending_rotations(intent: &Intent, history: &[Record], current: Option<&ReleaseIdentity>) -> Vec<String> {
+/// The requested rotations that the deployed revision does not have.
+pub(super) fn pending_rotations(intent: &Intent, history: &[Record]) -> Vec<String> {
     let done = super::stored::deployed(history).and_then(Record::identity).map(|it| it.rotations).unwrap_or_default();
-    let begun = current.into_iter().flat_map(|it| it.rotations.difference(&done));
-    begun.filter(|it| intent.input.requests.rotations.contains(*it)).cloned().collect()
+    intent.input.requests.rotations.difference(&done).cloned().collect()
 }
 
 fn undo_rotation(values: &mut GeneratedValues, item: &str, earlier: &GeneratedValues) {

@@ -141,9 +141,11 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
         .unwrap_or_default();
     let rotated = Vec::from_iter(rotated.iter().map(String::as_str));
     let stored = Vec::from_iter(history.iter().map(Record::stored));
-    let pending = generated::pending_rotations(intent, history, inherited_identity(history).as_ref());
-    match revisions::check_rollback(&stored, revision, &rotated).map_err(|it| rendering::with_pending(it, &pending))? {
-        RollbackVerdict::Proceed => check_settings_sources(intent, history, revision).map(|()| true),
+    let with_pending = |refusal| rendering::with_pending(refusal, &generated::pending_rotations(intent, history));
+    match revisions::check_rollback(&stored, revision, &rotated).map_err(with_pending)? {
+        RollbackVerdict::Proceed => {
+            check_settings_sources(intent, history, revision).map(|()| true).map_err(with_pending)
+        }
         // No earlier process can have carried out the request of a command.
         RollbackVerdict::AlreadyDone if intent.mode == ReconcileMode::Once => Ok(true),
         // An earlier rollback to the same revision does not hold against a newer spec or upgrade.
@@ -193,7 +195,7 @@ fn restored_objects(
     edits: &SecretEdits,
 ) -> RestoredObjects {
     let mut objects = target.rendered();
-    let pending = generated::pending_rotations(intent, history, current.as_ref());
+    let pending = generated::pending_rotations(intent, history);
     let mut rotated = generated::rotated_since(history, target.revision, current);
     let kept = edits.keep_in_rollback(&mut objects, &mut rotated);
     let is_retry = history
