@@ -146,6 +146,7 @@ fn no_setting_of_pod_defaults_is_without_effect() {
     render(&job, "pod-defaults", &json!({"resources": resources}), 1).has("above its limit 512Mi");
     render(&job, "pod-defaults", &json!({"resources": {"limits": {"memory": "512MB"}}}), 1)
         .has("resources.limits.memory: ");
+    render(&job, "pod-defaults", &json!({"resources": {"requests": {"cpu": -1}}}), 1).has("resources.requests.cpu: ");
     render(&job, "pod-defaults", &json!({"resources": {"limits": {"cpu": 0.5}}}), 0).has("cpu: 0.5");
     render(&job, "pod-defaults", &json!({"tolerations": [{"kye": "a"}]}), 1).has("kye");
 }

@@ -187,7 +187,7 @@ function setUser(pod: Pod, { overwrite, runAsUser }: Settings): void {
 function checkQuantities(path: string, quantities?: Quantities | null): void {
   for (const [name, quantity] of Object.entries(quantities ?? {})) {
     try {
-      toNumber(quantity);
+      if (toNumber(quantity) < 0) throw new Error(`${quantity} is negative`);
     } catch (error) {
       throw new Error(`${path}.${name}: ${(error as Error).message}`, { cause: error });
     }
