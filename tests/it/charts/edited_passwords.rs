@@ -274,24 +274,41 @@ async fn it_survives_a_rollback_after_a_failed_rotation(mode: Mode) {
     assert_eq!(password(env).await, CHOSEN);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_refused_rollback_names_a_rotation_that_no_revision_has_yet() {
-    let fixture = ReleaseFixture::start(Mode::Operator, &[DATABASE, ("package.yaml", SECRETS)]).await;
+/// Rotates the password in revision 2, and requests another rotation in a change that waits.
+async fn with_waiting_rotation() -> ReleaseFixture {
+    let fixture = ReleaseFixture::with_inspect_api(Mode::Operator, &[DATABASE, ("package.yaml", SECRETS)]).await;
     let env = &fixture.env;
     fixture.upgrade("--wait", 0).await;
     fixture.upgrade(&format!("{ROTATION} --wait"), 0).await;
-    let current = password(env).await;
     env.change("web", json!({"settings": {"a": 1}, "dependsOn": [{"name": "absent"}]})).await;
     env.wait_for_application("web", "waiting", |it| it["status"]["change"]["phase"] == "Waiting").await;
     let items = "login/password@1,login/password@2";
     env.cluster.annotate_application(&env.id("web"), ROTATE_SECRETS, Some(items)).await.unwrap();
+    fixture
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_rollback_names_a_rotation_that_no_revision_has_yet() {
+    let fixture = with_waiting_rotation().await;
+    let env = &fixture.env;
+    let current = password(env).await;
     let refusal = run(env, "rollback web 1 --wait --yes", 1).await;
     assert!(refusal.contains("in the same edit remove login/password@2 from the annotation"), "{refusal}");
     env.cluster.annotate_application(&env.id("web"), ROTATE_SECRETS, Some("login/password@1")).await.unwrap();
     env.change("web", json!({"settings": null, "dependsOn": null})).await;
     env.ready("web").await;
     assert_eq!(password(env).await, current);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_plan_of_a_rollback_names_a_rotation_that_follows_it() {
+    let fixture = with_waiting_rotation().await;
+    let rollback = format!("rollback web 2 --dry-run --operator-namespace {}", fixture.env.api.namespace());
+    eventually("the operator to see the annotation", async || {
+        let plan = run(&fixture.env, &rollback, 0).await;
+        if plan.contains("the rotation login/password@2 stays requested") { Ok(()) } else { Err(plan) }
+    })
+    .await;
 }
 
 async fn it_is_rotated_by_the_retry_after_a_deletion(mode: Mode) {

@@ -56,6 +56,10 @@ pub(super) const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "charts::exact_plans::the_operator_changes_only_the_shown_fields_after_a_wait",
         "its kubeconfig has no credentials for the operator",
     ),
+    (
+        "charts::edited_passwords::the_plan_of_a_rollback_names_a_rotation_that_follows_it",
+        "its kubeconfig has no credentials for the operator",
+    ),
     ("modules::plan::", "its kubeconfig has no credentials for the operator"),
     ("reference::", "generates a page of the docs from the metrics"),
     (

@@ -23,7 +23,7 @@ use barbless_domain::release::{
     Hold, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history,
     maintenance, rendering, retired,
 };
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_domain::request::{ROLLBACK_TO, ROTATE_SECRETS};
 use barbless_domain::values::Patches;
 use tokio_util::sync::CancellationToken;
 
@@ -302,7 +302,11 @@ async fn prepare_rollback<'a>(
     let maintenance =
         intent.input.is_in_maintenance() && history.iter().any(|it| it.revision == revision && it.set_aside.is_some());
     let restored = restored_objects(intent, history, target, identity.clone(), &edits);
-    let notes = restored.kept.iter().map(|it| format!("the edited password {it} is not rolled back")).collect();
+    let mut notes =
+        Vec::from_iter(restored.kept.iter().map(|it| format!("the edited password {it} is not rolled back")));
+    notes.extend(generated::pending_rotations(intent, history).iter().map(|it| {
+        format!("the rotation {it} stays requested and follows the rollback; to withdraw it, remove it from {ROTATE_SECRETS}")
+    }));
     let input = PlanInput {
         application: &release.env.id,
         package: &target.package.0,
