@@ -38,15 +38,18 @@ pub fn application_name(release: &str) -> String {
 /// Checks that the `deletionPolicy` of an Application says what happens to its release.
 ///
 /// # Errors
-/// If it is `Orphan`, but the operator has begun the uninstall and would go on with it.
+/// If it was set to `Orphan` after the uninstall had begun, and the operator has not accepted that.
 pub fn check_deletion_policy(application: &Value) -> Result<(), Failure> {
-    let step = deletion_step(&answer::status_of(application));
-    if application["spec"]["deletionPolicy"] != "Orphan" || step.is_none_or(|it| it == DeletionStep::Finalize) {
+    if application["spec"]["deletionPolicy"] != "Orphan" {
         return Ok(());
     }
-    Err(Code::ReleaseInProgress
-        .failure("the uninstall has begun, and deletionPolicy: Orphan does not stop it; nothing was changed")
-        .hint("save the data that you need; then set spec.deletionPolicy to Delete, and run the command again"))
+    let hint = match deletion_step(&answer::status_of(application)) {
+        None | Some(DeletionStep::Finalize) => return Ok(()),
+        Some(DeletionStep::BeforeHooks) => "a running operator still keeps the release; see barbless why",
+        Some(_) => "the release cannot be kept; to go on, set spec.deletionPolicy to Delete and run the command again",
+    };
+    let message = "the uninstall began before deletionPolicy was set to Orphan; nothing was changed";
+    Err(Code::ReleaseInProgress.failure(message).hint(hint))
 }
 
 /// The name of a new PackageRepository with this spec. Each application gets its own, so that files in Git do not collide.

@@ -518,7 +518,7 @@ impl App {
         let changes = old.as_ref().map(|old| Changes::between(old, new, self.id.is_module()));
         // What is being removed follows no new wishes: neither settings nor a version make a difference to it. Its
         // operator can ask for another attempt, and for one without the delete hooks.
-        if self.is_removing() {
+        if self.is_removing() && !self.is_retained_in_time(new) {
             if new.requests.skip_delete_hooks && old.as_ref().is_some_and(|old| !old.requests.skip_delete_hooks) {
                 // It may be waiting for a Helm hook.
                 self.stop_step(Task::uninstalls, Cause::RemovalStarted, out);

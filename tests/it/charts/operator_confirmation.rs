@@ -157,7 +157,7 @@ async fn an_uninstall_that_has_begun_is_not_shown_as_keeping_the_release() {
 
     env.change("web", json!({"deletionPolicy": "Orphan"})).await;
     let refusal = run(&env, &uninstall, 1).await;
-    assert!(refusal.contains("does not stop it") && !refusal.contains("keeps the release"), "{refusal}");
+    assert!(refusal.contains("cannot be kept") && !refusal.contains("keeps the release"), "{refusal}");
     assert_eq!(env.config_map("web-config").await["metadata"]["name"], "web-config");
 
     env.change("web", json!({"deletionPolicy": "Delete"})).await;

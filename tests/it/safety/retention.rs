@@ -7,7 +7,7 @@ use axum::response::IntoResponse as _;
 use barbless_domain::package::PackageSource;
 use serde_json::{Value, json};
 
-use crate::support::{OperatorEnv, condition, envtest, eventually, plain, skip};
+use crate::support::{OperatorEnv, condition, envtest, eventually, plain, skip, with_script};
 
 #[expect(dead_code, reason = "the benchmarks use the rest")]
 #[path = "../support/envtest/bare.rs"]
@@ -110,6 +110,25 @@ async fn kept_values_are_not_given_to_another_package() {
     env.fails_with("web", "ValuesOfAnotherPackage").await;
     assert_eq!(env.object("v1", "Secret", "db").await, Value::Null);
     env.delete("web").await;
+    install(&env).await;
+    assert_eq!(data(&env).await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_policy_stops_an_uninstall_whose_first_hook_fails() {
+    let env = OperatorEnv::new().await;
+    let script = r#"import { hook } from "barbless";
+hook("backup", { beforeDeleteHelm: 1 }, () => { throw new Error("no backup"); });"#;
+    env.publish(&with_script(&stateful(""), "hooks/backup.js", script));
+    let _operator = env.operator(&[]).await;
+    install(&env).await;
+    let before = data(&env).await;
+    env.cluster.delete_application(&env.id("web")).await.unwrap();
+    env.wait_for_application("web", "failing", |it| it["status"].to_string().contains("no backup")).await;
+
+    env.change("web", json!({"deletionPolicy": "Orphan"})).await;
+    env.wait_for_application("web", "gone", Value::is_null).await;
+    assert_eq!(data(&env).await, before);
     install(&env).await;
     assert_eq!(data(&env).await, before);
 }

@@ -1,7 +1,7 @@
 //! The deletion of an Application. Once it has begun, nothing else does.
 
 use super::{App, DeletionStep, RemoveAt, SwitchAt, Task};
-use crate::application::Retention;
+use crate::application::{ApplicationInput, Retention};
 use crate::effect::{Cause, Effect};
 use crate::event::Failure;
 use crate::limits::TERMINATING_HOOK_ATTEMPTS;
@@ -76,6 +76,14 @@ impl App {
             self.push(Task::Switch(SwitchAt::Adopt), now);
         }
         self.push(Task::Remove { step, at: RemoveAt::Persist }, now);
+    }
+
+    /// Whether this input keeps the release of an uninstall that has deleted nothing yet. A new process would keep it too.
+    pub(super) fn is_retained_in_time(&self, input: &ApplicationInput) -> bool {
+        let step = self.facts.deletion.max(input.observed.deletion_step);
+        matches!(self.removal, Removal::Running(Extent::Uninstall(_)))
+            && input.observed.retention.is_some()
+            && step <= Some(DeletionStep::BeforeHooks)
     }
 
     pub(super) fn remove_answered(&mut self, step: DeletionStep, at: RemoveAt, now: Time) {

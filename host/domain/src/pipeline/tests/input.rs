@@ -36,6 +36,23 @@ fn a_retained_release_is_not_touched_unless_its_uninstall_has_begun() {
     assert!(world.take_log().contains(&"Uninstall".to_owned()));
 }
 
+#[test]
+fn a_late_retention_stops_an_uninstall_only_before_it_deletes_objects() {
+    for (step, is_kept) in [(DeletionStep::BeforeHooks, true), (DeletionStep::Uninstall, false)] {
+        let mut world = installed();
+        world.observe(input_of("1.0.0").deleted());
+        while world.app.facts.deletion != Some(step) {
+            assert!(world.answer());
+        }
+        world.send(input(input_of("1.0.0").deleted(), |it| it.observed.retention = Some(Retention::DeletionPolicy)));
+        world.settle();
+        let log = world.take_log();
+        assert_eq!(log.contains(&"warn ReleaseKept".to_owned()), is_kept, "{log:?}");
+        assert_eq!(log.contains(&"Uninstall".to_owned()), !is_kept, "{log:?}");
+        assert!(world.app.is_finished());
+    }
+}
+
 fn correcting() -> World {
     let mut world = World::new();
     world.send(input(input_of("1.0.0"), |it| {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, SeenApplication, WatchSpec};
-use barbless_domain::application::ApplicationInput;
+use barbless_domain::application::{ApplicationInput, Retention};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::attachment::{AttachmentSpec, InlineHook};
 use barbless_domain::depends_on::DependencyStatus;
@@ -131,7 +131,8 @@ impl SpecObserver {
         if input.observed.generation != previous.observed.generation {
             self.merged = None;
         }
-        if input.observed.is_deleting && (!previous.observed.is_deleting || self.undecided.is_some()) {
+        let is_undecided = !previous.observed.is_deleting || self.undecided.is_some();
+        if input.observed.is_deleting && (is_undecided || Retention::requested(&input.spec, &[]).is_some()) {
             self.undecided = Some(seen.clone());
         }
         input.observed.dependencies = std::mem::take(&mut previous.observed.dependencies);
