@@ -353,6 +353,18 @@ fn reconcile(
     dev_grant: &Trust,
     writer: Option<&Arc<ManifestWriter>>,
 ) -> (Handle, AbortOnDropHandle<()>) {
+    start_loop(services, manifest, instance(args, services, id, manifest, grants, dev_grant, writer))
+}
+
+fn instance(
+    args: &Dev,
+    services: &Arc<Services>,
+    id: &ApplicationId,
+    manifest: &Manifest,
+    grants: Grants,
+    dev_grant: &Trust,
+    writer: Option<&Arc<ManifestWriter>>,
+) -> Instance {
     let role = Role::Dev(DevRole {
         http_grant: Some(dev_grant.clone()),
         repositories: Some(args.attachments.repositories(&services.cluster)),
@@ -365,9 +377,13 @@ fn reconcile(
             None => auto_grant(&args.package, &grants),
         },
     });
-    let instance = Instance::launch(role, id.clone(), Arc::new(Folder::new(&args.package)), grants);
+    Instance::launch(role, id.clone(), Arc::new(Folder::new(&args.package)), grants)
+}
+
+fn start_loop(services: &Arc<Services>, manifest: &Manifest, instance: Instance) -> (Handle, AbortOnDropHandle<()>) {
+    let id = instance.id.clone();
     let handle = reconciler::start(Arc::clone(services), instance);
-    let observer = observe::observe(services.cluster.clone(), id.clone(), manifest.name.clone(), handle.clone());
+    let observer = observe::observe(services.cluster.clone(), id, manifest.name.clone(), handle.clone());
     (handle, AbortOnDropHandle::new(tokio::spawn(observer)))
 }
 

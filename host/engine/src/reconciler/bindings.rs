@@ -589,7 +589,7 @@ async fn schedules(
             entries.push(((hook.name().to_owned(), name.clone()), schedule.clone()));
         }
     }
-    if entries.is_empty() || opened.wait_for(|open| *open).await.is_err() {
+    if entries.is_empty() || !env.instance.has_schedule_timers || opened.wait_for(|open| *open).await.is_err() {
         return;
     }
     // Schedules follow the clock of the machine; those without a zone of their own mean UTC, wherever the host runs.

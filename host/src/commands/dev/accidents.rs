@@ -91,7 +91,7 @@ pub(super) async fn run(args: &Dev, session: &Session, script: &Script, ui: &Ui)
             };
             summary.played += 1;
             if !differences.is_empty() {
-                // They may be due to the time of day, or to a schedule that has fired.
+                // They may be due to the time of day.
                 undisturbed.push(lifecycle.play_undisturbed().await?.result);
                 differences = differences_after(&lifecycle, &accident, &undisturbed).await?.unwrap_or_default();
             }

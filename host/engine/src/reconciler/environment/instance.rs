@@ -147,6 +147,8 @@ pub struct Instance {
     pub known_seed: Option<Seed>,
     /// A moment in place of the clock of the machine.
     pub moment: Option<Time>,
+    /// Whether the clock fires its schedules.
+    pub(crate) has_schedule_timers: bool,
     /// Takes what a module tells its scheduler; it does not wait.
     pub scheduler: Option<Box<dyn Fn(Signal) + Send + Sync>>,
     /// Its secrets.
@@ -200,8 +202,16 @@ impl Instance {
             skip_helm_hooks: false,
             known_seed: None,
             moment: None,
+            has_schedule_timers: true,
             scheduler: None,
         }
+    }
+
+    /// Internal. Leaves it to the caller to fire the schedules.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_schedule_timers(self) -> Self {
+        Self { has_schedule_timers: false, ..self }
     }
 
     /// Reads a source of settings or scripts.

@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::super::leftovers::listed;
-use super::super::{Session, change, has_run, is_installed, reconcile, schedules_of, spec_of, timed_out};
+use super::super::{Session, change, has_run, instance, is_installed, schedules_of, spec_of, start_loop, timed_out};
 use super::injector::{Accident, AccidentInjector, Write};
 use crate::cli::Dev;
 use crate::local_cluster;
@@ -130,7 +130,9 @@ impl Lifecycle<'_> {
             ..Services::clone(services)
         });
         let grants = grants(self.args.grants.as_deref())?;
-        let (handle, observer) = reconcile(self.args, &services, id, manifest, grants, dev_grant, None);
+        // The player fires each schedule once. With the clock, the result would depend on when a lifecycle begins.
+        let instance = instance(self.args, &services, id, manifest, grants, dev_grant, None).without_schedule_timers();
+        let (handle, observer) = start_loop(&services, manifest, instance);
         Ok(Process { services, handle, _observer: observer })
     }
 }
