@@ -6,6 +6,7 @@ use futures::StreamExt as _;
 use super::*;
 use crate::charts::standalone::run;
 use crate::charts::unrequested::MIGRATION;
+use crate::support::Polling;
 
 const PERMISSIONS: &str =
     "permissions: [{apiGroups: [''], kinds: [ConfigMap, Service], verbs: [watch, apply, patch, create]}]";
@@ -220,16 +221,27 @@ async fn more_than_a_thousand_objects_are_served_and_released() {
     futures::stream::iter(0..1001).for_each_concurrent(8, create).await;
     let _operator = env.operator(&[]).await;
     env.install("web", "web", json!({})).await;
-    for count in (1..=1001).step_by(100) {
-        eventually("the labels", async || {
-            let marked = env.list("ConfigMap", "marked").await.len();
-            (marked >= count).then_some(()).ok_or_else(|| marked.to_string())
-        })
-        .await;
-    }
-    env.delete("web").await;
+    // All objects can get their finalizer before the first gets its label.
+    all_thousand(&env, "the finalizers", |it| it["metadata"]["finalizers"].is_array()).await;
+    all_thousand(&env, "the labels", |it| it["metadata"]["labels"]["marked"] == "yes").await;
+    env.cluster.delete_application(&env.id("web")).await.unwrap();
+    all_thousand(&env, "the removal of the finalizers", |it| it["metadata"]["finalizers"].is_null()).await;
+    env.wait_for_application("web", "gone", Value::is_null).await;
     let orders = env.list("ConfigMap", "marked").await;
     assert_eq!(orders.iter().filter(|it| it["metadata"]["finalizers"].is_null()).count(), 1001);
+}
+
+/// Waits for 1001 orders, a hundred at a time, so that the timeout limits a standstill and not the speed of the API server.
+async fn all_thousand(env: &OperatorEnv, what: &str, holds: fn(&Value) -> bool) {
+    let is_order = |it: &Value| it["metadata"]["name"].as_str().is_some_and(|name| name.starts_with("order-"));
+    for count in (1..=1001).step_by(100) {
+        Polling::every_millis(500)
+            .eventually(what, async || {
+                let found = env.list("ConfigMap", "").await.iter().filter(|it| is_order(it) && holds(it)).count();
+                (found >= count).then_some(()).ok_or_else(|| found.to_string())
+            })
+            .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
