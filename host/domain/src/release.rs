@@ -85,6 +85,8 @@ pub mod revisions;
 #[doc(hidden)]
 pub mod revocation;
 #[doc(hidden)]
+pub mod rotations;
+#[doc(hidden)]
 pub mod rules;
 #[doc(hidden)]
 pub mod schema_fields;

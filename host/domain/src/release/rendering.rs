@@ -65,14 +65,6 @@ pub fn remembered_rotations(
     requested
 }
 
-/// Internal. Whether an item of a rotation names a `SECRET/KEY` entry.
-#[doc(hidden)]
-#[must_use]
-pub fn rotates(item: &str, entry: &str) -> bool {
-    let (secret, key) = rotation_target(item);
-    entry.split_once('/').is_some_and(|it| it.0 == secret && key.is_none_or(|key| key == it.1))
-}
-
 /// The Secret and the key of `NAME[/KEY][@TAG]`.
 #[must_use]
 pub fn rotation_target(item: &str) -> (&str, Option<&str>) {
@@ -133,21 +125,6 @@ pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
     Code::RollbackUndoesRotation
         .failure(message)
         .hint("set the version and the settings of that revision instead, which keeps the current values")
-}
-
-/// Internal. Corrects the advice of a refusal such as [`rotated_since`] while these rotations are requested and not done.
-#[doc(hidden)]
-#[must_use]
-pub fn with_pending(failure: Failure, rotations: &[String]) -> Failure {
-    if rotations.is_empty() || failure.reason != Code::RollbackUndoesRotation {
-        return failure;
-    }
-    failure.hint(format!(
-        "set the version and the settings of that revision instead, and in the same edit remove {} from the annotation {}; \
-         otherwise that rotation takes place",
-        rotations.join(", "),
-        crate::request::ROTATE_SECRETS
-    ))
 }
 
 /// Internal. The failure of an application whose name a deleted application of another package still holds.

@@ -7,6 +7,7 @@ use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_domain::release::rotations::{BegunRotation, PendingRotations};
 use barbless_domain::release::secret_edits::is_untouched_by;
 use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, lost_values, rendering};
 use barbless_domain::release::{HOOK_ANNOTATION, outlives_uninstall};
@@ -70,13 +71,16 @@ pub(super) async fn load(
         let mut done = deployed.and_then(Record::identity).map(|it| it.rotations).unwrap_or_default();
         let is_rollback = requests != identity.rotations && deployed.is_some_and(|it| it.rollback_of.is_some());
         for item in &identity.rotations - &done {
-            match Box::pin(before_unwritten_rotation(env, history, &item)).await? {
-                Some(earlier) if !requests.contains(&item) => undo_rotation(&mut state.values, &item, &earlier),
-                earlier => {
-                    unwritten.extend(earlier.map(|_| item.clone()));
-                    done.insert(item);
+            let earlier = Box::pin(before_unwritten_rotation(env, history, &item)).await?;
+            match BegunRotation::of(&item, &requests, earlier.is_some()) {
+                BegunRotation::Withdrawn => {
+                    undo_rotation(&mut state.values, &item, &earlier.unwrap_or_default());
+                    continue;
                 }
+                BegunRotation::Unwritten => unwritten.push(item.clone()),
+                BegunRotation::Written => {}
             }
+            done.insert(item);
         }
         for item in requests.difference(&done) {
             let (secret, key) = rendering::rotation_target(item);
@@ -112,10 +116,9 @@ pub(super) async fn withdraw_rotations(
     Ok(())
 }
 
-/// The requested rotations that the deployed revision does not have.
-pub(super) fn pending_rotations(intent: &Intent, history: &[Record]) -> Vec<String> {
+pub(super) fn pending_rotations(intent: &Intent, history: &[Record]) -> PendingRotations {
     let done = super::stored::deployed(history).and_then(Record::identity).map(|it| it.rotations).unwrap_or_default();
-    intent.input.requests.rotations.difference(&done).cloned().collect()
+    PendingRotations::new(&intent.input.requests.rotations, &done)
 }
 
 fn undo_rotation(values: &mut GeneratedValues, item: &str, earlier: &GeneratedValues) {

@@ -23,7 +23,7 @@ use barbless_domain::release::{
     Hold, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history,
     maintenance, rendering, retired,
 };
-use barbless_domain::request::{ROLLBACK_TO, ROTATE_SECRETS};
+use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
 use tokio_util::sync::CancellationToken;
 
@@ -141,7 +141,7 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
         .unwrap_or_default();
     let rotated = Vec::from_iter(rotated.iter().map(String::as_str));
     let stored = Vec::from_iter(history.iter().map(Record::stored));
-    let with_pending = |refusal| rendering::with_pending(refusal, &generated::pending_rotations(intent, history));
+    let with_pending = |refusal| generated::pending_rotations(intent, history).advise(refusal);
     match revisions::check_rollback(&stored, revision, &rotated).map_err(with_pending)? {
         RollbackVerdict::Proceed => {
             check_settings_sources(intent, history, revision).map(|()| true).map_err(with_pending)
@@ -208,7 +208,7 @@ fn restored_objects(
     }
     if !intent.is_rollback_automatic(target.revision) {
         // The next render would replace such a password, although the rollback has said that it stays.
-        rotated.extend(kept.iter().filter(|entry| pending.iter().any(|it| rendering::rotates(it, entry))).cloned());
+        rotated.extend(kept.iter().filter(|entry| pending.replaces(entry)).cloned());
     }
     RestoredObjects { objects, retired: rotated, kept }
 }
@@ -304,9 +304,7 @@ async fn prepare_rollback<'a>(
     let restored = restored_objects(intent, history, target, identity.clone(), &edits);
     let mut notes =
         Vec::from_iter(restored.kept.iter().map(|it| format!("the edited password {it} is not rolled back")));
-    notes.extend(generated::pending_rotations(intent, history).iter().map(|it| {
-        format!("the rotation {it} stays requested and follows the rollback; to withdraw it, remove it from {ROTATE_SECRETS}")
-    }));
+    notes.extend(generated::pending_rotations(intent, history).notes());
     let input = PlanInput {
         application: &release.env.id,
         package: &target.package.0,
