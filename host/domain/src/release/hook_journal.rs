@@ -3,6 +3,7 @@
 //! Each revision stores the journal, and one that does not succeed passes it on. Helm's own `last_run` cannot serve: it has one
 //! entry for a hook that runs at several events, and does not say which change it belongs to.
 
+use barbless_api::crd::ChangePhase;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -63,6 +64,9 @@ fn is_early(event: HookEvent) -> bool {
 pub struct HookFailures {
     /// See [`RetryLimit::request`].
     pub request: String,
+    /// The ID of the change that they count against.
+    #[serde(default)]
+    pub change: String,
     /// How many.
     pub count: u32,
     /// The Job or Pod that failed last.
@@ -76,8 +80,10 @@ pub struct HookFailures {
 /// How often the attempts of one request may run a failed hook again.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RetryLimit {
-    /// Changes with the inputs, with each command, and with `barbless retry`.
+    /// Changes with the inputs, and with `barbless retry`.
     pub request: String,
+    /// The ID of the change. Absent after a refused request, which leaves the failures of the change before it in force.
+    pub change: Option<String>,
     /// Absent means no limit.
     pub retries: Option<u32>,
 }
@@ -86,14 +92,16 @@ impl RetryLimit {
     /// The limit for the attempts at this work.
     #[must_use]
     pub fn new(intent: &Intent, work: &str, policy: HelmHookPolicy) -> Self {
-        let request = crate::values::digest(&json!([work, intent.change_id(), intent.input.requests.retry]));
-        Self { request, retries: policy.retries }
+        let request = crate::values::digest(&json!([work, intent.input.requests.retry]));
+        let is_refused = intent.change.as_ref().is_some_and(|it| it.phase == ChangePhase::Refused);
+        Self { request, change: (!is_refused).then(|| intent.change_id().to_owned()), retries: policy.retries }
     }
 
     /// The failures that count against it.
     #[must_use]
     pub fn failures<'a>(&self, journal: &'a HookJournal) -> Option<&'a HookFailures> {
-        journal.failures.as_ref().filter(|it| it.request == self.request)
+        let is_of_change = |it: &HookFailures| self.change.as_ref().is_none_or(|id| *id == it.change);
+        journal.failures.as_ref().filter(|it| it.request == self.request && is_of_change(it))
     }
 
     /// Whether no hook may run again.
@@ -191,8 +199,9 @@ impl HookJournal {
     pub fn count_failure(&mut self, limit: &RetryLimit, target: &ObjectRef, uid: &str, time: Time) {
         if self.failures.as_ref().is_none_or(|it| it.uid != uid) {
             let count = limit.failures(self).map_or(0, |it| it.count).saturating_add(1);
-            let request = limit.request.clone();
-            self.failures = Some(HookFailures { request, count, target: target.clone(), uid: uid.to_owned(), time });
+            let (request, change) = (limit.request.clone(), limit.change.clone().unwrap_or_default());
+            self.failures =
+                Some(HookFailures { request, change, count, target: target.clone(), uid: uid.to_owned(), time });
         }
     }
 
@@ -317,7 +326,7 @@ mod tests {
 
     #[test]
     fn each_failed_job_counts_once_against_the_limit_of_its_request() {
-        let limit = |request: &str, retries| RetryLimit { request: request.to_owned(), retries };
+        let limit = |request: &str, retries| RetryLimit { request: request.to_owned(), change: None, retries };
         let mut journal = HookJournal::default();
         for (request, uid, expected) in [("a", "1", 1), ("a", "1", 1), ("a", "2", 2), ("b", "2", 0), ("b", "3", 1)] {
             journal.count_failure(&limit(request, None), &job("migrate").target, uid, Time(1));
@@ -329,6 +338,23 @@ mod tests {
             );
         }
         assert_eq!(journal.after_success(), HookJournal::default());
+    }
+
+    #[test]
+    fn a_new_change_resets_the_count_unless_it_is_refused() {
+        let limit = |id: &str, phase: &str| {
+            let change = json!({
+                "id": id, "kind": "Rollback", "origin": "Request", "phase": phase, "generation": 1, "startTime": "",
+                "specDigest": "",
+            });
+            let intent = Intent { change: serde_json::from_value(change).unwrap(), ..Intent::default() };
+            RetryLimit::new(&intent, "work", HelmHookPolicy { mode: None, retries: Some(0) })
+        };
+        let mut journal = HookJournal::default();
+        journal.count_failure(&limit("a", "Progressing"), &job("migrate").target, "1", Time(1));
+        for (id, phase, is_exceeded) in [("a", "Retrying", true), ("b", "Refused", true), ("b", "Progressing", false)] {
+            assert_eq!(limit(id, phase).is_exceeded(&journal), is_exceeded, "{id} {phase}");
+        }
     }
 
     #[test]
