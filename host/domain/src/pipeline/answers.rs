@@ -4,7 +4,7 @@ use super::hooks::NOT_SYNCHRONISED;
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 use super::{App, Rejection};
 use crate::effect::Effect;
-use crate::event::{Answer, Failure, Rendered};
+use crate::event::{Answer, Failure, Released, Rendered};
 use crate::hook::Stage;
 use crate::limits;
 use crate::queue::Time;
@@ -161,6 +161,12 @@ impl App {
                 Task::Run { at: RunAt::Restore(revision), applies, changed }
             }
             Needed::Nothing => {
+                // Maintenance mode applies nothing even if an upgrade is due.
+                let is_deployed =
+                    |last: &Released| last.digest == rendered.digest || last.holds_against(&rendered.digest);
+                if rendered.released.as_ref().is_some_and(is_deployed) {
+                    self.admit_controllers();
+                }
                 let held = rendered.released.as_ref().filter(|last| last.set_aside.is_some());
                 let held = held.filter(|last| self.maintenance() || last.holds_against(&rendered.digest));
                 self.facts.held = held.map(|last| last.version.clone()).or_else(|| self.restored_version());

@@ -28,9 +28,9 @@ pub(super) struct Controllers {
 enum Admission {
     #[default]
     Open,
-    /// An upgrade has yet to pass its approvals and its first Helm hooks.
-    Held,
-    /// The upgrade with this ID has passed them.
+    /// The upgrade with this ID has yet to pass its approvals and its first Helm hooks.
+    Held(String),
+    /// It has passed them, or has nothing to apply.
     Passed(String),
 }
 
@@ -48,6 +48,10 @@ impl Controllers {
     pub(super) fn slow_down(&mut self, hook: &str, now: Time) -> Option<Time> {
         self.queues.get_mut(hook)?.slow_down(now)
     }
+}
+
+fn is_run_for_object(task: &HookTask, hook: &str) -> bool {
+    task.hook == hook && matches!(task.trigger, Trigger::Events(_))
 }
 
 impl App {
@@ -76,10 +80,13 @@ impl App {
             return;
         }
         let settings = self.input().map(|it| digest(it.settings())).unwrap_or_default();
-        let upgrade = self.changes().unfinished().filter(|it| it.kind == ChangeKind::Upgrade).map(|it| it.id.clone());
+        // The first change of an Application upgrades a release that it resumes or adopts.
+        let has_release = self.loaded.as_ref().is_some_and(|it| it.installed.is_some());
+        let is_upgrade = |kind| kind == ChangeKind::Upgrade || (kind == ChangeKind::Install && has_release);
+        let upgrade = self.changes().unfinished().filter(|it| is_upgrade(it.kind)).map(|it| it.id.clone());
         let controllers = &mut self.runs.controllers;
-        if upgrade.is_some_and(|id| controllers.admission != Admission::Passed(id)) {
-            controllers.admission = Admission::Held;
+        if let Some(id) = upgrade.filter(|id| controllers.admission != Admission::Passed(id.clone())) {
+            controllers.admission = Admission::Held(id);
         }
         if controllers.settings != settings {
             controllers.settings = settings;
@@ -92,11 +99,13 @@ impl App {
         self.facts.failing_objects.clear();
     }
 
+    /// Ends the hold of the upgrade whose settings are in force. A newer change may have begun meanwhile.
     /// Those of a rollback would be the controllers of the version that it leaves.
     pub(super) fn admit_controllers(&mut self) {
         let is_apply = self.lifecycle.head().is_some_and(|it| matches!(it.task, Task::Run { .. }));
-        if let Some(change) = self.changes().unfinished().filter(|_| is_apply) {
-            self.runs.controllers.admission = Admission::Passed(change.id.clone());
+        let admission = &mut self.runs.controllers.admission;
+        if is_apply && let Admission::Held(id) = admission {
+            *admission = Admission::Passed(std::mem::take(id));
         }
     }
 
@@ -105,16 +114,22 @@ impl App {
             return self.input().is_some_and(|it| it.requests.skip_delete_hooks);
         }
         let is_settled = self.lifecycle.is_empty() && self.changes().unfinished().is_none();
-        self.runs.controllers.admission == Admission::Held && !is_settled
+        matches!(self.runs.controllers.admission, Admission::Held(_)) && !is_settled
+    }
+
+    /// Runs get new settings as soon as those have passed their check, which is before its answer arrives.
+    fn is_checking_settings(&self) -> bool {
+        self.lifecycle.head().is_some_and(|it| it.task == Task::Configure && (it.running.is_some() || it.failures == 0))
     }
 
     fn may_run_for_objects(&self, hook: &str) -> bool {
-        self.bindings.trigger_runs() && !self.is_skipped(hook) && !self.are_controllers_held()
+        let waits = self.are_controllers_held() || self.is_checking_settings();
+        self.bindings.trigger_runs() && !self.is_skipped(hook) && !waits
     }
 
     fn has_run_for_object(&self, hook: &str) -> bool {
         let mut entries = self.hooks.values().flat_map(Queue::iter);
-        entries.any(|it| it.task.hook == hook && matches!(it.task.trigger, Trigger::Events(_)))
+        entries.any(|it| is_run_for_object(&it.task, hook))
     }
 
     fn show_held_controllers(&mut self) {
@@ -128,15 +143,18 @@ impl App {
 
     /// Gives each controller's next object to its queue.
     pub(super) fn queue_objects(&mut self, now: Time) {
-        if self.runs.controllers.admission == Admission::Held && !self.are_controllers_held() {
+        if matches!(self.runs.controllers.admission, Admission::Held(_)) && !self.are_controllers_held() {
             self.runs.controllers.admission = Admission::Open;
         }
         self.show_held_controllers();
         for hook in Vec::from_iter(self.runs.controllers.queues.keys().cloned()) {
+            let may_run = self.may_run_for_objects(&hook);
+            if !may_run {
+                self.hooks.values_mut().for_each(|queue| _ = queue.retain_waiting(|it| !is_run_for_object(it, &hook)));
+            }
             if self.has_run_for_object(&hook) {
                 continue;
             }
-            let may_run = self.may_run_for_objects(&hook);
             let Some(queue) = self.runs.controllers.queues.get_mut(&hook) else { continue };
             // The hook's queue may have dropped the run.
             queue.put_back();

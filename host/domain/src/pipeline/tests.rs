@@ -19,6 +19,7 @@ mod actions;
 mod arrival;
 mod budget;
 mod commands;
+mod controllers;
 mod depends_on;
 mod drift;
 mod event_hooks;
