@@ -144,7 +144,8 @@ fn diagnose<'a>(
 fn failed_run(status: &Status) -> Option<&RecentRun> {
     let of_hooks = |it: &Condition| it.reason.starts_with("Hook") || it.reason == Code::ReadinessProbeFailed;
     let is_removal = matches!(status.summary.state.as_str(), "Deleting" | "Disabling" | "Suspended");
-    if !is_removal && !status.conditions.iter().flatten().any(of_hooks) {
+    let skips_all = status.summary.deleted.is_some() && status.skip_delete_hooks;
+    if skips_all || (!is_removal && !status.conditions.iter().flatten().any(of_hooks)) {
         return None;
     }
     let mut seen = std::collections::BTreeSet::new();
@@ -336,7 +337,11 @@ impl Findings {
                 _ if !reasons.insert(reason) => continue,
                 (_, Some(Code::DependencyNotGranted)) => continue,
                 (_, Some(Code::Paused)) => (edit.clone(), "remove spec.paused"),
-                ("ControllersHeld" | "HooksSkipped" | "RequestsAccepted" | "Throttled", _)
+                ("HooksSkipped", _) => {
+                    self.notes.push(format!("{message}; to run them again, use barbless skip {application} --undo"));
+                    continue;
+                }
+                ("ControllersHeld" | "RequestsAccepted" | "Throttled", _)
                 | (_, Some(Code::NoResourceReconciliation | Code::RolledBack)) => {
                     self.notes.push(message.to_owned());
                     continue;

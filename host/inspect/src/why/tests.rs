@@ -155,3 +155,21 @@ fn a_run_of_a_deleted_application_of_the_same_name_is_not_the_cause() {
     assert_eq!(next("2026-01-01T10:00:00.5Z"), "barbless runs shop/web --run 7");
     assert_eq!(next("2026-01-01T09:59:59Z"), "barbless logs shop/web --hook a");
 }
+
+#[test]
+fn a_skipped_delete_hook_is_no_cause() {
+    let run = json!({"id": 7, "hook": "a", "binding": "beforeDeleteHelm", "result": "HookError", "startTime": ""});
+    let mut status = Status { recent_runs: convert(&json!([run])), ..application("Deleting", "Deleting", "") };
+    status.summary.deleted = Some("2026-01-01T10:00:00Z".to_owned());
+    let blames_hook = |status: &Status| of(status, &[]).causes.iter().flatten().any(|it| it.subject == "hook 'a'");
+    assert!(blames_hook(&status));
+    status.skip_delete_hooks = true;
+    assert!(!blames_hook(&status));
+}
+
+#[test]
+fn a_skip_is_shown_with_the_command_that_ends_it() {
+    let skipped = json!([{"type": "HooksSkipped", "status": "True", "reason": "SkippedByOperator", "message": "a"}]);
+    let status = Status { conditions: convert(&skipped), ..application("Ready", "", "") };
+    assert_eq!(of(&status, &[]).notes, ["a; to run them again, use barbless skip shop/web --undo"]);
+}
