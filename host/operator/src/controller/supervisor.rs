@@ -292,8 +292,9 @@ impl Supervisor {
                 }
                 () = handle.ended() => {
                     if !handle.state().is_finished() {
-                        tracing::error!(application = %known.id, "the reconcile loop panicked and is restarting: this is a bug in Barbless");
+                        // The end of the process drops the loop too, and then this task during the pause.
                         tokio::time::sleep(PAUSE).await;
+                        tracing::error!(application = %known.id, "the reconcile loop panicked and is restarting: this is a bug in Barbless");
                     }
                     return;
                 }
