@@ -130,6 +130,25 @@ fn a_password_that_is_kept_in_a_value_survives_all_accidents() {
 }
 
 #[test]
+#[ignore = "sweeps: each lifecycle outlasts the period of a schedule"]
+fn accidents_fire_a_schedule_once_however_long_a_lifecycle_takes() {
+    let manifest = "type: Application\nname: shop\nversion: 1.0.0\npermissions:\n\
+                    - {apiGroups: [''], kinds: [ConfigMap], verbs: [apply, delete]}";
+    let script = "import { hook } from 'barbless';
+        const target = { apiVersion: 'v1', kind: 'ConfigMap' };
+        hook('tick', { schedule: [{ name: 'often', crontab: '@every 1s', queue: 'ticks' }] }, (ctx) => {
+          ctx.patches.apply({ ...target, metadata: { name: 'tick' } });
+        });
+        hook('slow', { afterHelm: 1 }, () => new Promise((resolve) => setTimeout(resolve, 2500)));
+        hook('cleanup', { afterDeleteHelm: 1 }, (ctx) => ctx.patches.delete({ ...target, name: 'tick' }));";
+    let package = folder(&[("package.yaml", manifest), ("hooks/a.js", script)]);
+    let output = barbless(&["dev", package.path().to_str().unwrap(), "--once", "--accidents", "-o", "json"]);
+    assert_eq!(output.status.code(), Some(0), "{}{}", text(&output.stdout), text(&output.stderr));
+    let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(summary["accidents"], json!({"writes": 2, "played": 4, "findings": []}));
+}
+
+#[test]
 #[ignore = "sweeps: plays a lifecycle for each write"]
 fn the_examples_survive_all_accidents() {
     for example in ["examples/backup", "examples/minimal", "examples/miniflux"] {

@@ -312,7 +312,8 @@ async fn start(
         let package = is_authored(&args.package, &args.attachments).then(|| (args.package.clone(), manifest.clone()));
         ManifestWriter::new(Vec::from_iter(package))
     });
-    let (handle, observer) = reconcile(args, &services, &id, &manifest, grants, &dev_grant, writer.as_ref());
+    let instance = instance(args, &services, &id, &manifest, grants, &dev_grant, writer.as_ref());
+    let (handle, observer) = start_loop(&services, &manifest, instance);
     cluster.put_application(&id, &spec_of(args, &manifest, script)?).await?;
     Ok(Session {
         id,
@@ -343,19 +344,6 @@ fn spec_of(args: &Dev, manifest: &Manifest, script: &Script) -> Result<Applicati
     Ok(spec)
 }
 
-/// Starts the application's reconciler, and the task that passes its spec to it.
-fn reconcile(
-    args: &Dev,
-    services: &Arc<Services>,
-    id: &ApplicationId,
-    manifest: &Manifest,
-    grants: Grants,
-    dev_grant: &Trust,
-    writer: Option<&Arc<ManifestWriter>>,
-) -> (Handle, AbortOnDropHandle<()>) {
-    start_loop(services, manifest, instance(args, services, id, manifest, grants, dev_grant, writer))
-}
-
 fn instance(
     args: &Dev,
     services: &Arc<Services>,
@@ -380,6 +368,7 @@ fn instance(
     Instance::launch(role, id.clone(), Arc::new(Folder::new(&args.package)), grants)
 }
 
+/// Starts the application's reconciler, and the task that passes its spec to it.
 fn start_loop(services: &Arc<Services>, manifest: &Manifest, instance: Instance) -> (Handle, AbortOnDropHandle<()>) {
     let id = instance.id.clone();
     let handle = reconciler::start(Arc::clone(services), instance);

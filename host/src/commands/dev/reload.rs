@@ -13,7 +13,7 @@ use barbless_engine::report::{Report, failure_of};
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::{LAST_WORD, Session, reconcile};
+use super::{LAST_WORD, Session, instance, start_loop};
 use crate::attach_flags::AttachedFiles;
 use crate::cli::{AttachFlags, Dev};
 use crate::local_package::{build_hooks, grants};
@@ -133,8 +133,9 @@ pub(super) async fn reload(args: &Dev, session: &mut Session, watcher: &mut Watc
     session.observer.abort();
     session.handle.stop();
     let _ = tokio::time::timeout(LAST_WORD, session.handle.ended()).await;
-    (session.handle, session.observer) =
-        reconcile(args, &session.services, &session.id, &manifest, grants, &session.dev_grant, session.writer.as_ref());
+    let instance =
+        instance(args, &session.services, &session.id, &manifest, grants, &session.dev_grant, session.writer.as_ref());
+    (session.handle, session.observer) = start_loop(&session.services, &manifest, instance);
     session.handles.send_replace(session.handle.clone());
     session.manifest = manifest;
     Ok(())
