@@ -78,7 +78,7 @@ impl Run<'_> {
 
         if let RunState::Failed { uid, .. } | RunState::CannotStart { uid } = &state
             && is_own
-            && run.change == attempt.change
+            && attempt.retry_limit.covers(&run.change)
         {
             self.count_failure(target, uid);
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use barbless_api::crd::ChangeKind;
+use barbless_api::crd::{ChangeKind, ChangePhase, ChangeStatus};
 
 use super::App;
 use super::answers::failure_of;
@@ -80,10 +80,7 @@ impl App {
             return;
         }
         let settings = self.input().map(|it| digest(it.settings())).unwrap_or_default();
-        // The first change of an Application upgrades a release that it resumes or adopts.
-        let has_release = self.loaded.as_ref().is_some_and(|it| it.installed.is_some());
-        let is_upgrade = |kind| kind == ChangeKind::Upgrade || (kind == ChangeKind::Install && has_release);
-        let upgrade = self.changes().unfinished().filter(|it| is_upgrade(it.kind)).map(|it| it.id.clone());
+        let upgrade = self.changes().current.as_ref().filter(|it| self.may_upgrade(it)).map(|it| it.id.clone());
         let controllers = &mut self.runs.controllers;
         if let Some(id) = upgrade.filter(|id| controllers.admission != Admission::Passed(id.clone())) {
             controllers.admission = Admission::Held(id);
@@ -91,6 +88,16 @@ impl App {
         if controllers.settings != settings {
             controllers.settings = settings;
             controllers.queues.values_mut().for_each(|it| it.repeat_all(now));
+        }
+    }
+
+    fn may_upgrade(&self, change: &ChangeStatus) -> bool {
+        match change.kind {
+            ChangeKind::Upgrade => !change.phase.is_result(),
+            // The first change of an Application upgrades a release that it resumes or adopts.
+            ChangeKind::Install => !change.phase.is_result() && self.loaded.iter().any(|it| it.installed.is_some()),
+            // The upgrade that such a rollback has replaced goes on.
+            _ => matches!(change.phase, ChangePhase::Refused | ChangePhase::Withdrawn),
         }
     }
 

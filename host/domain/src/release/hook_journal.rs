@@ -100,8 +100,13 @@ impl RetryLimit {
     /// The failures that count against it.
     #[must_use]
     pub fn failures<'a>(&self, journal: &'a HookJournal) -> Option<&'a HookFailures> {
-        let is_of_change = |it: &HookFailures| self.change.as_ref().is_none_or(|id| *id == it.change);
-        journal.failures.as_ref().filter(|it| it.request == self.request && is_of_change(it))
+        journal.failures.as_ref().filter(|it| it.request == self.request && self.covers(&it.change))
+    }
+
+    /// Whether the failure of a hook that this change has started counts against it.
+    #[must_use]
+    pub fn covers(&self, change: &str) -> bool {
+        self.change.as_ref().is_none_or(|it| it == change)
     }
 
     /// Whether no hook may run again.

@@ -120,3 +120,15 @@ fn the_end_of_an_earlier_reconciliation_does_not_admit_it() {
         assert!(!runs_during(&mut world, "Apply"), "{effect}");
     }
 }
+
+#[test]
+fn the_upgrade_that_follows_a_refused_rollback_holds_it() {
+    let mut world = World { digest: "d2".into(), ..with_controller(installed().released) };
+    let mut input = upgrade();
+    input.requests.rollback_to = Some(99);
+    world.observe(input);
+    reach(&mut world, "Rollback");
+    let (ticket, _) = world.flying.pop_first().unwrap();
+    world.send(Event::Answered(ticket, Answer::Refused(Failure::new("NoSuchRevision", "there is none"))));
+    assert!(!runs_during(&mut world, "Apply"));
+}
