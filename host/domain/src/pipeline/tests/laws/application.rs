@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use barbless_api::crd::{ApplicationSpec, ApplicationStatus};
 use serde_json::{Value, json};
 
-use crate::application::{ApplicationInput, CommandRequest};
+use crate::application::{ApplicationInput, CommandRequest, Retention};
 use crate::request::COMMAND;
 
 pub(super) const TIMEOUT_SECONDS: u64 = 120;
@@ -36,6 +36,7 @@ impl StoredApplication {
             ApplicationInput::of_object(self.spec.clone(), &self.annotations, Some(&self.status), self.generation);
         input.observed.uid = "uid".to_owned();
         input.observed.is_deleting = self.is_deleting;
+        input.observed.retention = Retention::requested(&self.spec, &[]).filter(|_| self.is_deleting);
         input
     }
 

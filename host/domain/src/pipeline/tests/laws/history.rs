@@ -23,6 +23,8 @@ pub(super) enum Action {
     /// Maintenance mode is turned on, and off again once the release has settled.
     Maintain,
     Delete,
+    /// The first delete hook keeps failing. A hook changes a value, and then `deletionPolicy` becomes `Orphan`.
+    DeleteAndKeep,
 }
 
 /// A number is that of the effects that end before the noise.
@@ -62,6 +64,7 @@ pub(super) fn any() -> impl Strategy<Value = Vec<Step>> {
         1 => Just(Action::Suspend),
         1 => Just(Action::Maintain),
         1 => Just(Action::Delete),
+        1 => Just(Action::DeleteAndKeep),
     ];
     let noise = prop_oneof![
         1 => Just(Noise::None),

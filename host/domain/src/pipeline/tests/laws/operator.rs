@@ -14,7 +14,7 @@ use crate::drift::{Correction, DriftReport};
 use crate::effect::Effect;
 use crate::event::{Answer, Event, Failure, Loaded};
 use crate::health::ApplicationHealth;
-use crate::hook::Trigger;
+use crate::hook::{Stage, Trigger};
 use crate::pipeline::{App, step};
 use crate::queue::{Ticket, Time};
 use crate::release::ReleaseStatus;
@@ -32,6 +32,8 @@ pub(super) struct Cluster {
     /// The data of the object that the hook watches.
     pub(super) tenant: u8,
     pub(super) unmet: Vec<String>,
+    /// The hooks of this stage fail.
+    pub(super) failing_stage: Option<Stage>,
 }
 
 impl Cluster {
@@ -213,6 +215,9 @@ impl Operator {
             Effect::RunHook { trigger: Trigger::Synchronization(_) | Trigger::Events(_), .. } => {
                 let before = std::mem::replace(&mut release.tenant, cluster.tenant);
                 Answer::HookRan { values_changed: before != cluster.tenant }
+            }
+            Effect::RunHook { trigger: Trigger::Lifecycle(stage), .. } if cluster.failing_stage == Some(*stage) => {
+                Answer::Failed(Failure::new("HookFailed", "it always fails"))
             }
             Effect::RunHook { .. } => Answer::HookRan { values_changed: false },
             Effect::Render { maintenance, .. } => {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use barbless_api::crd::{ChangePhase, Maintenance};
+use barbless_api::crd::{ChangePhase, DeletionPolicy, Maintenance};
 use serde_json::json;
 
 use super::application::{StoredApplication, TIMEOUT_SECONDS};
@@ -12,7 +12,7 @@ use super::operator::{Cluster, Operator};
 use super::release::{BROKEN_WORD, Objects, Release};
 use crate::application::CommandRequest;
 use crate::event::Event;
-use crate::hook::{Change, WatchEventType};
+use crate::hook::{Change, Stage, WatchEventType};
 use crate::queue::Time;
 use crate::request::{ROLLBACK_TO, ROTATE_SECRETS, UPGRADE};
 
@@ -59,6 +59,8 @@ enum Expected {
     Restored(Objects),
     /// A rollback holds with exactly these objects.
     Frozen(Objects),
+    /// The Application goes, and these objects stay.
+    Kept(Objects),
 }
 
 struct Player {
@@ -79,6 +81,7 @@ pub(super) fn play(steps: &[Step]) -> Result<Outcome, Violation> {
         release: Release::default(),
         tenant: 0,
         unmet: Vec::new(),
+        failing_stage: None,
     };
     let operator = Operator::start(&mut cluster);
     let spec = Objects { version: 1, ..Objects::default() };
@@ -131,8 +134,9 @@ impl Player {
             Action::Suspend => self.suspend(noise)?,
             Action::Maintain => self.maintain(noise)?,
             Action::Delete => application.is_deleting = true,
+            Action::DeleteAndKeep => self.delete_and_keep(noise)?,
         }
-        self.jobs_asked_for += usize::from(action != Action::Maintain);
+        self.jobs_asked_for += usize::from(!matches!(action, Action::Maintain | Action::DeleteAndKeep));
         self.operator.observe(&mut self.cluster);
         Ok(())
     }
@@ -184,6 +188,22 @@ impl Player {
         Ok(())
     }
 
+    fn delete_and_keep(&mut self, mut noise: Noise) -> Result<(), Violation> {
+        self.wait(Noise::None, false)?;
+        self.expected = Expected::Kept(self.cluster.release.live.unwrap());
+        self.cluster.failing_stage = Some(Stage::BeforeDeleteHelm);
+        self.cluster.application().is_deleting = true;
+        self.operator.observe(&mut self.cluster);
+        let end = self.cluster.now.after(CHANGE_MAX);
+        while self.cluster.now < end {
+            self.disturb(&mut noise)?;
+            self.operator.advance(&mut self.cluster);
+        }
+        self.edit_tenant(self.spec.tenant + 1);
+        self.cluster.application().edit(|it| it.deletion_policy = Some(DeletionPolicy::Orphan));
+        Ok(())
+    }
+
     fn set_unmet(&mut self, unmet: Vec<String>) {
         self.cluster.unmet.clone_from(&unmet);
         self.operator.send(&mut self.cluster, Event::Requirements(unmet));
@@ -194,6 +214,7 @@ impl Player {
             Expected::Spec => self.spec,
             Expected::Restored(it) => Objects { version: it.version, word: it.word, ..self.spec },
             Expected::Frozen(it) => it,
+            Expected::Kept(it) => return Some(it),
         };
         (self.cluster.application.is_some() && self.cluster.unmet.is_empty()).then_some(objects)
     }

@@ -4,10 +4,10 @@ use barbless_domain::release::hook_policy::HelmHookMode;
 
 use super::super::runner::Log;
 use super::package::{self, Flavor};
-use super::steps::{Accident, Action, Interference, Noise, Script};
+use super::steps::{Accident, Action, Complication, Interference, Noise, Rotation, Script};
 use super::{play, play_or_panic};
 
-const ACCIDENTS: [(Accident, &[&str]); 16] = [
+const ACCIDENTS: [(Accident, &[&str]); 21] = [
     (Accident::DuringMigration(Interference::DeleteSecret), &["1 1 0"]),
     (Accident::DuringMigration(Interference::DeleteSecretAndChangeMore), &["1 1 0", "1 2 0"]),
     (Accident::DuringMigration(Interference::EditPassword), &["1 1 0"]),
@@ -24,6 +24,25 @@ const ACCIDENTS: [(Accident, &[&str]); 16] = [
     (Accident::SecretIsDeletedAfterFailedRollback, &["1 1 0", "1 0 0", "1 2 0"]),
     (Accident::RotatedPasswordIsDeletedAfterFailedUpgrade, &["1 99 0", "1 1 0"]),
     (Accident::SettingRemovesSecret, &["1 1 0", "1 1 0"]),
+    (Accident::RollbackMeetsEditedPassword, &["1 1 0", "1 0 0", "1 2 0"]),
+    (Accident::RollbackMeetsWaitingRotation(Rotation::Requested), &["1 1 0", "1 0 0", "1 3 0"]),
+    (Accident::RollbackMeetsWaitingRotation(Rotation::Withdrawn), &["1 1 0", "1 0 0", "1 3 0"]),
+    (Accident::RollbackMeetsFailedRotation, &["1 1 0", "1 1 0", "1 0 0", "1 2 0"]),
+    (Accident::RefusedRollbackMeetsFailingMigration, &["1 1 0", "1 1 0"]),
+];
+
+/// A hook changes a value during each.
+const WITH_HOOKS: [(Action, &[&str]); 9] = [
+    (Action::Accident(Accident::RollbackMeetsEditedPassword, 1), &["1 1 0", "1 0 0", "1 2 1"]),
+    (Action::Accident(Accident::RollbackMeetsWaitingRotation(Rotation::Requested), 1), &["1 1 0", "1 0 0", "1 3 1"]),
+    (Action::Accident(Accident::RollbackMeetsWaitingRotation(Rotation::Withdrawn), 1), &["1 1 0", "1 0 0", "1 3 1"]),
+    (Action::Accident(Accident::RollbackMeetsFailedRotation, 1), &["1 1 0", "1 1 0", "1 0 0", "1 2 1"]),
+    (Action::Accident(Accident::RefusedRollbackMeetsFailingMigration, 1), &["1 1 0", "1 1 1"]),
+    (Action::Accident(Accident::UpgradeLacksHookValue, 1), &["2 2 1"]),
+    (Action::Accident(Accident::OrphanIsSetInTime, 1), &["1 1 1"]),
+    (Action::UninstallWith(Complication::LateOrphan), &["1 0 0"]),
+    // As in Helm, the delete hooks are those of the last revision, even if that has failed.
+    (Action::UninstallWith(Complication::FailedUpgrade), &["1 1 0", "1 1 0"]),
 ];
 
 /// The last step shows whether the password is still known after the accident.
@@ -35,16 +54,31 @@ fn script(flavor: Flavor, accident: Accident, noise: Noise) -> Script {
 }
 
 fn require_jobs(mode: HelmHookMode, accidents: &[(Accident, &[&str])], noises: &[Noise]) {
+    require_jobs_of(accidents.iter().flat_map(|&(accident, jobs)| {
+        noises.iter().map(move |&noise| (Script { helm_hooks: mode, ..script(Flavor::Chart, accident, noise) }, jobs))
+    }));
+}
+
+fn require_jobs_with_hooks(noises: &[Noise]) {
+    require_jobs_of(WITH_HOOKS.iter().flat_map(|&(action, jobs)| {
+        noises.iter().map(move |&noise| {
+            let mut script = Script::of(Flavor::WithHooks, &[Action::Install(Default::default()), action], noise);
+            script.helm_hooks = HelmHookMode::OnRequest;
+            script.steps[0].noise = Noise::None;
+            (script, jobs)
+        })
+    }));
+}
+
+/// Each script comes with the Jobs that follow that of its installation.
+fn require_jobs_of<'a>(scripts: impl Iterator<Item = (Script, &'a [&'a str])>) {
     let packages = package::publish();
     let mut failures = Vec::new();
-    for &(accident, jobs) in accidents {
-        for &noise in noises {
-            let mut log = Log::default();
-            let script = Script { helm_hooks: mode, ..script(Flavor::Chart, accident, noise) };
-            match play(&script, packages.path(), &mut log) {
-                Ok(outcome) if outcome.jobs[1..] == *jobs => {}
-                result => failures.push(format!("{accident:?}, {noise:?}: {result:?}\n{}", log.lines.join("\n"))),
-            }
+    for (script, jobs) in scripts {
+        let mut log = Log::default();
+        match play(&script, packages.path(), &mut log) {
+            Ok(outcome) if outcome.jobs[1..] == *jobs => {}
+            result => failures.push(format!("{:?}: {result:?}\n{}", script.steps[1], log.lines.join("\n"))),
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
@@ -71,6 +105,18 @@ fn neither_does_an_accident_with_noise() {
 fn neither_does_one_during_a_migration_without_the_options() {
     let accidents = Vec::from_iter(ACCIDENTS.into_iter().filter(|it| matches!(it.0, Accident::DuringMigration(_))));
     require_jobs(HelmHookMode::Automatic, &accidents, &[vec![Noise::None], all_noises()].concat());
+}
+
+#[test]
+#[ignore = "sweeps: plays many histories"]
+fn a_hook_value_during_a_rollback_or_a_deletion_loses_nothing() {
+    require_jobs_with_hooks(&[Noise::None, Noise::Restart]);
+}
+
+#[test]
+#[ignore = "sweeps: plays many histories"]
+fn neither_does_it_if_the_operator_is_killed() {
+    require_jobs_with_hooks(&[Noise::KillAtWrite(3), Noise::KillAtWrite(8)]);
 }
 
 #[test]

@@ -26,6 +26,8 @@ pub(super) struct Migrations {
     pub(super) ending: Ending,
     /// The version, word and tenant of each Job that has started.
     pub(super) started: Vec<String>,
+    /// The word of each Job that has succeeded.
+    pub(super) passed_words: Vec<String>,
     uid: Value,
     ends_at: Option<Instant>,
 }
@@ -53,6 +55,8 @@ impl Migrations {
         }
         if self.ends_at.take_if(|at| *at <= Instant::now()).is_some() {
             let run = (std::mem::take(&mut self.ending) == Ending::Failure).then_some("fail");
+            let word = self.started.last().and_then(|it| it.split(' ').nth(1));
+            self.passed_words.extend(word.filter(|_| run.is_none()).map(str::to_owned));
             let patch = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": run}}});
             cluster.send("PATCH", JOB, &patch).await;
         }

@@ -17,6 +17,7 @@ pub(super) enum Flavor {
     /// That hook also watches a kind of the package's own. Another hook derives the image, and an action runs a Job.
     /// The runs of a further watch have a valid operation, and one that is malformed, not granted, too large or on a foreign object.
     /// A last watch always answers "not yet". A controller with a finalizer keeps a ledger of orders.
+    /// The value of a hook that differs in each version keeps an object. That hook and a delete hook fail on request.
     WithHooks,
 }
 
@@ -27,6 +28,10 @@ impl Flavor {
             Self::WithHooks => "hooked",
         }
     }
+}
+
+pub(super) fn feature_hook(version: u8) -> String {
+    format!("feature-{version}")
 }
 
 const TEMPLATE: &str = r#"
@@ -43,6 +48,10 @@ kind: Secret
 metadata: {name: login}
 data:
   password: {{ with lookup "v1" "Secret" .Release.Namespace "login" }}{{ .data.password }}{{ else }}{{ randAlphaNum 16 | b64enc }}{{ end }}
+{{- end }}
+{{- if (.Values.internal).feature }}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: feature}}
 {{- end }}
 ---
 apiVersion: v1
@@ -117,9 +126,17 @@ hook("serve", { kubernetes: [{ ...orders, forEach: true, finalizer: "example.com
   if (!data.number) throw new Error("it has no number");
   ctx.patches.mergePatch({ apiVersion: "v1", kind: "ConfigMap", name: "ledger" }, { data: { [name]: deletionTimestamp ? null : "open" } });
   const metadata = { name: "receipt", ownerReferences: [{ apiVersion: "v1", kind: "ConfigMap", name, uid }] };
-  if (name === "order") ctx.patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata, data }, { force: true });
+  const receipt = { apiVersion: "v1", kind: "ConfigMap", metadata, data: { ...data, word: ctx.values.get("/word") } };
+  if (name === "order") ctx.patches.apply(receipt, { force: true });
 });
 const changes = { ...source, executeHookOnSynchronization: false };
+hook("FEATURE", { kubernetes: [{ ...source, queue: "feature" }] }, (ctx) => {
+  if (ctx.snapshot("tenant")[0].data.fails === "synchronization") throw new Error("no feature");
+  ctx.values.set("/internal/feature", true);
+});
+hook("farewell", { beforeDeleteHelm: 1, kubernetes: [{ ...changes, executeHookOnEvent: [] }] }, (ctx) => {
+  if (ctx.snapshot("tenant")[0].data.fails === "deletion") throw new Error("no farewell");
+});
 hook("wait", { kubernetes: [changes] }, (ctx) => ctx.notYet("it never ends", 3600));
 const events = { ...source, queue: "spoil", allowFailure: true, executeHookOnSynchronization: false };
 hook("spoil", { kubernetes: [events] }, (ctx) => {
@@ -158,8 +175,9 @@ pub(super) fn publish() -> tempfile::TempDir {
                 .with("values.yaml", "image: web")
                 .with("templates/all.yaml", TEMPLATE);
             if flavor == Flavor::WithHooks {
-                let manifest = json!({"permissions": permissions()});
-                source = source.with("package.yaml", &manifest.to_string()).with("hooks/values.js", HOOKS);
+                let manifest = json!({"permissions": permissions(), "continueAfterFailure": [feature_hook(version)]});
+                let hooks = HOOKS.replace("FEATURE", &feature_hook(version));
+                source = source.with("package.yaml", &manifest.to_string()).with("hooks/values.js", &hooks);
                 source = source.with("crds/basket.yaml", CRD);
             }
             for (path, bytes) in source.iter() {

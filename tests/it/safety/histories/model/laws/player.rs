@@ -27,6 +27,8 @@ use super::{ENDS, NO_TRACE, TRUE_SUCCESS, UNASKED};
 use crate::support::condition;
 
 mod accidents;
+mod deletions;
+mod rollbacks;
 
 const POLL: Duration = Duration::from_secs(1);
 const TIMEOUT: &str = "40s";
@@ -59,6 +61,8 @@ pub(super) struct Player<'a> {
     spec: Inputs,
     last_healthy: Inputs,
     password: Option<Value>,
+    /// The UID of the object that needs the value of a hook.
+    feature: Value,
     /// When a killed operator was last replaced.
     replaced_at: Option<Instant>,
     outcome: Outcome,
@@ -97,6 +101,7 @@ impl<'a> Player<'a> {
             spec: Inputs::default(),
             last_healthy: Inputs::default(),
             password: None,
+            feature: Value::Null,
             replaced_at: None,
             outcome: Outcome::default(),
             log,
@@ -246,10 +251,8 @@ impl<'a> Player<'a> {
         let state = self.get(&collection("ConfigMap"), "config").await["data"]["state"].clone();
         let state = state.as_str().unwrap_or_default();
         let application = self.get(APPLICATIONS, "app").await;
-        let password = self.get(&collection("Secret"), "login").await["data"].clone();
-        if !password.is_null() && *self.password.get_or_insert_with(|| password.clone()) != password {
-            return Err(Violation::new("generated values", "the password has changed"));
-        }
+        let password = self.require_password().await?;
+        orders::require_migrated(&self.cluster, &self.migrations.passed_words).await?;
         if self.get(&collection("ConfigMap"), "tenant").await["data"]["spoiled"].is_string() {
             return Err(Violation::new("no partial runs", "an operation of a refused run is applied"));
         }
@@ -262,7 +265,7 @@ impl<'a> Player<'a> {
             let is_refused = matches!(action, Action::Tenant(_)) && is_ending && !self.operator.has_run("copy");
             self.log.coverage.extend(is_refused.then_some("watch bound"));
         }
-        if action == Action::Uninstall {
+        if matches!(action, Action::Uninstall | Action::UninstallWith(_)) {
             if application.is_null() && !self.get(&collection("ConfigMap"), "config").await.is_null() {
                 return Err(Violation::new(TRUE_SUCCESS, "the Application is gone, and its objects stay"));
             }
@@ -273,6 +276,7 @@ impl<'a> Player<'a> {
             return Ok((!application.is_null()).then(|| Violation::new(ENDS, "the Application still exists")));
         }
 
+        self.require_feature().await?;
         let runs_spec = state.starts_with(&format!("{} {} ", self.spec.version, self.spec.word));
         if is_current(&application) && !runs_spec {
             return Err(Violation::new(TRUE_SUCCESS, format!("{state:?} runs, and is Current for {:?}", self.spec)));
@@ -304,10 +308,20 @@ impl<'a> Player<'a> {
             Some(Violation::new(NO_TRACE, format!("Argo CD can prune {kind}/{name}")))
         } else if self.script.flavor == Flavor::WithHooks && !self.pruning.is_in_maintenance {
             self.log.coverage.push("controller");
-            Box::pin(orders::unfinished(&self.cluster, self.spec.tenant, &application)).await
+            Box::pin(orders::unfinished(&self.cluster, Inputs { tenant: self.spec.tenant, ..expected }, &application))
+                .await
         } else {
             None
         })
+    }
+
+    /// Returns the data of the Secret, which is null or what it has been.
+    async fn require_password(&mut self) -> Result<Value, Violation> {
+        let password = self.live_password().await;
+        if !password.is_null() && *self.password.get_or_insert_with(|| password.clone()) != password {
+            return Err(Violation::new("generated values", "the password has changed"));
+        }
+        Ok(password)
     }
 
     async fn perform(&mut self, step: &Step) -> Result<(), Violation> {
@@ -343,9 +357,8 @@ impl<'a> Player<'a> {
             Action::DeleteSecret => self.delete_secret().await,
             Action::Accident(accident, word) => Box::pin(self.play_accident(accident, word, step.noise)).await?,
             Action::ChoosePassword(word) => Box::pin(self.choose_password(word)).await,
-            Action::Uninstall => {
-                self.cluster.send("DELETE", &format!("{APPLICATIONS}/app"), &json!({})).await;
-            }
+            Action::Uninstall => self.delete_application().await,
+            Action::UninstallWith(complication) => Box::pin(self.uninstall_with(complication, step.noise)).await?,
         }
         Ok(())
     }
@@ -402,6 +415,13 @@ impl<'a> Player<'a> {
             inputs.tenant = tenant;
         }
         self.edit_tenant(json!({"number": tenant.to_string()})).await;
+    }
+
+    /// Does nothing to a plain chart.
+    async fn change_hook_value(&mut self, tenant: u8) {
+        if self.script.flavor == Flavor::WithHooks {
+            self.change_tenant(tenant).await;
+        }
     }
 
     async fn track(&mut self) {
@@ -461,6 +481,10 @@ impl<'a> Player<'a> {
 
     async fn patch(&self, patch: Value) {
         self.cluster.send("PATCH", &format!("{APPLICATIONS}/app"), &patch).await;
+    }
+
+    async fn annotate(&self, key: &str, value: Option<&str>) {
+        self.patch(json!({"metadata": {"annotations": {key: value}}})).await;
     }
 
     async fn edit_tenant(&self, data: Value) {

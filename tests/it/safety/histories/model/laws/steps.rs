@@ -62,6 +62,23 @@ pub(super) enum Action {
     /// The Application comes back from a backup without its status, and before one of its objects.
     Restore,
     Uninstall,
+    /// A hook changes a value while its Job runs.
+    UninstallWith(Complication),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Complication {
+    /// `deletionPolicy: Orphan` is set once objects can have been deleted.
+    LateOrphan,
+    /// It follows settings whose migration has failed, and needs `helmHookRetries: 0`.
+    FailedUpgrade,
+}
+
+/// What becomes of the request for a rotation before a rollback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rotation {
+    Requested,
+    Withdrawn,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +102,16 @@ pub(super) enum Accident {
     RotatedPasswordIsDeletedAfterFailedUpgrade,
     /// The migration of its revert needs the Secret.
     SettingRemovesSecret,
+    RollbackMeetsEditedPassword,
+    RollbackMeetsWaitingRotation(Rotation),
+    /// It needs `helmHookRetries: 0`, and no automatic rollback.
+    RollbackMeetsFailedRotation,
+    /// It needs the same.
+    RefusedRollbackMeetsFailingMigration,
+    /// It needs hooks.
+    UpgradeLacksHookValue,
+    /// It needs hooks too.
+    OrphanIsSetInTime,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,6 +137,15 @@ const DRAWN_ACCIDENTS: [Accident; 7] = [
     Accident::EditedPasswordIsDeletedWithoutOperator,
     Accident::SecretIsDeletedWhileFrozen,
     Accident::SettingRemovesSecret,
+];
+
+/// Those that follow any history of a package with hooks. A hook changes a value during each.
+const DRAWN_WITH_HOOKS: [Accident; 5] = [
+    Accident::RollbackMeetsEditedPassword,
+    Accident::OrphanIsSetInTime,
+    Accident::UpgradeLacksHookValue,
+    Accident::RollbackMeetsWaitingRotation(Rotation::Requested),
+    Accident::RollbackMeetsWaitingRotation(Rotation::Withdrawn),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -236,11 +272,17 @@ impl Script {
             let accident = DRAWN_ACCIDENTS[seed as usize % DRAWN_ACCIDENTS.len()];
             script.steps.push(Step::new(Action::Accident(accident, STEPS + 1), noise(&mut Rng::with_seed(seed))));
         }
+        let changes = script.steps.len();
         if version != BROKEN_VERSION && rng.u8(..3) == 0 {
             script.steps.push(Step::new(Action::AbandonedUpgrade, noise(disturbances)));
         }
         for step in script.steps.iter_mut().skip(1) {
             step.has_backup = flavor == Flavor::WithHooks && rng.bool();
+        }
+        if version != BROKEN_VERSION && flavor == Flavor::WithHooks {
+            let accident = DRAWN_WITH_HOOKS[seed as usize / 4 % DRAWN_WITH_HOOKS.len()];
+            let step = Step::new(Action::Accident(accident, STEPS + 3), noise(&mut Rng::with_seed(seed + 1)));
+            script.steps.insert(changes, step);
         }
         let mut last = [Action::Track, Action::Maintain, Action::UpgradeOperator];
         rng.shuffle(&mut last);

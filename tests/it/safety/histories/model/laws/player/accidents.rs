@@ -11,7 +11,8 @@ use tokio::time::{Instant, sleep};
 use super::super::super::cluster::{APPLICATIONS, collection};
 use super::super::super::runner::Violation;
 use super::super::migrations::Ending;
-use super::super::package::{BROKEN_WORD, Flavor};
+use super::super::orders;
+use super::super::package::BROKEN_WORD;
 use super::super::steps::{Accident, Inputs, Interference, Noise};
 use super::super::{ENDS, NO_TRACE, UNASKED};
 use super::{NOISE_AFTER, POLL, Player, STABLE_FOR, STEP_MAX, is_current, is_observed};
@@ -22,7 +23,7 @@ const PROMPTLY: Duration = Duration::from_secs(30);
 
 /// What an accident waits for.
 #[derive(Clone, Copy, Debug)]
-enum Moment {
+pub(super) enum Moment {
     Migration,
     Backup,
     BrokenObjects,
@@ -30,6 +31,13 @@ enum Moment {
     SecretIsRemoved,
     Stalled,
     RetriesExceeded,
+    ApprovalRequired,
+    /// The request is removed.
+    RolledBack,
+    /// The status has this text.
+    Status(&'static str),
+    ApplicationIsGone,
+    After(Duration),
     Current,
 }
 
@@ -118,6 +126,14 @@ impl Player<'_> {
                 self.migrations.ending = Ending::NeedsSecret;
                 self.patch(json!({"spec": {"settings": {"external": null}}})).await;
             }
+            Accident::RollbackMeetsEditedPassword => Box::pin(self.roll_back_edited_password(word, noise)).await?,
+            Accident::RollbackMeetsWaitingRotation(rotation) => {
+                Box::pin(self.roll_back_beside_rotation(rotation, word, noise)).await?;
+            }
+            Accident::RollbackMeetsFailedRotation => Box::pin(self.roll_back_failed_rotation(word, noise)).await?,
+            Accident::RefusedRollbackMeetsFailingMigration => Box::pin(self.refuse_rollback(word, noise)).await?,
+            Accident::UpgradeLacksHookValue => Box::pin(self.upgrade_without_hook_value(word, noise)).await?,
+            Accident::OrphanIsSetInTime => Box::pin(self.keep_release(word, noise)).await?,
         }
         Ok(())
     }
@@ -132,9 +148,7 @@ impl Player<'_> {
             Interference::DeleteSecretAndChangeMore => {
                 self.migrations.ending = Ending::NeedsSecret;
                 self.delete_secret().await;
-                if self.script.flavor == Flavor::WithHooks {
-                    self.change_tenant(word).await;
-                }
+                self.change_hook_value(word).await;
                 sleep(POLL).await;
                 self.change(Inputs { word: word + 1, ..self.spec }).await;
                 self.reach(Moment::SecretIsBack, PROMPTLY, noise).await?;
@@ -179,6 +193,10 @@ impl Player<'_> {
         self.patch(json!({"metadata": {"annotations": annotations}, "spec": {"settings": settings}})).await;
         self.reach(Moment::BrokenObjects, STEP_MAX, noise).await?;
         self.reach(Moment::Stalled, STEP_MAX, noise).await?;
+        self.accept_rotation(&retired).await
+    }
+
+    pub(super) async fn accept_rotation(&mut self, retired: &[Value]) -> Result<(), Violation> {
         let rotated = self.live_password().await;
         if retired.contains(&rotated) {
             return Err(Violation::new("generated values", "the rotation has kept the password"));
@@ -187,12 +205,12 @@ impl Player<'_> {
         Ok(())
     }
 
-    async fn live_password(&self) -> Value {
+    pub(super) async fn live_password(&self) -> Value {
         self.get(&collection("Secret"), "login").await["data"].take()
     }
 
     /// Nothing asks the operator to look, so the Secret returns with a regular check.
-    async fn require_repair_while_waiting(&mut self, noise: Noise) -> Result<(), Violation> {
+    pub(super) async fn require_repair_while_waiting(&mut self, noise: Noise) -> Result<(), Violation> {
         let jobs = self.migrations.started.len();
         self.delete_secret().await;
         self.reach(Moment::SecretIsBack, 2 * STEP_MAX, noise).await?;
@@ -203,7 +221,7 @@ impl Player<'_> {
     }
 
     /// Lets the cluster go on until a moment. An operator that was killed is replaced meanwhile.
-    async fn reach(&mut self, moment: Moment, limit: Duration, mut noise: Noise) -> Result<(), Violation> {
+    pub(super) async fn reach(&mut self, moment: Moment, limit: Duration, mut noise: Noise) -> Result<(), Violation> {
         let begun = Instant::now();
         while begun.elapsed() < limit {
             sleep(POLL).await;
@@ -211,6 +229,8 @@ impl Player<'_> {
             self.migrations.advance(&self.cluster).await?;
             self.backups.advance(&self.cluster).await?;
             let application = self.get(APPLICATIONS, "app").await;
+            self.require_feature().await?;
+            orders::require_migrated(&self.cluster, &self.migrations.passed_words).await?;
             let has_secret = self.get(&collection("Secret"), "login").await.is_object();
             let stalled = if is_observed(&application) { condition(&application, "Stalled") } else { String::new() };
             let is_reached = match moment {
@@ -224,6 +244,15 @@ impl Player<'_> {
                 Moment::SecretIsRemoved => !has_secret && is_current(&application),
                 Moment::Stalled => stalled.starts_with("True/"),
                 Moment::RetriesExceeded => application["status"].to_string().contains("RetriesExceeded"),
+                Moment::ApprovalRequired => {
+                    let change = &application["status"]["change"];
+                    let is_newest = change["generation"] == application["metadata"]["generation"];
+                    is_newest && change["reason"] == "ApprovalRequired" && begun.elapsed() >= STABLE_FOR
+                }
+                Moment::RolledBack => application["metadata"]["annotations"][ROLLBACK_TO].is_null(),
+                Moment::Status(text) => application["status"].to_string().contains(text),
+                Moment::After(duration) => begun.elapsed() >= duration,
+                Moment::ApplicationIsGone => application.is_null(),
                 Moment::Current => is_current(&application) && begun.elapsed() >= STABLE_FOR,
             };
             if is_reached {
@@ -250,7 +279,7 @@ impl Player<'_> {
         self.operator.start(&self.cluster).await;
     }
 
-    async fn edit_password(&mut self, word: u8) {
+    pub(super) async fn edit_password(&mut self, word: u8) {
         let data = json!({"password": STANDARD.encode(format!("chosen-{word}"))});
         self.cluster.send("PATCH", &format!("{}/login", collection("Secret")), &json!({"data": data})).await;
         self.password = Some(data);
@@ -260,7 +289,7 @@ impl Player<'_> {
         self.cluster.send("DELETE", &format!("{}/login", collection("Secret")), &json!({})).await;
     }
 
-    async fn retry(&self, word: u8) {
+    pub(super) async fn retry(&self, word: u8) {
         self.patch(json!({"metadata": {"annotations": {RETRY: word.to_string()}}})).await;
     }
 }

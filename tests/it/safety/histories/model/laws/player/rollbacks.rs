@@ -1,0 +1,118 @@
+//! Plays the accidents in which a rollback meets an edited password, a rotation that is not done, or a failing migration.
+
+use barbless_domain::request::{FIELD_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS};
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::super::super::runner::Violation;
+use super::super::UNASKED;
+use super::super::migrations::Ending;
+use super::super::steps::{Inputs, Noise, Rotation};
+use super::accidents::Moment;
+use super::{NOISE_AFTER, Player, STABLE_FOR, STEP_MAX};
+
+const ITEM: &str = "login/password@2";
+
+impl Player<'_> {
+    /// A change and its rotation wait for a dependency, and then the change before them is rolled back.
+    pub(super) async fn roll_back_beside_rotation(
+        &mut self,
+        rotation: Rotation,
+        word: u8,
+        noise: Noise,
+    ) -> Result<(), Violation> {
+        let target = self.change_before_rollback(word, noise).await?;
+        let retired = self.live_password().await;
+        self.patch(json!({"spec": {"dependsOn": [{"name": "absent"}]}})).await;
+        self.change(Inputs { word: word + 1, ..self.spec }).await;
+        self.reach(Moment::Status("DependencyNotReady"), STEP_MAX, noise).await?;
+        self.annotate(ROTATE_SECRETS, Some(ITEM)).await;
+        self.change_hook_value(word).await;
+        sleep(NOISE_AFTER).await;
+        if rotation == Rotation::Withdrawn {
+            self.annotate(ROTATE_SECRETS, None).await;
+        }
+        self.annotate(ROLLBACK_TO, Some(&target)).await;
+        self.reach(Moment::RolledBack, STEP_MAX, noise).await?;
+        self.patch(json!({"spec": {"dependsOn": null}})).await;
+        self.change(Inputs { word: word + 2, ..self.spec }).await;
+        if rotation == Rotation::Requested {
+            self.reach(Moment::Current, STEP_MAX, noise).await?;
+            self.accept_rotation(&[retired]).await?;
+        }
+        Ok(())
+    }
+
+    /// The migration fails before the edited password is replaced. The rollback is refused until that is withdrawn.
+    pub(super) async fn roll_back_failed_rotation(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        self.edit_password(word).await;
+        self.reach(Moment::Current, STEP_MAX, noise).await?;
+        self.migrations.ending = Ending::Failure;
+        self.spec.word = word;
+        let conflicts = "[{object: Secret/login, field: .data.password, do: take}]";
+        let annotations = json!({ROTATE_SECRETS: ITEM, FIELD_CONFLICTS: conflicts});
+        let settings = json!({"word": word.to_string()});
+        self.patch(json!({"metadata": {"annotations": annotations}, "spec": {"settings": settings}})).await;
+        self.reach(Moment::RetriesExceeded, STEP_MAX, noise).await?;
+        self.require_repair_while_waiting(noise).await?;
+
+        let jobs = self.migrations.started.len();
+        // The value of a schedule may have made a revision with the edit.
+        let target = self.deployed_revision().await;
+        self.annotate(ROLLBACK_TO, Some(&target)).await;
+        self.reach(Moment::Status("remove login/password@2 from the annotation"), STEP_MAX, noise).await?;
+        self.reach(Moment::After(STABLE_FOR), STEP_MAX, noise).await?;
+        if self.migrations.started.len() > jobs {
+            return Err(Violation::new(UNASKED, "a refused rollback has repeated the failed migration"));
+        }
+        self.patch(json!({"metadata": {"annotations": {ROTATE_SECRETS: null, ROLLBACK_TO: null}}})).await;
+        // The upgrade is tried again without the rotation.
+        self.reach(Moment::Migration, STEP_MAX, noise).await?;
+        self.annotate(ROLLBACK_TO, Some(&target)).await;
+        self.change_hook_value(word).await;
+        self.reach(Moment::RolledBack, STEP_MAX, noise).await?;
+        self.change(Inputs { word: word + 1, ..self.spec }).await;
+        Ok(())
+    }
+
+    pub(super) async fn roll_back_edited_password(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        let target = self.change_before_rollback(word, noise).await?;
+        self.edit_password(word).await;
+        self.annotate(ROLLBACK_TO, Some(&target)).await;
+        self.reach(Moment::Migration, STEP_MAX, noise).await?;
+        self.change_hook_value(word).await;
+        self.reach(Moment::RolledBack, STEP_MAX, noise).await?;
+        self.require_password().await?;
+        self.change(Inputs { word: word + 1, ..self.spec }).await;
+        Ok(())
+    }
+
+    /// A rollback is refused while a migration runs. That fails, and the operator restarts.
+    pub(super) async fn refuse_rollback(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        self.migrations.ending = Ending::Failure;
+        self.change(Inputs { word, ..self.spec }).await;
+        self.reach(Moment::Migration, STEP_MAX, noise).await?;
+        self.annotate(ROLLBACK_TO, Some("99")).await;
+        self.reach(Moment::RetriesExceeded, STEP_MAX, noise).await?;
+        self.operator.stop().await;
+        self.change_hook_value(word).await;
+        self.operator.start(&self.cluster).await;
+        self.reach(Moment::After(STABLE_FOR), STEP_MAX, noise).await?;
+        self.annotate(ROLLBACK_TO, None).await;
+        self.retry(word).await;
+        Ok(())
+    }
+
+    /// Returns the revision that the change replaces.
+    async fn change_before_rollback(&mut self, word: u8, noise: Noise) -> Result<String, Violation> {
+        let target = self.deployed_revision().await;
+        self.change(Inputs { word, ..self.spec }).await;
+        self.reach(Moment::Current, STEP_MAX, noise).await?;
+        Ok(target)
+    }
+
+    async fn deployed_revision(&self) -> String {
+        let now = self.cluster.snapshot().await;
+        now.revisions().into_iter().rfind(|(_, status)| *status == "deployed").unwrap().0.to_string()
+    }
+}
