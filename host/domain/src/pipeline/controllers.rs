@@ -157,7 +157,7 @@ impl App {
         for hook in Vec::from_iter(self.runs.controllers.queues.keys().cloned()) {
             let may_run = self.may_run_for_objects(&hook);
             if !may_run {
-                self.hooks.values_mut().for_each(|queue| _ = queue.retain_waiting(|it| !is_run_for_object(it, &hook)));
+                self.hooks.values_mut().for_each(|queue| queue.retain_waiting(|it| !is_run_for_object(it, &hook)));
             }
             if self.has_run_for_object(&hook) {
                 continue;
