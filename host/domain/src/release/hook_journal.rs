@@ -204,9 +204,14 @@ impl HookJournal {
     pub fn count_failure(&mut self, limit: &RetryLimit, target: &ObjectRef, uid: &str, time: Time) {
         if self.failures.as_ref().is_none_or(|it| it.uid != uid) {
             let count = limit.failures(self).map_or(0, |it| it.count).saturating_add(1);
-            let (request, change) = (limit.request.clone(), limit.change.clone().unwrap_or_default());
-            self.failures =
-                Some(HookFailures { request, change, count, target: target.clone(), uid: uid.to_owned(), time });
+            self.failures = Some(HookFailures {
+                request: limit.request.clone(),
+                change: limit.change.clone().unwrap_or_default(),
+                count,
+                target: target.clone(),
+                uid: uid.to_owned(),
+                time,
+            });
         }
     }
 

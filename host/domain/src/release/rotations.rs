@@ -121,7 +121,8 @@ mod tests {
 
     #[test]
     fn other_advice_stays() {
-        let (rotated, missing) = (rotated_since(1, &["db/password"]), Code::NoSuchRevision.failure("it is gone"));
+        let rotated = rotated_since(1, &["db/password"]);
+        let missing = Code::NoSuchRevision.failure("it is gone");
         assert_eq!(pending("db@1", "db@1").advise(rotated.clone()), rotated);
         assert_eq!(pending("db@1", "").advise(missing.clone()), missing);
     }

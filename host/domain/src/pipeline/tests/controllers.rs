@@ -36,8 +36,13 @@ fn reach(world: &mut World, effect: &str) {
 }
 
 fn change_object(world: &mut World, hook: &str) {
-    let (binding, namespace, name) = ("orders".to_owned(), "demo".to_owned(), "first".to_owned());
-    let change = Change { binding, event: WatchEventType::Added, namespace, name, last: None };
+    let change = Change {
+        binding: "orders".to_owned(),
+        event: WatchEventType::Added,
+        namespace: "demo".to_owned(),
+        name: "first".to_owned(),
+        last: None,
+    };
     world.send(Event::ObjectsChanged { hook: hook.to_owned(), changes: vec![change] });
 }
 
