@@ -1,25 +1,27 @@
 //! The repository `local`: packages at `DIR`, `DIR/NAME` or `DIR/NAME/VERSION`, and OCI layouts at `DIR` or `DIR/ANY`.
 //! A chart archive is `DIR` itself, `DIR/NAME-VERSION.tgz` or `DIR/NAME/ANY.tgz`.
 
+mod identity;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
-use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
+use barbless_domain::catalogue::VersionId;
 use barbless_domain::event::Failure;
 use barbless_domain::limits::{PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
 use barbless_domain::package::chart::{CHART, package_name};
-use barbless_domain::package::{MANIFEST, Manifest, PackageSource};
+use barbless_domain::package::{MANIFEST, PackageSource};
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::parse_version;
 use barbless_engine::bundle::{self, chart, chart_files};
 use barbless_engine::process::blocking;
 
-use super::image::{DOCUMENT_BYTES, Image, Part};
-use super::layout::{Layout, read_file};
+use self::identity::Identity;
+use super::image::{Image, Part};
+use super::layout::Layout;
 
 /// Where a version is on this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,7 +49,7 @@ impl Place {
         }
         let walked = if chart::is_archive(folder) {
             visit(folder, "")
-        } else if chart::is_chart(folder) {
+        } else if matches!(Identity::of(folder), Ok(Some(it)) if it.is_chart) {
             chart_files::walk(folder, chart_files::Selection::Package, visit)
         } else {
             bundle::walk(folder, "", visit)
@@ -130,29 +132,15 @@ impl Listing {
     /// Takes a folder if it is a package, and says whether it is. Grants go by name, so a package cannot take that of
     /// another folder.
     fn package(&mut self, folder: &Path, name: Option<&str>) -> bool {
-        let is_chart = chart::is_chart(folder);
-        let path = if is_chart { folder.to_owned() } else { folder.join(MANIFEST) };
-        if !path.exists() {
-            return false;
-        }
-        let shown = path.display().to_string();
-        let found = if is_chart {
-            chart_id(folder)
-        } else {
-            read_file(&path, DOCUMENT_BYTES).map_err(|failure| failure.message).and_then(|bytes| {
-                metadata::declared(LOCAL, Some(&bytes)).ok_or_else(|| {
-                    let problems =
-                        Manifest::parse(&shown, &barbless_yaml::decode_lossy(&bytes)).err().unwrap_or_default();
-                    problems.first().map_or_else(|| shown.clone(), ToString::to_string)
-                })
-            })
-        };
-        match found {
-            Ok(id) if name.is_none_or(|name| name == id.package()) => {
+        match Identity::of(folder) {
+            Ok(None) => return false,
+            Ok(Some(Identity { id, .. })) if name.is_none_or(|name| name == id.package()) => {
                 self.versions.entry(id).or_insert_with(|| Place::Folder(folder.to_owned()));
             }
-            Ok(id) => {
-                self.unreadable.push(format!("{shown}: the name '{}' does not match its folder or file", id.package()))
+            Ok(Some(Identity { id, is_chart })) => {
+                let path = if is_chart { folder.to_owned() } else { folder.join(MANIFEST) };
+                let why = format!("the name '{}' does not match its folder or file", id.package());
+                self.unreadable.push(format!("{}: {why}", path.display()));
             }
             Err(why) => self.unreadable.push(why),
         }
@@ -192,31 +180,4 @@ type FileStamp = (u64, u64, i64, i64);
 
 fn file_stamp(path: &Path) -> Option<FileStamp> {
     path.metadata().ok().map(|it| (it.ino(), it.len(), it.ctime(), it.ctime_nsec()))
-}
-
-/// An archive is unpacked for its name once, not at every look at its folder.
-fn chart_id(path: &Path) -> Result<VersionId, String> {
-    const ARCHIVES_MAX: usize = 4096;
-    static ARCHIVES: Mutex<BTreeMap<PathBuf, (FileStamp, VersionId)>> = Mutex::new(BTreeMap::new());
-    let archives = || ARCHIVES.lock().unwrap_or_else(PoisonError::into_inner);
-    let Some(stamp) = file_stamp(path).filter(|_| chart::is_archive(path)) else { return read_chart_id(path) };
-    if let Some((_, id)) = archives().get(path).filter(|(known, _)| *known == stamp) {
-        return Ok(id.clone());
-    }
-    let id = read_chart_id(path)?;
-    let mut archives = archives();
-    if archives.len() >= ARCHIVES_MAX {
-        archives.pop_first();
-    }
-    archives.insert(path.to_owned(), (stamp, id.clone()));
-    Ok(id)
-}
-
-fn read_chart_id(path: &Path) -> Result<VersionId, String> {
-    let id = || {
-        let manifest =
-            chart::metadata(path)?.manifest().map_err(|problems| barbless_engine::report::failure_of(&problems))?;
-        VersionId::new(Some(LOCAL), &manifest.name, &manifest.version.to_string())
-    };
-    id().map_err(|failure| format!("{}: {}", path.display(), failure.message))
 }

@@ -10,7 +10,7 @@ use super::{FILE_BYTES, chart_files, read_bounded};
 use crate::report::Report;
 
 /// The files that decide whether a package is a chart, and what it is called.
-const METADATA: [&str; 3] = [CHART, MANIFEST, MODULE_MANIFEST];
+pub const METADATA: [&str; 3] = [CHART, MANIFEST, MODULE_MANIFEST];
 
 /// Whether a path is a chart archive.
 pub fn is_archive(path: &Path) -> bool {
