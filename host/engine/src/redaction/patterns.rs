@@ -1,7 +1,11 @@
 //! Finds secrets by their form: PEM private keys, registry logins, base64 and whole words.
 
+use std::ops::Range;
+use std::sync::LazyLock;
+
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use regex::Regex;
 
 use super::REDACTED;
 
@@ -78,29 +82,39 @@ fn is_base64(c: char) -> bool {
 
 /// The readable texts inside the base64 parts of a text, wherever their encoding starts.
 pub(crate) fn decoded_texts(text: &str) -> Vec<String> {
+    base64_runs(text).flat_map(|run| decode_run(&text[run])).collect()
+}
+
+/// The places of the base64 strings that are long enough to contain a secret.
+fn base64_runs(text: &str) -> impl Iterator<Item = Range<usize>> {
+    static RUN: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(&format!("[A-Za-z0-9+/]{{{FOUND_BYTES_MIN},}}")).expect("the pattern is valid for any length")
+    });
+    RUN.find_iter(text).map(|it| it.range())
+}
+
+fn decode_run(run: &str) -> Vec<String> {
     let mut texts = Vec::new();
-    for run in text.split(|c| !is_base64(c)).filter(|run| run.len() * 3 / 4 >= DECODED_BYTES_MIN) {
-        for shifted in (0..4).map(|offset| &run[offset..]) {
-            let whole = shifted.len() - usize::from(shifted.len() % 4 == 1);
-            let bytes = BASE64.decode(&shifted[..whole]).unwrap_or_default();
-            let readable = bytes.utf8_chunks().map(|chunk| chunk.valid());
-            texts.extend(readable.filter(|it| it.len() >= DECODED_BYTES_MIN).map(str::to_owned));
-        }
+    for shifted in (0..4).map(|offset| &run[offset..]) {
+        let whole = shifted.len() - usize::from(shifted.len() % 4 == 1);
+        let bytes = BASE64.decode(&shifted[..whole]).unwrap_or_default();
+        let readable = bytes.utf8_chunks().map(|chunk| chunk.valid());
+        texts.extend(readable.filter(|it| it.len() >= DECODED_BYTES_MIN).map(str::to_owned));
     }
     texts
 }
 
 /// Masks each base64 string that contains a secret.
-pub(crate) fn mask_base64(mut text: &str, has_secret: impl Fn(&str) -> bool) -> String {
+pub(crate) fn mask_base64(text: &str, has_secret: impl Fn(&str) -> bool) -> String {
     let mut masked = String::with_capacity(text.len());
-    while let Some(start) = text.find(is_base64) {
-        let (before, rest) = text.split_at(start);
-        let (run, after) = rest.split_at(rest.find(|c| !is_base64(c)).unwrap_or(rest.len()));
-        let is_secret = decoded_texts(run).iter().any(|decoded| has_secret(decoded));
-        masked.extend([before, if is_secret { REDACTED } else { run }]);
-        text = if is_secret { after.trim_start_matches('=') } else { after };
+    let mut copied = 0;
+    for run in base64_runs(text) {
+        if decode_run(&text[run.clone()]).iter().any(|decoded| has_secret(decoded)) {
+            masked.extend([&text[copied..run.start], REDACTED]);
+            copied = text.len() - text[run.end..].trim_start_matches('=').len();
+        }
     }
-    masked + text
+    masked + &text[copied..]
 }
 
 /// Masks a text where it is not part of a longer word.
