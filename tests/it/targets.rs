@@ -134,7 +134,7 @@ fn repeat(mut on_real: &[&str], under_faults: &[&str]) -> (Vec<Pass>, Option<Pas
     };
     std::thread::scope(|scope| {
         let cluster_wide = scope.spawn(|| run_real("real, cluster-wide", &cluster_wide, per_core(1)));
-        let others = run_real("real", &others, per_core(3));
+        let others = run_real("real", &others, per_core(4));
         let faults = (!under_faults.is_empty()).then(|| {
             let seed = seed().unwrap_or(SEED).to_string();
             println!("the faults have the seed {seed}");

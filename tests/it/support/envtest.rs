@@ -128,6 +128,7 @@ impl ControlPlane {
     pub(crate) fn drop_namespace(&'static self, name: String, alone: Option<Alone>) {
         self.runtime.spawn(async move {
             send(&self.client, "DELETE", &format!("/api/v1/namespaces/{name}"), &Value::Null).await.ok();
+            remove_finalizers(&self.client, &name).await;
             if alone.is_some() {
                 sweep(&self.client).await;
             }
@@ -145,6 +146,17 @@ impl ControlPlane {
 /// The right to make objects that are in no namespace. Their names are the same in all tests.
 pub(crate) struct Alone {
     _guard: tokio::sync::OwnedMutexGuard<()>,
+}
+
+/// The test's operator has ended. Its finalizers would keep the namespace terminating, and the controller manager would send a
+/// request for each kind in it every few seconds, until the control plane does little else.
+async fn remove_finalizers(client: &kube::Client, namespace: &str) {
+    let collection = format!("/apis/deckhouse.io/v1alpha1/namespaces/{namespace}/applications");
+    let listed = send(client, "GET", &collection, &Value::Null).await.unwrap_or_default();
+    let names = listed["items"].as_array().into_iter().flatten().filter_map(|it| it["metadata"]["name"].as_str());
+    for name in names {
+        send(client, "PATCH", &format!("{collection}/{name}"), &json!({"metadata": {"finalizers": null}})).await.ok();
+    }
 }
 
 const SWEPT_COLLECTIONS: [&str; 8] = [
