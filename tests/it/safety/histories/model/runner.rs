@@ -114,8 +114,7 @@ impl Suite {
         let queue = Arc::new(Mutex::new(seeds));
         let play = Arc::new(play);
         let (sender, results) = mpsc::channel();
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        for _ in 0..THREADS_MAX.min(cores * self.threads_per_core) {
+        for _ in 0..THREADS_MAX.min(cores() * self.threads_per_core) {
             let queue = Arc::clone(&queue);
             let play = Arc::clone(&play);
             let sender = sender.clone();
@@ -130,6 +129,21 @@ impl Suite {
         }
         results
     }
+}
+
+/// Maps the items in any order, on one thread for each core. On one thread, a long list of histories would outlast all other tests.
+pub(super) fn in_parallel<T: Send, R: Send>(items: Vec<T>, map: impl Fn(T) -> R + Sync) -> Vec<R> {
+    let queue = Mutex::new(items.into_iter());
+    let next = || queue.lock().unwrap().next();
+    std::thread::scope(|scope| {
+        let work = || Vec::from_iter(std::iter::from_fn(next).map(&map));
+        let threads = Vec::from_iter((0..THREADS_MAX.min(cores())).map(|_| scope.spawn(work)));
+        threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
+    })
+}
+
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 fn number(variable: &str) -> Option<u64> {

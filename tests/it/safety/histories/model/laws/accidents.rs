@@ -2,7 +2,7 @@
 
 use barbless_domain::release::hook_policy::HelmHookMode;
 
-use super::super::runner::Log;
+use super::super::runner::{Log, in_parallel};
 use super::package::{self, Flavor};
 use super::steps::{Accident, Action, Complication, Interference, Noise, Rotation, Script};
 use super::{play, play_or_panic};
@@ -73,14 +73,14 @@ fn require_jobs_with_hooks(noises: &[Noise]) {
 /// Each script comes with the Jobs that follow that of its installation.
 fn require_jobs_of<'a>(scripts: impl Iterator<Item = (Script, &'a [&'a str])>) {
     let packages = package::publish();
-    let mut failures = Vec::new();
-    for (script, jobs) in scripts {
+    let results = in_parallel(scripts.collect(), |(script, jobs)| {
         let mut log = Log::default();
         match play(&script, packages.path(), &mut log) {
-            Ok(outcome) if outcome.jobs[1..] == *jobs => {}
-            result => failures.push(format!("{:?}: {result:?}\n{}", script.steps[1], log.lines.join("\n"))),
+            Ok(outcome) if outcome.jobs[1..] == *jobs => None,
+            result => Some(format!("{:?}: {result:?}\n{}", script.steps[1], log.lines.join("\n"))),
         }
-    }
+    });
+    let failures = Vec::from_iter(results.into_iter().flatten());
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
