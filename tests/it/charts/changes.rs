@@ -113,6 +113,53 @@ async fn a_migration_whose_pod_cannot_start_is_replaced_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_migration_whose_pod_cannot_start_stays_after_the_last_try() {
+    let fixture = installed(Mode::Operator, &[MIGRATION]).await;
+    let env = &fixture.env;
+    let release = json!({"timeout": "10s", "helmHookRetries": 0});
+    env.change("web", json!({"settings": {"migration": "image-pull"}, "release": release})).await;
+    let stuck = started_job(env).await;
+    env.fails_with("web", "RetriesExceeded").await;
+    assert_eq!(jobs(env).await, [stuck.as_str()]);
+
+    run(env, "retry web", 0).await;
+    eventually("another Job instead", async || match &jobs(env).await[..] {
+        [job] if *job != stuck => Ok(()),
+        jobs => Err(format!("{jobs:?}")),
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_migration_keeps_its_own_retries_after_a_refused_rollback() {
+    let migration = MIGRATION.1.replace("backoffLimit: 0", "backoffLimit: 100");
+    let fixture = installed(Mode::Operator, &[(MIGRATION.0, &migration)]).await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"migration": "hang"}, "release": {"helmHookRetries": 0}})).await;
+    let job = started_job(env).await;
+    let rollback = json!({"metadata": {"annotations": {ROLLBACK_TO: "99"}}});
+    env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &rollback).await.unwrap();
+    eventually("the next attempt to read the Pods", async || {
+        let mut since_record =
+            env.api.journal().into_iter().skip_while(|it| !(it.is_write() && it.name.ends_with(".v3")));
+        since_record.any(|it| it.verb == "list" && it.resource == "pods").then_some(()).ok_or_else(String::new)
+    })
+    .await;
+
+    let fail = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "fail"}}});
+    env.send("PATCH", "apis/batch/v1", &format!("jobs/{job}"), &fail).await.unwrap();
+    eventually("a failed Pod", async || {
+        let found = env.object("batch/v1", "Job", &job).await;
+        found["status"]["failed"].as_u64().ok_or_else(|| found.to_string())
+    })
+    .await;
+    finish_job(env, &job).await;
+    env.wait_for_application("web", "upgraded", |it| it["status"]["lastAppliedConfiguration"]["migration"] == "hang")
+        .await;
+    assert_eq!(jobs(env).await, [job]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_options_of_a_failed_command_do_not_apply_to_the_next_change() {
     let fixture = installed(Mode::Operator, &[MIGRATION]).await;
     let env = &fixture.env;

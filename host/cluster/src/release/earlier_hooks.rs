@@ -28,8 +28,16 @@ enum RunState {
     Running,
     Succeeded,
     Failed { uid: String, why: String },
-    CannotStart { uid: String },
+    CannotStart { uid: String, obstacle: Obstacle },
     Gone,
+}
+
+/// Why no container of an unfinished hook runs.
+#[derive(Clone, Copy)]
+enum Obstacle {
+    /// Its Pods crash, or get no image or node.
+    FailingPods,
+    RefusedPods,
 }
 
 fn now() -> Time {
@@ -72,11 +80,15 @@ impl Run<'_> {
             // Only an Event shows that the Pods of a Job are refused. The time between two looks for one doubles.
             let next_look = Instant::now() + begun.elapsed().max(REFUSED_MAX);
             let _ = tokio::time::timeout_at(until.min(next_look), changes.next()).await;
-            state = resumed(self.state_of(run, begun.elapsed()).await?);
+            state = match resumed(self.state_of(run, begun.elapsed()).await?) {
+                // The attempt has taken over a healthy run. Its Job decides whether a failed Pod gets another try.
+                RunState::CannotStart { obstacle: Obstacle::FailingPods, .. } if is_own => RunState::Running,
+                state => state,
+            };
         }
         attempt.progress.send_modify(|it| it.earlier_hook = None);
 
-        if let RunState::Failed { uid, .. } | RunState::CannotStart { uid } = &state
+        if let RunState::Failed { uid, .. } | RunState::CannotStart { uid, .. } = &state
             && is_own
             && attempt.retry_limit.covers(&run.change)
         {
@@ -100,14 +112,15 @@ impl Run<'_> {
                 }
                 return Err(ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why });
             }
+            // Nothing replaces it, and its Pods show the cause.
+            RunState::CannotStart { .. } if is_last_try => {
+                let why = "its Pods crash or cannot start".to_owned();
+                return Err(ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why });
+            }
             // It must not start later, beside the hook that replaces it.
-            RunState::CannotStart { uid } => {
+            RunState::CannotStart { uid, .. } => {
                 self.tell(Progress::Deleting { target: target.clone() });
                 self.delete_applied(target, Some(uid), Propagation::Background).await?;
-                if is_last_try {
-                    let why = "its Pods cannot start".to_owned();
-                    return Err(ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why });
-                }
             }
             RunState::Succeeded | RunState::Failed { .. } | RunState::Gone => {}
         }
@@ -127,23 +140,26 @@ impl Run<'_> {
         Ok(match outcome(&live) {
             Verdict::Done => RunState::Succeeded,
             Verdict::Failed(why) => RunState::Failed { uid, why },
-            _ if self.cannot_start(&run.target, &live, &uid, waited).await => RunState::CannotStart { uid },
-            _ => RunState::Running,
+            _ => match self.obstacle(&run.target, &live, &uid, waited).await {
+                Some(obstacle) => RunState::CannotStart { uid, obstacle },
+                None => RunState::Running,
+            },
         })
     }
 
-    /// Whether the cluster reports that no container of an unfinished hook runs, and that none is about to.
-    async fn cannot_start(&self, target: &ObjectRef, hook: &Value, uid: &str, waited: Duration) -> bool {
-        let Ok(pods) = self.cluster.pods_of(target, uid).await else { return false };
+    /// Returns `None` unless the cluster reports that no container of an unfinished hook runs.
+    async fn obstacle(&self, target: &ObjectRef, hook: &Value, uid: &str, waited: Duration) -> Option<Obstacle> {
+        let pods = self.cluster.pods_of(target, uid).await.ok()?;
         if !pods.is_empty() {
-            return pods.iter().all(|pod| !runs_container(pod) && !troubles(target, pod).is_empty());
+            let all_fail = pods.iter().all(|pod| !runs_container(pod) && !troubles(target, pod).is_empty());
+            return all_fail.then_some(Obstacle::FailingPods);
         }
         let has_had_pods = ["active", "succeeded", "failed"].iter().any(|it| hook["status"][it].as_u64() > Some(0));
         if has_had_pods || waited < REFUSED_MAX {
-            return false;
+            return None;
         }
         let warnings = self.cluster.warnings_of(&target.namespace, uid).await.unwrap_or_default();
-        warnings.iter().any(|it| it["reason"] == "FailedCreate")
+        warnings.iter().any(|it| it["reason"] == "FailedCreate").then_some(Obstacle::RefusedPods)
     }
 
     pub(super) fn count_failure(&self, target: &ObjectRef, uid: &str) {
