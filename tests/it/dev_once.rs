@@ -137,11 +137,14 @@ fn accidents_fire_a_schedule_once_however_long_a_lifecycle_takes() {
     let script = "import { hook } from 'barbless';
         const target = { apiVersion: 'v1', kind: 'ConfigMap' };
         hook('tick', { schedule: [{ name: 'often', crontab: '@every 1s', queue: 'ticks' }] }, (ctx) => {
-          ctx.patches.apply({ ...target, metadata: { name: 'tick' } });
+          ctx.patches.apply({ ...target, metadata: { name: 'tick', labels: { 'packages.deckhouse.io/instance': 'shop' } } });
         });
         hook('slow', { afterHelm: 1 }, () => new Promise((resolve) => setTimeout(resolve, 2500)));
         hook('cleanup', { afterDeleteHelm: 1 }, (ctx) => ctx.patches.delete({ ...target, name: 'tick' }));";
-    let package = folder(&[("package.yaml", manifest), ("hooks/a.js", script)]);
+    // In the first lifecycle the clock fires the schedule, which can happen after the cleanup.
+    let values = "{type: object, properties: {orphanResources: {type: array, default: [{kind: ConfigMap, version: v1}], \
+                  items: {type: object, additionalProperties: {type: string}}}}}";
+    let package = folder(&[("package.yaml", manifest), ("openapi/values.yaml", values), ("hooks/a.js", script)]);
     let output = barbless(&["dev", package.path().to_str().unwrap(), "--once", "--accidents", "-o", "json"]);
     assert_eq!(output.status.code(), Some(0), "{}{}", text(&output.stdout), text(&output.stderr));
     let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
