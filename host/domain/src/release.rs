@@ -33,6 +33,8 @@ mod definition;
 mod digest;
 #[doc(hidden)]
 pub mod earlier_failure;
+#[doc(hidden)]
+pub mod earlier_run;
 mod execution;
 mod failures;
 #[doc(hidden)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::Propagation;
 use barbless_domain::queue::Time;
+use barbless_domain::release::earlier_run::{Decision, Obstacle, Relation, RetryBudget, RunState, Sighting};
 use barbless_domain::release::hook_journal::JournalEntry;
 use barbless_domain::release::{DeletePolicy, HelmHook, HookEvent};
 use futures::StreamExt as _;
@@ -23,25 +24,19 @@ use crate::request::metadata;
 /// How long the Pods of a Job may be refused, as when its ServiceAccount is missing or a quota is used up.
 const REFUSED_MAX: Duration = Duration::from_secs(10);
 
-/// What the object of an unfinished run shows.
-enum RunState {
-    Running,
-    Succeeded,
-    Failed { uid: String, why: String },
-    CannotStart { uid: String, obstacle: Obstacle },
-    Gone,
-}
-
-/// Why no container of an unfinished hook runs.
-#[derive(Clone, Copy)]
-enum Obstacle {
-    /// Its Pods crash, or get no image or node.
-    FailingPods,
-    RefusedPods,
-}
-
 fn now() -> Time {
     Time(Timestamp::now().as_millisecond().unsigned_abs())
+}
+
+fn relation(attempt: &ChangeAttempt, run: &JournalEntry) -> Relation {
+    let is_same_change = run.change == attempt.change;
+    if run.work == attempt.work {
+        if is_same_change && attempt.is_first_try { Relation::Resumed } else { Relation::SameWork }
+    } else if attempt.is_follow_up || (is_same_change && !run.change.is_empty()) {
+        Relation::FollowUp
+    } else {
+        Relation::NewerChange
+    }
 }
 
 impl Run<'_> {
@@ -52,22 +47,65 @@ impl Run<'_> {
         run: &JournalEntry,
     ) -> Result<(), ReleaseError> {
         let target = &run.target;
-        let is_own = run.work == attempt.work;
-        let begun = Instant::now();
-        let has_to_end = is_own || attempt.is_follow_up || (!run.change.is_empty() && run.change == attempt.change);
-        let deadline = if has_to_end { attempt.deadline } else { run.deadline };
-        let until =
-            if has_to_end { self.until } else { begun + Duration::from_millis(run.deadline.0.saturating_sub(now().0)) };
-
-        // After an interruption, the run counts as if this attempt had started it.
-        let is_resumed = is_own && attempt.is_first_try && run.change == attempt.change;
-        let resumed = |state| match state {
-            RunState::CannotStart { .. } if is_resumed => RunState::Running,
-            state => state,
+        let relation = relation(attempt, run);
+        let (state, sighting) = match relation.at_first_look(self.state_of(run, Duration::ZERO).await?) {
+            RunState::Running => (self.last_state_of(attempt, run, relation).await?, Sighting::Running),
+            state if run.is_overtaken => (state, Sighting::Overtaken),
+            state => (state, Sighting::Stopped),
         };
-        let mut state = resumed(self.state_of(run, Duration::ZERO).await?);
-        let was_running = matches!(state, RunState::Running);
-        if was_running && begun < until {
+        attempt.progress.send_modify(|it| it.earlier_hook = None);
+
+        if let RunState::Failed { uid, .. } | RunState::CannotStart { uid, .. } = &state
+            && relation.is_same_work()
+            && attempt.retry_limit.covers(&run.change)
+        {
+            self.count_failure(target, uid);
+        }
+        let is_exceeded = attempt.retry_limit.is_exceeded(&self.chronicle.journal());
+        let retries = if is_exceeded { RetryBudget::UsedUp } else { RetryBudget::Available };
+        let failure = |why| ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why };
+        match relation.decide(state, sighting, retries) {
+            Decision::TimeOut => return Err(self.timed_out(vec![(target.clone(), "it has not finished".to_owned())])),
+            Decision::ReportFailure { uid, mut why } => {
+                if let Some((_, hook)) = self.plan.running_hooks().find(|(_, it)| it.target == *target) {
+                    why += &self.output_of(&hook.object, target, &uid).await;
+                }
+                return Err(failure(why));
+            }
+            Decision::ReportObstacle => return Err(failure("its Pods crash or cannot start".to_owned())),
+            Decision::Overtake => {
+                self.chronicle.journal().set_overtaken(target, true);
+                return Ok(());
+            }
+            Decision::AcceptSuccess => {
+                self.chronicle.journal().succeed(target);
+            }
+            Decision::Replace { uid } => {
+                self.tell(Progress::Deleting { target: target.clone() });
+                self.delete_applied(target, Some(uid), Propagation::Background).await?;
+            }
+            Decision::Forget => {}
+        }
+        self.chronicle.journal().forget(target);
+        Ok(())
+    }
+
+    /// Follows a running hook until it stops, or until this attempt may wait no longer.
+    async fn last_state_of(
+        &self,
+        attempt: &ChangeAttempt,
+        run: &JournalEntry,
+        relation: Relation,
+    ) -> Result<RunState, ReleaseError> {
+        let target = &run.target;
+        let begun = Instant::now();
+        let (deadline, until) = if relation == Relation::NewerChange {
+            (run.deadline, begun + Duration::from_millis(run.deadline.0.saturating_sub(now().0)))
+        } else {
+            (attempt.deadline, self.until)
+        };
+        if begun < until {
+            let is_own = relation.is_same_work();
             let whose = if is_own { "attempt" } else { "change" };
             self.tell(Progress::Waiting { target: target.clone(), why: format!("an earlier {whose} has started it") });
             attempt.progress.send_modify(|it| it.earlier_hook = (!is_own).then(|| (target.clone(), deadline)));
@@ -75,57 +113,15 @@ impl Run<'_> {
                 self.chronicle.journal().set_overtaken(target, false);
             }
         }
+        let mut state = RunState::Running;
         let mut changes = self.cluster.hook_changes(target);
-        while matches!(state, RunState::Running) && Instant::now() < until {
+        while state == RunState::Running && Instant::now() < until {
             // Only an Event shows that the Pods of a Job are refused. The time between two looks for one doubles.
             let next_look = Instant::now() + begun.elapsed().max(REFUSED_MAX);
             let _ = tokio::time::timeout_at(until.min(next_look), changes.next()).await;
-            state = match resumed(self.state_of(run, begun.elapsed()).await?) {
-                // The attempt has taken over a healthy run. Its Job decides whether a failed Pod gets another try.
-                RunState::CannotStart { obstacle: Obstacle::FailingPods, .. } if is_own => RunState::Running,
-                state => state,
-            };
+            state = relation.while_waiting(self.state_of(run, begun.elapsed()).await?);
         }
-        attempt.progress.send_modify(|it| it.earlier_hook = None);
-
-        if let RunState::Failed { uid, .. } | RunState::CannotStart { uid, .. } = &state
-            && is_own
-            && attempt.retry_limit.covers(&run.change)
-        {
-            self.count_failure(target, uid);
-        }
-        let is_last_try = attempt.retry_limit.is_exceeded(&self.chronicle.journal());
-        match state {
-            RunState::Running if has_to_end => {
-                return Err(self.timed_out(vec![(target.clone(), "it has not finished".to_owned())]));
-            }
-            RunState::Running => {
-                self.chronicle.journal().set_overtaken(target, true);
-                return Ok(());
-            }
-            RunState::Succeeded if is_own && (was_running || !run.is_overtaken) => {
-                self.chronicle.journal().succeed(target);
-            }
-            RunState::Failed { uid, mut why } if is_resumed || (is_own && was_running) || is_last_try => {
-                if let Some((_, hook)) = self.plan.running_hooks().find(|(_, it)| it.target == *target) {
-                    why += &self.output_of(&hook.object, target, &uid).await;
-                }
-                return Err(ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why });
-            }
-            // Nothing replaces it, and its Pods show the cause.
-            RunState::CannotStart { .. } if is_last_try => {
-                let why = "its Pods crash or cannot start".to_owned();
-                return Err(ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why });
-            }
-            // It must not start later, beside the hook that replaces it.
-            RunState::CannotStart { uid, .. } => {
-                self.tell(Progress::Deleting { target: target.clone() });
-                self.delete_applied(target, Some(uid), Propagation::Background).await?;
-            }
-            RunState::Succeeded | RunState::Failed { .. } | RunState::Gone => {}
-        }
-        self.chronicle.journal().forget(target);
-        Ok(())
+        Ok(state)
     }
 
     async fn state_of(&self, run: &JournalEntry, waited: Duration) -> Result<RunState, ReleaseError> {

@@ -1,0 +1,197 @@
+//! Internal. Decides what an attempt does about a Helm hook that an earlier attempt has left unfinished.
+
+/// How an attempt is related to an unfinished run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Relation {
+    /// The attempt that started the run was interrupted, and this one continues it.
+    Resumed,
+    /// Another attempt at the same inputs.
+    SameWork,
+    /// Other inputs that must not overtake the run: those of the same change, or those that nobody has requested.
+    FollowUp,
+    /// A newer change, which waits only until the deadline of the run.
+    NewerChange,
+}
+
+/// What the object of an unfinished run shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RunState {
+    /// It has not ended, and nothing is known to keep it from running.
+    Running,
+    /// It has succeeded.
+    Succeeded,
+    /// It has failed.
+    Failed {
+        /// The UID of its Job or Pod.
+        uid: String,
+        /// The cause that its status gives.
+        why: String,
+    },
+    /// It has not ended, and none of its containers runs.
+    CannotStart {
+        /// The UID of its Job or Pod.
+        uid: String,
+        /// Why not.
+        obstacle: Obstacle,
+    },
+    /// Its object does not exist, or belongs to another run.
+    Gone,
+}
+
+/// Why no container of an unfinished hook runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Obstacle {
+    /// Its Pods crash, or get no image or node.
+    FailingPods,
+    /// The API server refuses to create its Pods.
+    RefusedPods,
+}
+
+/// What an attempt has seen of a run before its last state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sighting {
+    /// The attempt has found it running.
+    Running,
+    /// It had stopped before the attempt began.
+    Stopped,
+    /// The same, and another change has gone on without it.
+    Overtaken,
+}
+
+/// Whether a failed hook may run again, once the failure of this run is counted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RetryBudget {
+    /// It may.
+    Available,
+    /// Only a new request allows that.
+    UsedUp,
+}
+
+/// What an attempt does when it stops waiting for a run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Decision {
+    /// Fail with a timeout. The run goes on.
+    TimeOut,
+    /// Go on beside the run.
+    Overtake,
+    /// Take its success as that of this attempt.
+    AcceptSuccess,
+    /// Fail, and report the output of the run.
+    ReportFailure {
+        /// The UID of its Job or Pod.
+        uid: String,
+        /// The cause that its status gives.
+        why: String,
+    },
+    /// Fail, and keep the object: nothing replaces it, and its Pods show the cause.
+    ReportObstacle,
+    /// Delete the object, so that it cannot start later beside the hook that replaces it. Then forget the run.
+    Replace {
+        /// The UID of its Job or Pod.
+        uid: String,
+    },
+    /// Forget the run, so that the hook runs again if the plan has it.
+    Forget,
+}
+
+impl Relation {
+    /// Whether the attempt would run the same hook with the same inputs.
+    #[must_use]
+    pub fn is_same_work(self) -> bool {
+        matches!(self, Self::Resumed | Self::SameWork)
+    }
+
+    /// The state that counts when the attempt first looks. A resumed attempt waits as the one that started the run would.
+    #[must_use]
+    pub fn at_first_look(self, state: RunState) -> RunState {
+        match (self, state) {
+            (Self::Resumed, RunState::CannotStart { .. }) => RunState::Running,
+            (_, state) => state,
+        }
+    }
+
+    /// The state that counts after the attempt has found the run healthy. Its Job decides whether a failed Pod gets another try.
+    #[must_use]
+    pub fn while_waiting(self, state: RunState) -> RunState {
+        match (self, state) {
+            (Self::SameWork, RunState::CannotStart { obstacle: Obstacle::FailingPods, .. }) => RunState::Running,
+            (_, state) => self.at_first_look(state),
+        }
+    }
+
+    /// Decides on the last state of a run.
+    #[must_use]
+    pub fn decide(self, state: RunState, sighting: Sighting, retries: RetryBudget) -> Decision {
+        let is_own_run = self == Self::Resumed || (self == Self::SameWork && sighting == Sighting::Running);
+        match state {
+            RunState::Running if self == Self::NewerChange => Decision::Overtake,
+            RunState::Running => Decision::TimeOut,
+            RunState::Succeeded if self.is_same_work() && sighting != Sighting::Overtaken => Decision::AcceptSuccess,
+            RunState::Failed { uid, why } if is_own_run || retries == RetryBudget::UsedUp => {
+                Decision::ReportFailure { uid, why }
+            }
+            RunState::CannotStart { .. } if retries == RetryBudget::UsedUp => Decision::ReportObstacle,
+            RunState::CannotStart { uid, .. } => Decision::Replace { uid },
+            RunState::Succeeded | RunState::Failed { .. } | RunState::Gone => Decision::Forget,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Relation::{FollowUp, NewerChange, Resumed, SameWork};
+    use super::RetryBudget::{Available, UsedUp};
+    use super::*;
+
+    const RELATIONS: [Relation; 4] = [Resumed, SameWork, FollowUp, NewerChange];
+
+    fn blocked(obstacle: Obstacle) -> RunState {
+        RunState::CannotStart { uid: "1".into(), obstacle }
+    }
+
+    #[test]
+    fn an_obstacle_ends_the_wait_unless_the_run_is_resumed_or_its_job_can_retry() {
+        // For each relation, whether the attempt keeps waiting at its first look, and later.
+        for (obstacle, expected) in [
+            (Obstacle::FailingPods, [(true, true), (false, true), (false, false), (false, false)]),
+            (Obstacle::RefusedPods, [(true, true), (false, false), (false, false), (false, false)]),
+        ] {
+            let waits = RELATIONS.map(|relation| {
+                let first = relation.at_first_look(blocked(obstacle));
+                let later = relation.while_waiting(blocked(obstacle));
+                (first == RunState::Running, later == RunState::Running)
+            });
+            assert_eq!(waits, expected, "{obstacle:?}");
+        }
+    }
+
+    #[test]
+    fn each_last_state_has_its_decision() {
+        let failed = RunState::Failed { uid: "1".into(), why: "exit 1".into() };
+        let report = Decision::ReportFailure { uid: "1".into(), why: "exit 1".into() };
+        let stuck = blocked(Obstacle::FailingPods);
+        let replace = Decision::Replace { uid: "1".into() };
+        for (relation, state, sighting, retries, expected) in [
+            (Resumed, &RunState::Running, Sighting::Running, Available, &Decision::TimeOut),
+            (SameWork, &RunState::Running, Sighting::Running, Available, &Decision::TimeOut),
+            (FollowUp, &RunState::Running, Sighting::Running, Available, &Decision::TimeOut),
+            (NewerChange, &RunState::Running, Sighting::Running, Available, &Decision::Overtake),
+            (Resumed, &RunState::Succeeded, Sighting::Stopped, UsedUp, &Decision::AcceptSuccess),
+            (SameWork, &RunState::Succeeded, Sighting::Running, Available, &Decision::AcceptSuccess),
+            (SameWork, &RunState::Succeeded, Sighting::Overtaken, Available, &Decision::Forget),
+            (FollowUp, &RunState::Succeeded, Sighting::Running, Available, &Decision::Forget),
+            (Resumed, &failed, Sighting::Stopped, Available, &report),
+            (SameWork, &failed, Sighting::Running, Available, &report),
+            (SameWork, &failed, Sighting::Stopped, Available, &Decision::Forget),
+            (SameWork, &failed, Sighting::Stopped, UsedUp, &report),
+            (NewerChange, &failed, Sighting::Running, Available, &Decision::Forget),
+            (SameWork, &stuck, Sighting::Stopped, Available, &replace),
+            (SameWork, &stuck, Sighting::Stopped, UsedUp, &Decision::ReportObstacle),
+            (NewerChange, &stuck, Sighting::Running, Available, &replace),
+            (SameWork, &RunState::Gone, Sighting::Running, UsedUp, &Decision::Forget),
+        ] {
+            let decision = relation.decide(state.clone(), sighting, retries);
+            assert_eq!(decision, *expected, "{relation:?} {state:?} {sighting:?} {retries:?}");
+        }
+    }
+}
