@@ -261,7 +261,7 @@ impl HookJournal {
         let mut notes = Vec::new();
         for JournalEntry { target, work: of_run, .. } in journal.unfinished() {
             let success = if of_run == work { "; if it succeeds, it does not run again" } else { "" };
-            let outlook = "is waited for if it still runs, and deleted if its Pods cannot start";
+            let outlook = "is waited for if it still runs, and deleted if its Pods cannot start and a retry is left";
             notes.push(format!("the earlier hook {target} {outlook}{success}"));
         }
         for (event, hooks) in &plan.hooks {

@@ -7,7 +7,7 @@ use super::package::{self, Flavor};
 use super::steps::{Accident, Action, Complication, Interference, Noise, Rotation, Script};
 use super::{play, play_or_panic};
 
-const ACCIDENTS: [(Accident, &[&str]); 21] = [
+const ACCIDENTS: [(Accident, &[&str]); 22] = [
     (Accident::DuringMigration(Interference::DeleteSecret), &["1 1 0"]),
     (Accident::DuringMigration(Interference::DeleteSecretAndChangeMore), &["1 1 0", "1 2 0"]),
     (Accident::DuringMigration(Interference::EditPassword), &["1 1 0"]),
@@ -29,15 +29,17 @@ const ACCIDENTS: [(Accident, &[&str]); 21] = [
     (Accident::RollbackMeetsWaitingRotation(Rotation::Withdrawn), &["1 1 0", "1 0 0", "1 3 0"]),
     (Accident::RollbackMeetsFailedRotation, &["1 1 0", "1 1 0", "1 0 0", "1 2 0"]),
     (Accident::RefusedRollbackMeetsFailingMigration, &["1 1 0", "1 1 0"]),
+    (Accident::MigrationCannotStart, &["1 1 0", "1 1 0"]),
 ];
 
 /// A hook changes a value during each.
-const WITH_HOOKS: [(Action, &[&str]); 9] = [
+const WITH_HOOKS: [(Action, &[&str]); 10] = [
     (Action::Accident(Accident::RollbackMeetsEditedPassword, 1), &["1 1 0", "1 0 0", "1 2 1"]),
     (Action::Accident(Accident::RollbackMeetsWaitingRotation(Rotation::Requested), 1), &["1 1 0", "1 0 0", "1 3 1"]),
     (Action::Accident(Accident::RollbackMeetsWaitingRotation(Rotation::Withdrawn), 1), &["1 1 0", "1 0 0", "1 3 1"]),
     (Action::Accident(Accident::RollbackMeetsFailedRotation, 1), &["1 1 0", "1 1 0", "1 0 0", "1 2 1"]),
     (Action::Accident(Accident::RefusedRollbackMeetsFailingMigration, 1), &["1 1 0", "1 1 1"]),
+    (Action::Accident(Accident::MigrationCannotStart, 1), &["1 1 0", "1 1 1"]),
     (Action::Accident(Accident::UpgradeLacksHookValue, 1), &["2 2 1"]),
     (Action::Accident(Accident::OrphanIsSetInTime, 1), &["1 1 1"]),
     (Action::UninstallWith(Complication::LateOrphan), &["1 0 0"]),

@@ -18,6 +18,8 @@ pub(super) enum Ending {
     /// It runs until the password exists.
     NeedsSecret,
     Failure,
+    /// Its Pod never gets an image, so it does not count as running.
+    NoImage,
 }
 
 #[derive(Default)]
@@ -37,6 +39,10 @@ impl Migrations {
         self.ends_at.is_some()
     }
 
+    pub(super) fn exists(&self) -> bool {
+        !self.uid.is_null()
+    }
+
     pub(super) async fn advance(&mut self, cluster: &ModelCluster) -> Result<(), Violation> {
         let metadata = cluster.send("GET", JOB, &json!({})).await["metadata"].clone();
         if metadata["uid"] != self.uid {
@@ -53,8 +59,12 @@ impl Migrations {
         if self.ending == Ending::NeedsSecret && cluster.send("GET", &secret, &json!({})).await.is_null() {
             return Ok(());
         }
-        if self.ends_at.take_if(|at| *at <= Instant::now()).is_some() {
-            let run = (std::mem::take(&mut self.ending) == Ending::Failure).then_some("fail");
+        if self.ends_at.take_if(|at| self.ending == Ending::NoImage || *at <= Instant::now()).is_some() {
+            let run = match std::mem::take(&mut self.ending) {
+                Ending::Success | Ending::NeedsSecret => None,
+                Ending::Failure => Some("fail"),
+                Ending::NoImage => Some("image-pull"),
+            };
             let word = self.started.last().and_then(|it| it.split(' ').nth(1));
             self.passed_words.extend(word.filter(|_| run.is_none()).map(str::to_owned));
             let patch = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": run}}});

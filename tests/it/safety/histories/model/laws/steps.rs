@@ -108,6 +108,8 @@ pub(super) enum Accident {
     RollbackMeetsFailedRotation,
     /// It needs the same.
     RefusedRollbackMeetsFailingMigration,
+    /// It needs the same.
+    MigrationCannotStart,
     /// It needs hooks.
     UpgradeLacksHookValue,
     /// It needs hooks too.

@@ -12,7 +12,7 @@ use super::super::super::cluster::{APPLICATIONS, collection};
 use super::super::super::runner::Violation;
 use super::super::migrations::Ending;
 use super::super::orders;
-use super::super::package::BROKEN_WORD;
+use super::super::package::{BROKEN_WORD, Flavor};
 use super::super::steps::{Accident, Inputs, Interference, Noise};
 use super::super::{ENDS, NO_TRACE, UNASKED};
 use super::{NOISE_AFTER, POLL, Player, STABLE_FOR, STEP_MAX, is_current, is_observed};
@@ -132,6 +132,7 @@ impl Player<'_> {
             }
             Accident::RollbackMeetsFailedRotation => Box::pin(self.roll_back_failed_rotation(word, noise)).await?,
             Accident::RefusedRollbackMeetsFailingMigration => Box::pin(self.refuse_rollback(word, noise)).await?,
+            Accident::MigrationCannotStart => Box::pin(self.retry_stuck_migration(word, noise)).await?,
             Accident::UpgradeLacksHookValue => Box::pin(self.upgrade_without_hook_value(word, noise)).await?,
             Accident::OrphanIsSetInTime => Box::pin(self.keep_release(word, noise)).await?,
         }
@@ -179,6 +180,33 @@ impl Player<'_> {
                 }
             }
         }
+        Ok(())
+    }
+
+    /// The Job outlasts the last try, a hook's value and a restart. It can still start, so a backup waits for the retry.
+    async fn retry_stuck_migration(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        self.migrations.ending = Ending::NoImage;
+        self.change(Inputs { word, ..self.spec }).await;
+        self.reach(Moment::RetriesExceeded, STEP_MAX, noise).await?;
+        self.operator.stop().await;
+        self.change_hook_value(word).await;
+        self.operator.start(&self.cluster).await;
+        self.reach(Moment::After(STABLE_FOR), STEP_MAX, noise).await?;
+        let has_backup = self.script.flavor == Flavor::WithHooks && noise.fault().is_none();
+        if has_backup && !Box::pin(self.backups.request(&self.operator, false)).await {
+            return Err(Violation::new(ENDS, "a backup was refused"));
+        }
+        self.reach(Moment::After(NOISE_AFTER), STEP_MAX, noise).await?;
+        if !self.migrations.exists() {
+            return Err(Violation::new(UNASKED, "a migration was deleted, and nothing replaces it"));
+        }
+        if self.backups.is_running() {
+            return Err(Violation::new(
+                "actions and applies take turns",
+                "a backup runs beside an unfinished migration",
+            ));
+        }
+        self.retry(word).await;
         Ok(())
     }
 
