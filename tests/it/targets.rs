@@ -113,8 +113,8 @@ fn precompile(tests: &[String]) {
     }
 }
 
-/// Runs scenarios on real control planes, and under faults. Those of [`CLUSTER_WIDE`] have a second control plane, and run
-/// beside the others.
+/// Runs scenarios on real control planes, and under faults. The passes run at the same time, because each waits much. Those of
+/// [`CLUSTER_WIDE`] have a second control plane.
 fn repeat(mut on_real: &[&str], under_faults: &[&str]) -> (Vec<Pass>, Option<Pass>) {
     let mut has_second_plane = false;
     if !on_real.is_empty() {
@@ -134,13 +134,13 @@ fn repeat(mut on_real: &[&str], under_faults: &[&str]) -> (Vec<Pass>, Option<Pas
     };
     std::thread::scope(|scope| {
         let cluster_wide = scope.spawn(|| run_real("real, cluster-wide", &cluster_wide, per_core(1)));
-        let others = run_real("real", &others, per_core(4));
+        let others = scope.spawn(|| run_real("real", &others, per_core(3)));
         let faults = (!under_faults.is_empty()).then(|| {
             let seed = seed().unwrap_or(SEED).to_string();
             println!("the faults have the seed {seed}");
             Pass::run("under faults", under_faults, per_core(4), &[(TARGET, "devcluster"), (FAULTS, &seed)])
         });
-        (Vec::from_iter(others.into_iter().chain(cluster_wide.join().unwrap())), faults)
+        (Vec::from_iter([others, cluster_wide].into_iter().filter_map(|it| it.join().unwrap())), faults)
     })
 }
 
