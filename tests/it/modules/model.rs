@@ -291,13 +291,13 @@ fn schedules(count: u64, loops: bool) {
 }
 
 #[test]
-#[ignore = "sweeps: plays many schedules"]
+#[ignore = "model: plays many schedules"]
 fn the_scheduler_keeps_the_rules_in_100_000_schedules() {
     schedules(100_000, false);
 }
 
 #[test]
-#[ignore = "sweeps: plays many schedules"]
+#[ignore = "model: plays many schedules"]
 fn scheduler_and_loops_together_keep_them_in_3_000_schedules() {
     schedules(3_000, true);
 }

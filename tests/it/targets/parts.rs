@@ -16,6 +16,7 @@ const RUNNER: &str = "targets::passes";
 pub(super) enum Part {
     Faults,
     Go,
+    Model,
     Programs,
     Python,
     Real,
@@ -29,6 +30,7 @@ impl Part {
         Ok(match name {
             "faults" => Self::Faults,
             "go" => Self::Go,
+            "model" => Self::Model,
             "programs" => Self::Programs,
             "python" => Self::Python,
             "real" => Self::Real,

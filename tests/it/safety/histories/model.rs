@@ -68,7 +68,7 @@ fn with_paused_clock<T>(history: impl Future<Output = T>) -> T {
 }
 
 #[test]
-#[ignore = "sweeps: plays many histories"]
+#[ignore = "model: plays many histories"]
 fn the_safety_promises_hold_where_features_meet() {
     let packages = package::publish();
     SUITE.run(move |seed, log| {

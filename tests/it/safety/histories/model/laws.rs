@@ -71,7 +71,7 @@ fn require_equal<T: PartialEq + std::fmt::Debug>(law: &'static str, found: &T, e
 }
 
 #[test]
-#[ignore = "sweeps: plays many histories"]
+#[ignore = "model: plays many histories"]
 fn the_five_laws_hold_after_any_history() {
     let packages = package::publish();
     // Many histories have the same undisturbed run, or end with the same inputs.
@@ -132,7 +132,7 @@ fn a_refused_run_during_a_migration_applies_nothing() {
 }
 
 #[test]
-#[ignore = "sweeps: copies large settings many times"]
+#[ignore = "model: copies large settings many times"]
 fn settings_that_do_not_fit_into_the_status_survive_restarts_and_a_rollback() {
     let packages = package::publish();
     let life = [Action::Install(Default::default()), Action::Word(1), Action::Rollback, Action::Uninstall];
@@ -141,7 +141,7 @@ fn settings_that_do_not_fit_into_the_status_survive_restarts_and_a_rollback() {
 }
 
 #[test]
-#[ignore = "sweeps: parses objects of 512 MiB"]
+#[ignore = "model: parses objects of 512 MiB"]
 fn changes_wait_while_objects_exceed_the_bounds_on_memory() {
     let packages = package::publish();
     let life = [
@@ -220,7 +220,7 @@ fn a_restart_does_not_merge_a_hook_value_into_the_running_change() {
 }
 
 #[test]
-#[ignore = "sweeps: plays many histories"]
+#[ignore = "model: plays many histories"]
 fn a_restore_changes_no_object_and_starts_no_job() {
     let packages = package::publish();
     for flavor in [Flavor::Chart, Flavor::WithHooks] {

@@ -40,7 +40,7 @@ const SUITE: Suite = Suite {
 };
 
 #[test]
-#[ignore = "sweeps: plays many histories, and needs Python for a terminal"]
+#[ignore = "model: plays many histories, and needs Python for a terminal"]
 fn each_write_was_confirmed_or_follows_from_the_spec() {
     if skip_without("python3") {
         return;

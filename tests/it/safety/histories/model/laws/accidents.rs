@@ -97,26 +97,26 @@ fn an_accident_loses_no_password_and_starts_no_further_job() {
 }
 
 #[test]
-#[ignore = "sweeps: plays many histories"]
+#[ignore = "sweeps: interrupts each accident at several writes"]
 fn neither_does_an_accident_with_noise() {
     require_jobs(HelmHookMode::OnRequest, &ACCIDENTS, &all_noises());
 }
 
 #[test]
-#[ignore = "sweeps: plays many histories"]
+#[ignore = "sweeps: interrupts each accident at several writes"]
 fn neither_does_one_during_a_migration_without_the_options() {
     let accidents = Vec::from_iter(ACCIDENTS.into_iter().filter(|it| matches!(it.0, Accident::DuringMigration(_))));
     require_jobs(HelmHookMode::Automatic, &accidents, &[vec![Noise::None], all_noises()].concat());
 }
 
 #[test]
-#[ignore = "sweeps: plays many histories"]
+#[ignore = "model: plays many histories"]
 fn a_hook_value_during_a_rollback_or_a_deletion_loses_nothing() {
     require_jobs_with_hooks(&[Noise::None, Noise::Restart]);
 }
 
 #[test]
-#[ignore = "sweeps: plays many histories"]
+#[ignore = "sweeps: interrupts each accident at several writes"]
 fn neither_does_it_if_the_operator_is_killed() {
     require_jobs_with_hooks(&[Noise::KillAtWrite(3), Noise::KillAtWrite(8)]);
 }
