@@ -201,7 +201,7 @@ pub fn deny_missing_of_attachment(application: &ApplicationId, missing: &[Missin
     deny_missing(application, missing).map_err(|failure| {
         let all = consolidate(missing.iter().map(MissingPermission::permission));
         failure.hint(format!(
-            "whoever attaches it can add to `permissions` of the attachment:\n{}or request them in the script:\n{}",
+            "whoever attaches it can add to `permissions` of the attachment:\n{}or, if it is a script, request them there:\n{}",
             permission_list(&all, "  "),
             script::statement(&all).trim_end()
         ))
