@@ -8,6 +8,7 @@
 mod breakpoint;
 mod canaries;
 mod chart;
+mod component;
 mod environment;
 mod history;
 mod journal;
@@ -46,6 +47,7 @@ fn each_write_was_confirmed_or_follows_from_the_spec() {
         return;
     }
     let packages = chart::publish();
+    component::build();
     terminal::compile_interpreter(&chart::folder(packages.path(), 1));
     SUITE.run(move |seed, log| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use base64::prelude::*;
 use serde_json::{Value, json};
 
+use super::component;
+
 /// The Helm hook that runs before a deletion.
 pub(super) const DELETE_HOOK: &str = "farewell";
 /// The StatefulSet of a Helm release in the same namespace, and that release.
@@ -356,6 +358,7 @@ pub(super) struct Desired {
     pub(super) mode_script: Option<ModeScript>,
     pub(super) has_delete_hook: bool,
     pub(super) has_revision_hooks: bool,
+    pub(super) has_component: bool,
     /// Whether the chart has a `post-install` and `pre-upgrade` hook that fails.
     pub(super) fails: bool,
     /// Whether a patch and [`EDIT_SCRIPT`] are attached.
@@ -450,7 +453,8 @@ impl Desired {
             let imports = json!({"lib/text.js": "export const text = 'imported';"});
             json!({"name": "editor", "script": EDIT_SCRIPT, "fileName": "editor.js", "imports": imports})
         });
-        let hooks = Vec::from_iter([password, mode, cleanup, revisions, editor].into_iter().flatten());
+        let component = self.has_component.then(component::entry);
+        let hooks = Vec::from_iter([password, mode, cleanup, revisions, editor, component].into_iter().flatten());
         let resizes = matches!(self.mistake, Some(Mistake::ResizeWithBadPatch | Mistake::ResizeNeighbour));
         let is_replaced = |it: &&Extension| resizes && **it == Extension::ResizeVolumes;
         let mut extensions = Vec::from_iter(self.extensions.iter().filter(|it| !is_replaced(it)).map(|it| it.entry()));
@@ -518,6 +522,7 @@ impl Desired {
             "note": if self.has_edited_note { "edited" } else { "rendered" },
             "reviewed": self.has_patch.then_some("text"),
             "edited": self.has_patch.then_some("imported"),
+            "sealed": self.has_component.then_some("component"),
             "unreviewed": null,
         });
         let web = json!({
@@ -552,6 +557,7 @@ impl Desired {
         objects.extend(self.has_import.then(|| (IMPORTED, json!({"user": "app"}))));
         objects.extend((!self.has_switch).then(|| ("extra", json!({}))));
         objects.extend((self.mode_script == Some(ModeScript::SetsMode)).then(|| (STAMP, json!({"mode": "debug"}))));
+        objects.extend(self.has_component.then(|| (component::SEAL, json!({"by": "component"}))));
         let announced = json!({"word": self.values()["word"], "chosen": self.chosen()});
         objects.extend(self.has_revision_hooks.then_some((ANNOUNCED, announced)));
         objects.into_iter().map(|(name, fields)| (name.to_owned(), fields)).collect()

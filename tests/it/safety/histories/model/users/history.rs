@@ -151,6 +151,7 @@ impl<'a> History<'a> {
             Step::Version => next.version = 3 - next.version,
             Step::DeleteHook => next.has_delete_hook = true,
             Step::RevisionHooks(is_attached) => next.has_revision_hooks = is_attached,
+            Step::Component(is_attached) => next.has_component = is_attached,
             Step::Password(name) => next.password_script = name,
             Step::Mode(script) => next.mode_script = Some(script),
             Step::Attach(extension) => next.extensions.extend([extension]),

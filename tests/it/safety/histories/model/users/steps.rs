@@ -23,6 +23,8 @@ pub(super) enum Step {
     /// Goes from version 2 to the version whose schema refuses one of its passwords, and back.
     RefusePassword,
     Mode(ModeScript),
+    /// Attaches or removes a Rust component.
+    Component(bool),
     Attach(Extension),
     Detach(Extension),
     /// An autoscaler adds a replica, and then `resize-volumes` is attached.
@@ -122,6 +124,7 @@ const SEQUENCES: &[&[Step]] = {
         &[StalePlan, AtomicFailure],
         &[StaleUninstall, Import],
         &[StaleApproval, UiRollback],
+        &[Component(true), Component(false), Rollback],
         &[DeleteHook],
         &[HelmTakesObject],
         &[TenantPatch],
