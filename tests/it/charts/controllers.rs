@@ -42,10 +42,12 @@ async fn becomes(env: &OperatorEnv, name: &str, state: &str) {
     .await;
 }
 
-async fn warning(env: &OperatorEnv, reason: &str) -> String {
-    eventually(reason, async || {
+/// Waits for an Event whose message contains the text. A reason can have several Events, which are listed in any order.
+async fn warning(env: &OperatorEnv, reason: &str, text: &str) -> String {
+    eventually(&format!("{reason} with {text:?}"), async || {
         let events = env.list("Event", "").await;
-        events.iter().find(|it| it["reason"] == reason).map(|it| it["message"].to_string()).ok_or_else(String::new)
+        let messages = Vec::from_iter(events.iter().filter(|it| it["reason"] == reason).map(|it| &it["message"]));
+        messages.iter().map(ToString::to_string).find(|it| it.contains(text)).ok_or_else(|| format!("{messages:?}"))
     })
     .await
 }
@@ -97,7 +99,7 @@ async fn the_status_names_a_hook_that_triggers_itself() {
     let (env, _operator) = installed("", script).await;
     order(&env, "own", json!({"count": "0"})).await;
     env.wait_for_application("web", "throttled", |it| condition(it, "Throttled").starts_with("True/")).await;
-    assert!(warning(&env, "HookTriggersItself").await.contains("'count'"));
+    warning(&env, "HookTriggersItself", "'count'").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -106,8 +108,12 @@ async fn an_apply_that_erases_the_field_of_another_hook_causes_a_warning() {
       ctx.patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "shared" }, data: { [key]: "set" } });
     });"#;
     let (env, _operator) = installed("", script).await;
-    let message = warning(&env, "HookErasesFields").await;
-    assert!(message.contains("hook 'second' has removed .data.first") && message.contains("shared"), "{message}");
+    let message = warning(&env, "HookErasesFields", "hook 'second' has removed .data.first").await;
+    assert!(message.contains("shared"), "{message}");
+
+    // When the hooks run again, the first erases the field of the second.
+    env.change("web", json!({"settings": {"a": 1}})).await;
+    warning(&env, "HookErasesFields", "hook 'first' has removed .data.second").await;
 }
 
 /// Version 2 has another hook, so it starts without the value that keeps the ConfigMap `feature`.

@@ -279,7 +279,7 @@ async fn the_example_installs_its_crd_and_reports_each_site_in_its_status_and_ev
         })
         .await;
     }
-    assert!(warning(&env, "Invalid").await.contains("70000"));
+    warning(&env, "Invalid", "70000").await;
     has(&env, "ConfigMap", "d8a-web-directory", "/data", json!({"blog": "blog"})).await;
 
     env.send("DELETE", "apis/example.com/v1", "sites/blog", &json!({})).await.unwrap();
