@@ -31,13 +31,24 @@ crate_manifests() {
         | [.[].packages[] | select(.source and ("\(.name) v\(.version)" | IN($linked[])))] | unique_by([.name, .version])[]'
 }
 
+# package_of LIBRARY: prints the Debian package of the library that the compiler links, or fails.
+package_of() {
+    dpkg-query --search "$(realpath "$(cc "-print-file-name=$1")")" | sed 's/: .*//' | grep .
+}
+
+# Whether GCC was installed apart from the distribution, so that no package describes its libraries.
+has_separate_gcc() {
+    [[ $1 == *-linux-* ]] && ! package_of libstdc++.a >/dev/null 2>&1
+}
+
 # system_libraries TARGET: prints the Debian packages whose code is linked, as PACKAGE|VERSION|SOURCE_PACKAGE|LICENSE.
 system_libraries() {
     [[ $1 == *-linux-* ]] || return 0
     local library license package
     while read -r library license; do
-        package=$(dpkg-query --search "$(realpath "$(cc "-print-file-name=$library")")")
-        dpkg-query --show --showformat "\${Package}|\${Version}|\${source:Package}|$license\n" "${package%%: *}"
+        if [[ $license == *GCC-exception* ]] && has_separate_gcc "$1"; then continue; fi
+        package=$(package_of "$library")
+        dpkg-query --show --showformat "\${Package}|\${Version}|\${source:Package}|$license\n" "$package"
     done <<'END'
 libc.a LGPL-2.1-or-later
 libstdc++.a GPL-3.0-or-later WITH GCC-exception-3.1
@@ -63,4 +74,7 @@ bundled_code() {
         "Apache-2.0 WITH LLVM-exception OR Apache-2.0 OR MIT" https://github.com/WebAssembly/wasi-libc
     bundled kubernetes-api-schemas "$(basename host/devcluster/data/kubernetes-*.json .json | cut -d - -f 2)" \
         Apache-2.0 https://github.com/kubernetes/kubernetes
+    if has_separate_gcc "$1"; then
+        bundled gcc-runtime "$(cc -dumpfullversion)" "GPL-3.0-or-later WITH GCC-exception-3.1" https://gcc.gnu.org/git/gcc.git
+    fi
 }
