@@ -1,5 +1,6 @@
 module github.com/barbless/barbless/guest-sdk/go
 
+// A higher version would stop the build of every module that requires this one and names a lower version.
 go 1.24
 
 require (

@@ -32,8 +32,8 @@ func findToolchain(work string) (*toolchain, error) {
 	if err := json.Unmarshal(output, &env); err != nil {
 		return nil, err
 	}
-	if name, _, _ := strings.Cut(env.GOVERSION, " "); version.IsValid(name) && version.Compare(name, "go1.24") < 0 {
-		return nil, unsupported("Go 1.24 or later is required, found " + env.GOVERSION)
+	if name, _, _ := strings.Cut(env.GOVERSION, " "); version.IsValid(name) && version.Compare(name, "go1.27") < 0 {
+		return nil, unsupported("Go 1.27 or later is required, found " + env.GOVERSION)
 	}
 	if env.GOWORK != "off" {
 		tool.workspace = env.GOWORK

@@ -27,7 +27,7 @@ type instruction struct {
 	immediate int64
 }
 
-// decode appends the instructions of a function body to code. It knows only the instructions that Go 1.26 emits, and
+// decode appends the instructions of a function body to code. It knows only the instructions that Go 1.27 emits, and
 // returns false for a body with any other.
 func decode(body []byte, code []instruction) ([]instruction, bool) {
 	in := reader{data: body}

@@ -86,4 +86,4 @@ if __name__ == "__main__":
     try:
         print(json.dumps(build(root, scratch, cache_folder, names, "--force" in sys.argv)))
     except subprocess.CalledProcessError as failure:
-        sys.exit(f"{failure.stderr}pip failed: check the requirements, and that Python 3.9 or later has pip")
+        sys.exit(f"{failure.stderr}pip failed: check the requirements, and that Python 3.15 or later has pip")

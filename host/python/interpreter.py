@@ -21,7 +21,7 @@ import kubernetes_client
 
 COMPONENTIZE = "componentize-py==0.25.1"
 # Installed unless the requirements have installed the folder.
-DEFAULTS = {"deckhouse": "deckhouse==0.4.12", "yaml": "PyYAML==6.0.5"}
+DEFAULTS = {"deckhouse": "deckhouse==0.4.13", "yaml": "PyYAML==6.0.5"}
 UNUSED_SECONDS = 30 * 24 * 3600
 WORLD = """
 package barbless:python;

@@ -3,7 +3,7 @@
 // To move to another Kubernetes: change both versions below (v1.N.P and v0.N.P) and run `tests/envtest/build --resolve`.
 module barbless/envtest
 
-go 1.26.0
+go 1.27.0
 
 require (
 	go.etcd.io/etcd/server/v3 v3.7.3

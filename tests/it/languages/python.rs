@@ -25,7 +25,7 @@ fn pytest(package: &Path) {
     let installed = environment.join("installed.txt");
     if fs::read(&installed).ok() != fs::read(&requirements).ok() {
         let pip = ["-m", "pip", "install", "--quiet", "--no-compile", "--upgrade", "--target", site];
-        python(&[&pip[..], &["pytest==8.*", "deckhouse==0.4.12", "-r", "hooks/requirements.txt"]].concat());
+        python(&[&pip[..], &["pytest==9.*", "deckhouse==0.4.13", "-r", "hooks/requirements.txt"]].concat());
         fs::copy(requirements, installed).unwrap();
     }
     python(&["-m", "pytest", "-p", "no:cacheprovider"]);

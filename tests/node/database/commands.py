@@ -6,15 +6,13 @@ import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 HERE = Path(__file__).resolve().parent
 NAMESPACE = "news"
 TIMEOUT_SECONDS = int(os.environ.get("NODE_TIMEOUT", "600"))
 TIMEOUT_FLAG = f"--timeout={TIMEOUT_SECONDS}s"
 START = time.monotonic()
-
-T = TypeVar("T")
 
 
 class Failure(Exception):
@@ -34,7 +32,7 @@ def expect(condition: object, otherwise: str) -> None:
         raise Failure(otherwise)
 
 
-def wait_for(what: str, probe: Callable[[], T | None]) -> T:
+def wait_for[T](what: str, probe: Callable[[], T | None]) -> T:
     """Repeats the probe until its result is true, also if its command fails."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:

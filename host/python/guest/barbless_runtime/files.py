@@ -27,7 +27,7 @@ Folder = dict[str, Any]
 
 _root: Folder = {}
 _working_folder = "/"
-_descriptors: dict[int, "_OpenFile"] = {}
+_descriptors: dict[int, _OpenFile] = {}
 # Lower numbers are those of WASI.
 _FIRST_DESCRIPTOR = 100
 _STREAMS = {"/dev/stdout": 1, "/dev/stderr": 2}
@@ -256,7 +256,7 @@ class _Scan:
     def __init__(self, path: Any = ".") -> None:
         self.entries = iter([_Entry(path, name, node) for name, node in sorted(_folder(path).items())])
 
-    def __iter__(self) -> "_Scan":
+    def __iter__(self) -> _Scan:
         return self
 
     __enter__ = __iter__

@@ -44,6 +44,7 @@ pub(super) fn build(job: &Job<'_>, scripts: &[String]) -> Result<(Vec<u8>, Repor
     let mut command = Command::new("python3");
     command.arg(job.work.join("tools/build.py")).args([&job.root, job.work, &job.cache()]).args(scripts);
     command.args(job.options.force.then_some("--force"));
-    let report = job.report(&mut command, "install Python 3.9 or later with pip: `apt-get install python3-pip`")?;
+    let report =
+        job.report(&mut command, "install Python 3.15 or later with pip: https://www.python.org/downloads/")?;
     Ok((barbless_sandbox::script::attach(&job.output("interpreter.wasm")?, &job.output("script")?), report))
 }

@@ -34,7 +34,7 @@ pub(super) fn has_other_interpreter(component: &[u8]) -> bool {
 pub(super) fn build(job: &Job<'_>) -> Result<(Vec<u8>, Report), BuildError> {
     let mut command = Command::new("node");
     command.arg(job.work.join("tools/build.mjs")).args([job.work, &job.cache()]).arg(&job.program.folder);
-    let install = "install Node.js 20.11 or later with npm: https://nodejs.org";
+    let install = "install Node.js 26 or later with npm: https://nodejs.org";
     let report = match job.report(command.current_dir(job.folder()), install) {
         Err(error @ BuildError::Program { problem: ProgramProblem::ToolMissing(_), .. }) => {
             return without_node(job)?.ok_or(error);

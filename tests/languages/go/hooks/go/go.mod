@@ -1,6 +1,6 @@
 module example.com/conformance
 
-go 1.25.8
+go 1.27.0
 
 require (
 	github.com/deckhouse/module-sdk v0.12.4
