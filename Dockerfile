@@ -2,7 +2,7 @@
 # package manager. It runs as nobody and writes only to its data folder.
 #
 # deploy/release/build assembles the same image without a container engine, and reads the last stage from this file.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends jq
 WORKDIR /src
 COPY . .

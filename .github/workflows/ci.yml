@@ -23,7 +23,7 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     # .ci/run expects Debian, and root for apt-get and chroot.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
@@ -35,15 +35,18 @@ jobs:
         with:
           go-version-file: tests/envtest/go.mod
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - name: Prepare the container
-        run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          apt-get update -qq
-          apt-get install -y -qq python3-venv
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run ${{ github.event_name == 'pull_request' && '--base HEAD^' || '--all' }}
         env:
           BARBLESS_FETCH_ADVISORIES: "true"

@@ -5,9 +5,19 @@
 
 #![allow(missing_docs, unsafe_code, unreachable_pub, clippy::all, reason = "generated from wit/")]
 
+// Native bindings export a symbol for each world. The unit tests also link this crate as a dependency, so theirs need other names.
+macro_rules! generate {
+    ({ $($options:tt)* }) => {
+        #[cfg(not(test))]
+        wit_bindgen::generate!({ $($options)* });
+        #[cfg(test)]
+        wit_bindgen::generate!({ type_section_suffix: "-test", $($options)* });
+    };
+}
+
 /// The world of a component with hooks.
 pub mod hooks {
-    wit_bindgen::generate!({
+    generate!({
         path: "wit",
         world: "hook-component",
         pub_export_macro: true,
@@ -20,17 +30,17 @@ pub mod hooks {
 
 /// The imports that reach outside the run. A component imports only those that it calls.
 pub mod external {
-    wit_bindgen::generate!({ path: "wit", world: "external", additional_derives: [PartialEq, Eq], generate_all });
+    generate!({ path: "wit", world: "external", additional_derives: [PartialEq, Eq], generate_all });
 }
 
 /// The inputs that the host looks up on request.
 pub mod run_inputs {
-    wit_bindgen::generate!({ path: "wit", world: "run-inputs", generate_all });
+    generate!({ path: "wit", world: "run-inputs", generate_all });
 }
 
 /// What a component with controllers adds.
 pub mod controllers {
-    wit_bindgen::generate!({
+    generate!({
         path: "wit",
         world: "controller-component",
         pub_export_macro: true,
@@ -43,7 +53,7 @@ pub mod controllers {
 
 /// The world of a component that judges settings.
 pub mod settings_checker {
-    wit_bindgen::generate!({
+    generate!({
         path: "wit",
         world: "settings-checker",
         pub_export_macro: true,
@@ -59,7 +69,7 @@ pub mod settings_checker {
 
 /// The world of a component that decides whether its module runs.
 pub mod enabled_checker {
-    wit_bindgen::generate!({
+    generate!({
         path: "wit",
         world: "enabled-checker",
         pub_export_macro: true,
@@ -75,7 +85,7 @@ pub mod enabled_checker {
 
 /// The world of a component that projects objects.
 pub mod object_filter {
-    wit_bindgen::generate!({
+    generate!({
         path: "wit",
         world: "object-filter",
         pub_export_macro: true,
@@ -88,7 +98,7 @@ pub mod object_filter {
 
 /// The world of a component that judges the health of objects.
 pub mod health_assessor {
-    wit_bindgen::generate!({
+    generate!({
         path: "wit",
         world: "health-assessor",
         pub_export_macro: true,

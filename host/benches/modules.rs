@@ -191,7 +191,7 @@ async fn replace(count: usize, component: &[u8]) {
     let probes = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let (begun, pause) = (Instant::now(), Duration::from_millis(20));
     let second = start_operator(new.path(), &format!("{flags} --identity=new --listen={probes}"));
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    barbless_engine::tls::install_provider();
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
     while !client.get(format!("http://{probes}/readyz")).send().await.is_ok_and(|it| it.status().is_success()) {
         tokio::time::sleep(pause).await;

@@ -152,7 +152,7 @@ pub fn build_crate(dir: &Path, out: &Path, options: &Options) -> Result<Built, B
 /// Cargo's own lock ends before its output is read, and the next build in a shared folder may replace that file. If there
 /// can be no lock, Cargo reports what is wrong with the folder.
 fn lock(target_dir: &Path) -> Option<std::fs::File> {
-    std::fs::create_dir_all(target_dir).ok()?;
+    cargo::create_target_dir(target_dir).ok()?;
     let file = std::fs::File::create(target_dir.join(".barbless-lock")).ok()?;
     file.lock().ok().map(|()| file)
 }

@@ -96,7 +96,6 @@ fn dispatch(command: Command) -> Result<Exit, Report> {
 }
 
 /// What the child process of the sandbox does.
-#[must_use]
 pub fn compile_component() -> std::process::ExitCode {
     barbless_sandbox::compile_main()
 }

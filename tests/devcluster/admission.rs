@@ -375,7 +375,7 @@ async fn a_configuration_that_cannot_work_is_refused() {
 async fn outside(asked: &Asked) -> (std::net::SocketAddr, String, tokio::task::JoinHandle<()>) {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let key = rustls::pki_types::PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(barbless_engine::tls::provider());
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

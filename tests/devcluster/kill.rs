@@ -68,7 +68,7 @@ async fn write(client: Client, writer: u64, round: u64, mut dice: Dice) {
         "selector": {"matchLabels": labels},
         "template": {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i"}]}}}});
     deployments.patch(&stateful, &force, &Patch::Apply(&made)).await.unwrap();
-    for count in 0.. {
+    for count in 0..=u64::MAX {
         let value = (round * 1_000_000 + count).to_string();
         if dice.roll(6) == 0 {
             println!("\nbegins {stateful} {value} 0 .");

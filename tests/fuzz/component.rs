@@ -146,7 +146,7 @@ fn generate(input: &mut Unstructured<'_>) -> arbitrary::Result<Vec<u8>> {
         String::from_iter(calls.memory.iter().map(|byte| format!("\\{byte:02x}"))),
     );
     let mut module = wat::parse_str(text).unwrap();
-    embed_component_metadata(&mut module, &WORLD.0, WORLD.1, StringEncoding::UTF8).unwrap();
+    embed_component_metadata(&mut module, &WORLD.0, WORLD.1, StringEncoding::UTF8, false).unwrap();
     Ok(ComponentEncoder::default().module(&module).unwrap().encode().unwrap())
 }
 
@@ -162,12 +162,14 @@ fn smith_config() -> wasm_smith::Config {
         max_memories: 0,
         max_funcs: 20,
         max_table_elements: 1000,
+        compact_imports_enabled: false,
         exceptions_enabled: false,
         gc_enabled: false,
         memory64_enabled: false,
         relaxed_simd_enabled: false,
         tail_call_enabled: false,
         threads_enabled: false,
+        wide_arithmetic_enabled: false,
         ..wasm_smith::Config::default()
     }
 }

@@ -106,7 +106,7 @@ fn archive(input: &[u8]) -> bool {
         LazyLock::new(|| tokio::runtime::Builder::new_current_thread().build().unwrap());
     let mut tar = input.to_vec();
     // Few mutations would get past the checksums.
-    for block in tar.chunks_exact_mut(512).filter(|block| block[257..].starts_with(b"ustar")) {
+    for block in tar.as_chunks_mut::<512>().0.iter_mut().filter(|block| block[257..].starts_with(b"ustar")) {
         let mut header = tar::Header::from_byte_slice(block).clone();
         header.set_cksum();
         block.copy_from_slice(header.as_bytes());

@@ -243,7 +243,7 @@ impl ClientCertVerifier for HasKey {
         _: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+        let algorithms = barbless_engine::tls::provider().signature_verification_algorithms;
         rustls::crypto::verify_tls13_signature_with_raw_key(message, &self.0, signed, &algorithms)
     }
 
@@ -264,7 +264,9 @@ async fn a_version_1_client_certificate_is_presented_to_a_verified_server() {
     std::fs::write(folder.path().join("user.key"), user.signing_key.serialize_pem()).unwrap();
     let credentials = json!({"client-certificate-data": STANDARD.encode(&pem), "client-key": "user.key"});
 
-    let tls = rustls::ServerConfig::builder()
+    let tls = rustls::ServerConfig::builder_with_provider(barbless_engine::tls::provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
         .with_client_cert_verifier(Arc::new(HasKey(user.signing_key.subject_public_key_info().into())))
         .with_single_cert(vec![server.cert.der().clone()], server.signing_key.serialize_der().try_into().unwrap());
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(tls.unwrap()));

@@ -96,4 +96,12 @@ fn a_crate_is_built_from_its_content_and_for_wasi_only_if_it_needs_it() {
     ] {
         assert!(imports_wasi(&build(original.path(), body)), "{body}");
     }
+
+    // Earlier versions made shared folders without this file, and Cargo refuses to clean those.
+    let tag = Path::new(env!("CARGO_TARGET_TMPDIR")).join("probe/CACHEDIR.TAG");
+    let signature = std::fs::read(&tag).unwrap();
+    std::fs::remove_file(&tag).unwrap();
+    let component = build(original.path(), "log::info!(\"FOURTH-WORD\")");
+    std::fs::write(&tag, signature).unwrap();
+    assert!(String::from_utf8_lossy(&component).contains("FOURTH-WORD"));
 }

@@ -114,7 +114,7 @@ impl Guest {
         resolve.push_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../wit/released/0.1.2")).unwrap();
         let package = resolve.push_str("guest.wit", WORLD).unwrap();
         let world = resolve.select_world(&[package], None).unwrap();
-        embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8).unwrap();
+        embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8, false).unwrap();
         ComponentEncoder::default().module(&module).unwrap().encode().unwrap()
     }
 }

@@ -14,7 +14,7 @@ from typing import Any
 
 Json = Any
 
-FORMAT_VERSION = 57
+FORMAT_VERSION = 61
 # Their items are stable only where another crate re-exports them.
 INTERNAL_CRATES = {f"barbless_{name}" for name in ("api", "catalog", "compat", "engine", "inspect", "operator")}
 

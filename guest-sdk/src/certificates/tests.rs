@@ -231,7 +231,7 @@ fn certificates_from_rcgen_are_kept_unless_the_leaf_outlives_the_ca() {
     let (ca_params, ca) = rcgen_ca(&rcgen::PKCS_ECDSA_P256_SHA256, rcgen::KeyUsagePurpose::KeyCertSign);
     let issuer = rcgen::Issuer::new(ca_params, rcgen::KeyPair::from_pem(&ca.key).unwrap());
     let expiring_in = |year| {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let mut params = rcgen::CertificateParams::new([HOST.to_owned()]).unwrap();
         params.distinguished_name.push(rcgen::DnType::CommonName, "webhook");
         params.not_after = rcgen::date_time_ymd(year, 1, 1);

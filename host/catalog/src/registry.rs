@@ -121,7 +121,7 @@ impl Registry {
         timeouts: fn(reqwest::ClientBuilder) -> reqwest::ClientBuilder,
     ) -> Result<Self, Failure> {
         // It fails if there is one already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        barbless_engine::tls::install_provider();
         let base = base_url(&access)?;
         let bad_ca = || {
             Code::BadCertificate

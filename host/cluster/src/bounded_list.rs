@@ -3,9 +3,9 @@
 use std::fmt::Display;
 
 use barbless_domain::json::{DocumentBudget, JsonError, memory_of};
+use barbless_yaml::JsonText;
 use futures::AsyncReadExt as _;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use crate::error::Error;
@@ -58,7 +58,7 @@ struct Page<'a> {
     #[serde(default)]
     metadata: Value,
     #[serde(borrow, default)]
-    items: Option<Vec<&'a RawValue>>,
+    items: Option<Vec<JsonText<&'a str>>>,
 }
 
 /// Reads the pages of one list.
@@ -97,13 +97,14 @@ impl<'a> PageReader<'a> {
         let Page { kind, metadata, items } = serde_json::from_slice(text).map_err(JsonError::Invalid)?;
         let mut page = json!({"kind": kind, "metadata": metadata});
         if let Some(items) = items {
-            page["items"] = items.into_iter().filter_map(|it| self.object(it).transpose()).collect::<Result<_, _>>()?;
+            page["items"] =
+                items.into_iter().filter_map(|it| self.object(it.get()).transpose()).collect::<Result<_, _>>()?;
         }
         Ok(page)
     }
 
-    fn object(&mut self, text: &RawValue) -> Result<Option<Value>, JsonError> {
-        let mut object = self.budget.clone().parse_stored_object(text.get())?;
+    fn object(&mut self, text: &str) -> Result<Option<Value>, JsonError> {
+        let mut object = self.budget.clone().parse_stored_object(text)?;
         if !self.selection.keeps(&object) {
             return Ok(None);
         }
@@ -120,6 +121,15 @@ impl<'a> PageReader<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_object_with_a_reserved_key_does_not_fail_its_page() {
+        let all = Selection::all("", false);
+        let text = br#"{"items": [{"spec": {"$serde_json::private::RawValue": "{"}, "z": 1}, {"z": 2}]}"#;
+        let page = PageReader::new(ListBound::NONE, &all).parse(text).unwrap();
+        assert!(barbless_domain::json::budget::has_unreadable_part(&page["items"][0]));
+        assert_eq!(page["items"][1], json!({"z": 2}));
+    }
 
     #[test]
     fn all_pages_share_the_bound_and_field_managers_do_not_count() {

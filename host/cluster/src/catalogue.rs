@@ -37,7 +37,6 @@ fn reference(kind: Kind, name: &str) -> ObjectRef {
 
 impl Cluster {
     /// Watches all objects of a kind of the catalogue.
-    #[must_use]
     pub fn observe_catalogue(&self, kind: Kind) -> BoxStream<'static, Observation> {
         self.observe_alone(WatchSpec::all(gvk(kind), None)).boxed()
     }

@@ -127,7 +127,6 @@ impl PredictedWrites {
     }
 
     /// Makes the first list of a watch what it would be after the writes.
-    #[must_use]
     pub fn over_list<'a>(&self, spec: &WatchSpec, seen: BoxStream<'a, Observation>) -> BoxStream<'a, Observation> {
         let labels = spec.labels.as_ref().map(label_selector).unwrap_or_default();
         let fields = field_selector(spec);

@@ -406,6 +406,11 @@ impl Server {
     }
 }
 
+#[expect(deprecated, reason = "the host uses ring too")]
+fn crypto_provider() -> Arc<rustls::crypto::CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
 /// The former name of [`FaultInjector`].
 pub use self::FaultInjector as Weather;
 /// The former name of [`FaultKind`].

@@ -308,13 +308,10 @@ impl Schema {
                 let message = format!("must be of type {wanted}, not {found}");
                 problems.push(Problem::new(Code::BadType.as_str(), subject, pointer, message));
             }
-            // An object without properties that is closed; which of its keys, the error does not say.
+            // A key whose schema is `false`.
             ValidationErrorKind::FalseSchema => {
-                let message = format!("has keys, but {} declares none here", self.0.file);
-                let problem = Problem::new(Code::UnknownKey.as_str(), subject, pointer, message);
-                if !problems.contains(&problem) {
-                    problems.push(problem);
-                }
+                let message = format!("is not allowed by {}", self.0.file);
+                problems.push(Problem::new(Code::UnknownKey.as_str(), subject, pointer, message));
             }
             _ => {
                 let message = one_line(&error.masked_with("the value").to_string());

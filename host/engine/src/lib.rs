@@ -23,3 +23,4 @@ pub mod run_store;
 pub mod setup;
 pub mod spans;
 pub mod state;
+pub mod tls;

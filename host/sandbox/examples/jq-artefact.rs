@@ -22,7 +22,7 @@ fn main() -> Result<()> {
     let component = wit_component::ComponentEncoder::default()
         .validate(true)
         .module(&module)
-        .and_then(|mut encoder| encoder.encode())
+        .and_then(|encoder| encoder.encode())
         .context("the module cannot become a component")?;
     let here = std::env::current_dir()?;
     for path in [here.to_string_lossy(), std::env::var("HOME").unwrap_or_default().into()] {

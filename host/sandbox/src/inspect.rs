@@ -144,7 +144,7 @@ impl Walk {
         loop {
             let offset = (wasm.len() - rest.len()) as u64;
             // Not told that this is the end, the parser says by a type of its own that something is missing.
-            let eof = rest.is_empty() && outer.last().is_none_or(|(_, end)| *end == wasm.len());
+            let eof = rest.is_empty() && outer.last().is_none_or(|(_, end)| *end == wasm.len() as u64);
             let (consumed, payload) = match parser.parse(rest, eof).map_err(|error| malformed(&error))? {
                 Chunk::NeedMoreData(_) => return Err(LoadError::Truncated { offset }),
                 Chunk::Parsed { consumed, payload } => (consumed, payload),
@@ -216,7 +216,7 @@ impl Walk {
 }
 
 fn malformed(error: &wasmparser::BinaryReaderError) -> LoadError {
-    LoadError::Malformed { offset: error.offset() as u64, what: shown(error.message(), 512) }
+    LoadError::Malformed { offset: error.offset(), what: shown(error.message(), 512) }
 }
 
 /// Names that a user reads, in text that is safe to show.

@@ -61,6 +61,9 @@ pub(crate) fn failed(error: &wasmtime::Error, limits: &GuestLimits, panic: Optio
             Trap::StackOverflow => RunEnd::OutOfMemory { what: "stack".to_owned(), limit: limits.stack_bytes },
             // Only the callback of the store interrupts, and it says why; this is for the case that it cannot.
             Trap::Interrupt => stopped(&Stop::Cpu, limits),
+            Trap::HostcallFuelExhausted => RunEnd::BadOutput {
+                what: format!("one host call transferred more bytes than allowed ({})", Limit::CallSize),
+            },
             trap => RunEnd::Trap {
                 message: shown(&trap.to_string(), TRAP_BYTES),
                 panic,
@@ -81,8 +84,9 @@ pub(crate) fn failed(error: &wasmtime::Error, limits: &GuestLimits, panic: Optio
         return RunEnd::Trap { message, panic, backtrace: Vec::new() };
     }
     let message = error.root_cause().to_string();
-    if let Some(stop) = untyped(&message) {
-        return stopped(&stop, limits);
+    // This limit of wasmtime has no type of its own. A test fails when the words change.
+    if message.contains("store handle limit exceeded") {
+        return stopped(&Stop::Handles, limits);
     }
     // What is left is a guest that breaks the rules of the boundary: a bad pointer, text that is not UTF-8, an unknown
     // handle.
@@ -107,17 +111,6 @@ fn stopped(stop: &Stop, limits: &GuestLimits) -> RunEnd {
         Stop::Denied(what) => RunEnd::Denied { what: what.clone() },
         Stop::BadOutput(what) => RunEnd::BadOutput { what: what.clone() },
     }
-}
-
-/// Two limits of wasmtime 48 have no type of their own. A test for each fails when the words change.
-fn untyped(message: &str) -> Option<Stop> {
-    if message.contains("fuel allocated for hostcalls has been exhausted") {
-        return Some(Stop::BadOutput(format!(
-            "one host call transferred more bytes than allowed ({})",
-            Limit::CallSize
-        )));
-    }
-    message.contains("store handle limit exceeded").then_some(Stop::Handles)
 }
 
 fn backtrace(trace: &WasmBacktrace) -> Vec<String> {

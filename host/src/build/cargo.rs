@@ -52,6 +52,18 @@ pub(super) struct Run<'a> {
     pub(super) recompile: bool,
 }
 
+/// Marks a folder as a cache: <https://bford.info/cachedir/>.
+const CACHE_TAG: &str = "CACHEDIR.TAG";
+
+/// Creates a target folder as Cargo does. A folder with other files gets no tag, because backups would skip it.
+pub(super) fn create_target_dir(path: &Path) -> std::io::Result<()> {
+    fs::create_dir_all(path)?;
+    if fs::read_dir(path)?.next().is_none() {
+        fs::write(path.join(CACHE_TAG), "Signature: 8a477f597d28d172789f06886806bc55\n")?;
+    }
+    Ok(())
+}
+
 impl Run<'_> {
     /// Builds the core module and gives its path.
     ///
@@ -68,8 +80,7 @@ impl Run<'_> {
         for (name, digest) in self.crates {
             let is_current = fs::read_to_string(note(name)).is_ok_and(|noted| noted == identity(name, digest));
             if output.is_dir() && (!is_current || self.recompile && name == self.name) {
-                // It fails for a crate that the build does not use; other failures repeat in the build.
-                let _ = self.run(self.command(toolchain, target, &["clean", "--package", name]));
+                self.clean(toolchain, target, name)?;
             }
         }
         let mut command = self.command(toolchain, target, &["build", "--lib", "--message-format", MESSAGES]);
@@ -86,6 +97,21 @@ impl Run<'_> {
             let _ = fs::write(note(name), identity(name, digest));
         }
         module
+    }
+
+    /// Makes the next build compile this crate again.
+    fn clean(&self, toolchain: &Toolchain, target: Target, name: &str) -> Result<(), BuildError> {
+        let cleaned = self.run(self.command(toolchain, target, &["clean", "--package", name]));
+        // With the tag, it fails for a crate that the build does not use; other failures repeat in the build.
+        if !matches!(cleaned, Err(BuildError::Compile { .. })) || self.target_dir.join(CACHE_TAG).exists() {
+            return Ok(());
+        }
+        tracing::warn!(
+            folder = %self.target_dir.display(),
+            "all crates are compiled again, because Cargo cleans no target folder without {CACHE_TAG}: start with an empty one"
+        );
+        let path = self.target_dir.join(target.triple());
+        fs::remove_dir_all(&path).map_err(|source| BuildError::Write { path, source })
     }
 
     fn run(&self, mut command: Command) -> Result<PathBuf, BuildError> {

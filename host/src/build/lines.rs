@@ -46,7 +46,7 @@ pub(super) fn table(wasm: &[u8], folder: &Path) -> String {
                 module.imports =
                     imports.into_imports().flatten().filter(|it| matches!(it.ty, TypeRef::Func(_))).count();
             }
-            Payload::CodeSectionStart { range, .. } => module.code_start = range.start,
+            Payload::CodeSectionStart { unchecked_range, .. } => module.code_start = unchecked_range.start,
             Payload::CodeSectionEntry(body) => module.bodies.push(body),
             Payload::CustomSection(section) => {
                 module.custom.insert(section.name(), section.data());
@@ -66,7 +66,7 @@ struct Module<'a> {
     /// Imported functions, which come first in the index.
     imports: usize,
     /// DWARF addresses are relative to this offset.
-    code_start: usize,
+    code_start: u64,
     bodies: Vec<FunctionBody<'a>>,
     custom: HashMap<&'a str, &'a [u8]>,
 }
@@ -90,7 +90,7 @@ impl Module<'_> {
                 ) {
                     continue;
                 }
-                let frames = own_frames(&context, (offset - self.code_start) as u64, folder).unwrap_or_default();
+                let frames = own_frames(&context, offset - self.code_start, folder).unwrap_or_default();
                 if !frames.is_empty() && table.len() + frames.len() + 32 < TABLE_BYTES {
                     // Writing to a string cannot fail.
                     let _ = writeln!(table, "{index} {}\t{}", offset - body.range().start, frames);

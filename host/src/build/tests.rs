@@ -256,7 +256,7 @@ fn module() -> Vec<u8> {
     let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../wit/released/0.1.0");
     let (package, _) = resolve.push_dir(&wit).expect("the contract");
     let world = resolve.select_world(&[package], Some("health-assessor")).expect("the world");
-    wit_component::embed_component_metadata(&mut module, &resolve, world, wit_component::StringEncoding::UTF8)
+    wit_component::embed_component_metadata(&mut module, &resolve, world, wit_component::StringEncoding::UTF8, false)
         .expect("metadata");
     module
 }

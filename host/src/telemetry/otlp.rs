@@ -17,7 +17,7 @@ pub(super) fn provider() -> Result<Option<SdkTracerProvider>, String> {
         return Ok(None);
     }
     // The HTTP client takes the provider of the process. An error says that there is one already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    barbless_engine::tls::install_provider();
     let exporter = opentelemetry_otlp::SpanExporter::builder().with_http().build();
     let exporter = Logged { exporter: exporter.map_err(|error| error.to_string())?, failing: AtomicBool::new(false) };
     let attribute = |(key, name): (&'static str, &str)| Some(KeyValue::new(key, variable(name)?));

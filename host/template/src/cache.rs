@@ -10,9 +10,6 @@ use std::{
 
 use quick_cache::unsync::{Cache, DefaultLifecycle};
 
-/// A guess that sizes the bookkeeping.
-const ENTRY_BYTES: u64 = 16 << 10;
-
 /// Keeps the values that are used most, up to about `MIB` mebibytes.
 pub(crate) struct ParseCache<K, V, const MIB: u64>(LazyLock<Mutex<Entries<K, V>>>);
 
@@ -32,8 +29,7 @@ impl<K, V> quick_cache::Weighter<K, Entry<V>> for Bytes {
 impl<K: Eq + Hash, V, const MIB: u64> ParseCache<K, V, MIB> {
     pub(crate) const fn new() -> Self {
         Self(LazyLock::new(|| {
-            let entries = usize::try_from((MIB << 20) / ENTRY_BYTES).unwrap_or_default();
-            Mutex::new(Cache::with(entries, MIB << 20, Bytes, RandomState::new(), DefaultLifecycle::default()))
+            Mutex::new(Cache::with(MIB << 20, Bytes, RandomState::new(), DefaultLifecycle::default()))
         }))
     }
 

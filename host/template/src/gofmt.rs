@@ -3,10 +3,11 @@
 mod hex_float;
 mod printf;
 
-use std::{fmt::Write as _, io::Write as _};
+use std::{fmt::Write as _, io::Write as _, sync::LazyLock};
 
 use bstr::{ByteSlice as _, ByteVec as _};
 pub(crate) use printf::{print, printf, println};
+use regex::Regex;
 
 use crate::{
     string::{ByteString, runes},
@@ -73,8 +74,9 @@ fn quoted(text: &[u8], delim: char, shown: fn(char) -> bool) -> String {
 
 /// `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the ASCII space.
 pub(crate) fn is_printable(c: char) -> bool {
-    // The standard library escapes the same categories, provided that the character is not the first of its string.
-    matches!(c, ' '..='~') || (!c.is_ascii() && format!(" {c}").escape_debug().nth(1) == Some(c))
+    static CATEGORIES: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[\pL\pM\pN\pP\pS]").ok());
+    let is_in_category = |categories: &Regex| categories.is_match(c.encode_utf8(&mut [0; 4]));
+    matches!(c, ' '..='~') || (!c.is_ascii() && CATEGORIES.as_ref().is_some_and(is_in_category))
 }
 
 /// `strconv.Unquote` of a double-quoted or raw string.

@@ -8,11 +8,14 @@
 #[doc(hidden)]
 pub mod budget;
 mod encoding;
+mod json_text;
 mod normalize;
 #[cfg(test)]
 mod tests;
 
 pub use encoding::{EncodingError, decode, decode_lossy};
+#[doc(hidden)]
+pub use json_text::JsonText;
 pub use normalize::normalize;
 use serde::de::DeserializeOwned;
 use serde_saphyr::{Error, Options};

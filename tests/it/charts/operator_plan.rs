@@ -111,7 +111,7 @@ impl PlanFixture {
     /// Posts a draft of the Application `web`, and returns the status and the response.
     async fn post(&self, token: &str, namespace: &str, body: &Value) -> (u16, Value) {
         let address = self.operator.shared.config.https.secure_listen.unwrap();
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        barbless_engine::tls::install_provider();
         let client = reqwest::Client::builder().no_proxy().tls_danger_accept_invalid_certs(true).build().unwrap();
         let request = client.post(format!("https://{address}/api/v1/namespaces/{namespace}/applications/web/plan"));
         let response = request.bearer_auth(token).body(body.to_string()).send().await.unwrap();

@@ -22,7 +22,7 @@ fn go_bindings_match_the_contract() {
     }
     let (mut resolve, mut sizes) = (Resolve::default(), SizeAlign::default());
     let (package, _) = resolve.push_dir(root().join("wit")).unwrap();
-    sizes.fill(&resolve);
+    sizes.fill(&resolve, resolve.packages[package].worlds["process-component"]).unwrap();
     let generator = Generator { resolve: &resolve, sizes };
     for name in IMPORTS.into_iter().chain(EXPORTS) {
         let tag = if name == "check-settings" { "//go:build barbless_settings\n\n" } else { "" };

@@ -11,7 +11,7 @@ fn package_of(folder: &str, lock_file: &str) -> PathBuf {
     let package = workspace(&format!("readme-{folder}"));
     let readme = fs::read_to_string(root().join(folder).join("README.md")).unwrap();
     let readme = readme.replace("/path/to/barbless", root().canonicalize().unwrap().to_str().unwrap());
-    for part in Vec::from_iter(readme.split("```")).chunks_exact(2) {
+    for part in Vec::from_iter(readme.split("```")).as_chunks::<2>().0.iter() {
         let title = part[0].trim_end().lines().last().unwrap_or_default();
         if let Some(path) = title.strip_prefix('`').and_then(|it| it.strip_suffix("`:")) {
             write(&package.join(path), part[1].split_once('\n').unwrap().1);

@@ -79,9 +79,11 @@ async fn a_standby_compiles_ahead_if_the_leader_is_out_of_reach() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standby_asks_no_server_that_has_another_certificate() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    barbless_engine::tls::install_provider();
     let other = rcgen::generate_simple_self_signed([SERVER_NAME.to_owned()]).unwrap();
-    let tls = rustls::ServerConfig::builder()
+    let tls = rustls::ServerConfig::builder_with_provider(barbless_engine::tls::provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
         .with_no_client_auth()
         .with_single_cert(vec![other.cert.der().clone()], other.signing_key.serialize_der().try_into().unwrap());
     let acceptor = tokio_rustls::TlsAcceptor::from(std::sync::Arc::new(tls.unwrap()));
@@ -106,7 +108,7 @@ async fn only_a_replica_gets_machine_code_and_only_what_the_leader_compiled() {
     let key = serde_json::from_slice::<Value>(&keys.document).unwrap()[0]["webhook_key"].as_str().unwrap().to_owned();
     let endpoint =
         Endpoint { namespace: String::new(), origin: Origin::Url(String::new()), bundle: String::new(), key };
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    barbless_engine::tls::install_provider();
     let client = reqwest::Client::builder().no_proxy().tls_danger_accept_invalid_certs(true).build().unwrap();
     let address = leader.shared.config.https.secure_listen.unwrap();
     let get = async |name: &str, token_of: &str| {

@@ -183,7 +183,7 @@ async fn a_standby_forwards_and_registrations_follow_certificates_and_grants() {
     let live = registration(&platform, Validating, |_| true).await;
     let [from, to] = [&leader, &standby].map(|it| it.shared.config.https.secure_listen.unwrap().to_string());
     let url = live["webhooks"][0]["clientConfig"]["url"].as_str().unwrap().replace(&from, &to);
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    barbless_engine::tls::install_provider();
     let client = reqwest::Client::builder().no_proxy().tls_danger_accept_invalid_certs(true).build().unwrap();
     let review = json!({"request": {"uid": "u", "resource": {"group": "", "resource": "secrets"}, "namespace": here, "name": "evil"}});
     let ask = async |url: &str| client.post(url).body(review.to_string()).send().await.unwrap();

@@ -12,7 +12,7 @@ use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, Signa
 pub(super) fn trusting(pem: &str) -> Option<ClientConfig> {
     let trusted: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>().ok()?;
     trusted.first()?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(barbless_engine::tls::provider());
     let chains =
         rustls_platform_verifier::Verifier::new_with_extra_roots(trusted.clone(), Arc::clone(&provider)).ok()?;
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().ok()?;

@@ -92,7 +92,11 @@ async fn a_public_keyless_signature_passes_only_for_its_image_identity_and_root(
         (without("certificateAuthorities"), IMAGE, "is invalid"),
         (without("tlogs"), IMAGE, "is invalid"),
         (without("ctlogs"), IMAGE, "is invalid"),
-        (json!({"publicKeys": [KeyPair::generate().unwrap().public_key_pem()]}), IMAGE, "has no `keyless`"),
+        (
+            json!({"publicKeys": [KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem()]}),
+            IMAGE,
+            "has no `keyless`",
+        ),
     ] {
         let failure = registry.verify(&spec, image).await.unwrap_err();
         assert!(failure.reason == "SignatureInvalid" && failure.message.contains(why), "{why}: {failure:?}");
@@ -101,7 +105,8 @@ async fn a_public_keyless_signature_passes_only_for_its_image_identity_and_root(
 
 #[tokio::test]
 async fn a_keyless_bundle_with_another_envelope_or_without_its_log_entry_fails() {
-    let forged = signed(&KeyPair::generate().unwrap(), SIGN_PREDICATE)["dsseEnvelope"].clone();
+    let forged =
+        signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(), SIGN_PREDICATE)["dsseEnvelope"].clone();
     for (pointer, value) in [("/dsseEnvelope", forged), ("/verificationMaterial/tlogEntries", json!([]))] {
         let mut bundle: Value = serde_json::from_str(KEYLESS).unwrap();
         *bundle.pointer_mut(pointer).unwrap() = value;
@@ -132,7 +137,7 @@ async fn one_signature_of_a_trusted_key_is_enough_and_an_attestation_is_none() {
 
 #[tokio::test]
 async fn verification_fails_closed() {
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let (good, spec) = (signed(&key, SIGN_PREDICATE), json!({"publicKeys": [key.public_key_pem()]}));
     let ed25519 = KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap().public_key_pem();
     let keys = [json!([key.serialize_pem()]), json!("x"), json!([ed25519]), json!([key.public_key_pem(), " "])];

@@ -242,13 +242,15 @@ async fn a_first_push_uses_push_tokens_and_keeps_them_from_the_storage_host() {
 async fn a_self_signed_ca_certificate_is_trusted_only_as_given_and_for_its_name_and_dates() {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     let certificate = |name: &str, last_year| {
-        let (mut parameters, key) =
-            (rcgen::CertificateParams::new([name.to_owned()]).unwrap(), rcgen::KeyPair::generate().unwrap());
+        let (mut parameters, key) = (
+            rcgen::CertificateParams::new([name.to_owned()]).unwrap(),
+            rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+        );
         parameters.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         parameters.not_after = rcgen::date_time_ymd(last_year, 1, 1);
         (parameters.self_signed(&key).unwrap(), key)
     };
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    barbless_engine::tls::install_provider();
     for (name, last_year, is_given, expected) in [
         ("127.0.0.1", 4000, true, Ok(())),
         ("127.0.0.1", 4000, false, Err("CaUsedAsEndEntity")),
@@ -257,8 +259,11 @@ async fn a_self_signed_ca_certificate_is_trusted_only_as_given_and_for_its_name_
     ] {
         let (served, key) = certificate(name, last_year);
         let key = rustls::pki_types::PrivateKeyDer::Pkcs8(key.serialize_der().into());
-        let config =
-            rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![served.der().clone()], key);
+        let config = rustls::ServerConfig::builder_with_provider(barbless_engine::tls::provider().into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(vec![served.der().clone()], key);
         let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config.unwrap()));
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let access = Access::to(&format!("{}/r", listener.local_addr().unwrap())).unwrap();

@@ -210,7 +210,6 @@ impl Cluster {
 
     /// Yields when the key in use has been replaced by another. Internal.
     #[doc(hidden)]
-    #[must_use]
     pub fn record_key_replacements(&self) -> BoxStream<'static, ()> {
         let next = |mut key: watch::Receiver<Option<RecordKey>>| async move {
             key.changed().await.ok()?;

@@ -421,7 +421,7 @@ fn dying(devcluster: &barbless_devcluster::DevCluster, writes: usize) -> Cluster
         async move {
             use std::sync::atomic::Ordering::Relaxed;
             let reads = request.method() == http::Method::GET;
-            if !reads && left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_err() {
+            if !reads && left.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_err() {
                 return Err("the process was killed");
             }
             let answer = tower::ServiceExt::oneshot(router, request.map(axum::body::Body::new)).await;

@@ -58,7 +58,7 @@ pub(super) fn without_double_signs(source: &str) -> String {
     let mut settle = |run: &mut Vec<Token<'_>>, before: Option<Token<'_>>| {
         // After a value the first minus takes away from it.
         let binary = usize::from(run.first().is_some_and(|t| t.text == "-") && before.as_ref().is_some_and(ends_value));
-        for pair in run.get(binary..).unwrap_or_default().chunks_exact(2) {
+        for pair in run.get(binary..).unwrap_or_default().as_chunks::<2>().0 {
             for token in pair {
                 if let Some(byte) = bytes.get_mut(token.at) {
                     *byte = b' ';

@@ -29,15 +29,16 @@ impl Listener {
         local: SocketAddr,
     ) -> Result<(Self, String), Box<dyn std::error::Error + Send + Sync>> {
         let names = vec![local.ip().to_string(), "localhost".to_owned(), "127.0.0.1".to_owned()];
-        let made = rcgen::generate_simple_self_signed(names)?;
-        let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
-        let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let certificate = rcgen::CertificateParams::new(names)?.self_signed(&key)?;
+        let key = PrivatePkcs8KeyDer::from(key.serialize_der());
+        let config = rustls::ServerConfig::builder_with_provider(crate::crypto_provider())
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()
-            .with_single_cert(vec![made.cert.der().clone()], key.into())?;
+            .with_single_cert(vec![certificate.der().clone()], key.into())?;
         let (sender, ready) = mpsc::channel(HANDSHAKES_MAX);
         tokio::spawn(accept(listener, TlsAcceptor::from(Arc::new(config)), sender));
-        Ok((Self { local, ready }, made.cert.pem()))
+        Ok((Self { local, ready }, certificate.pem()))
     }
 }
 

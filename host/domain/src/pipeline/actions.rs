@@ -153,7 +153,7 @@ impl App {
     fn action_deadline(&self, request: &Request) -> Option<Time> {
         // The time without an operator, or behind an apply, does not count against it.
         let start = request.start.max(self.actions.resumed_at.unwrap_or_default()).max(self.actions.held_until);
-        Some(self.wait_deadline(start)).filter(|_| !request.hook.is_empty() && !self.actions.is_held)
+        (!request.hook.is_empty() && !self.actions.is_held).then(|| self.wait_deadline(start))
     }
 
     pub(super) fn actions_wake(&self) -> Option<Time> {

@@ -195,7 +195,7 @@ impl Expander<'_> {
             } else if MANY.contains(&name) {
                 let value = self.many(value, pointer, depth);
                 expanded.insert(key.clone(), value);
-            } else if let Some(unknown) = Some(value).filter(|_| is_type).and_then(unknown_type) {
+            } else if is_type && let Some(unknown) = unknown_type(value) {
                 let message = format!("{unknown} is not a type; use one of {}", TYPES.join(", "));
                 let hint = unknown.as_str().and_then(intended_type).map(|it| format!("did you mean '{it}'?"));
                 self.report(Code::BadSchema.as_str(), pointer, message, hint);

@@ -193,7 +193,8 @@ fn objects_are_closed_unless_they_say_otherwise() {
         keys,
         [
             "UnknownKey branch.hidden",
-            "UnknownKey closed",
+            "UnknownKey closed.a",
+            "UnknownKey closed.b",
             "UnknownKey map.k.y",
             "UnknownKey patterned.y",
             "UnknownKey x"

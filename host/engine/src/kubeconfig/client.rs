@@ -179,7 +179,7 @@ fn transport(config: &kube::Config, identity: Option<&Identity>) -> Result<kube:
     let Some(url) = &config.proxy_url else { return client_over(&tcp, config, &tls) };
 
     // The matcher separates the login from the address, and decodes it.
-    let proxy = Matcher::builder().all(url.to_string()).build().intercept(&config.cluster_url);
+    let proxy = Matcher::builder().all(url.to_string()).build_lossy().intercept(&config.cluster_url);
     let proxy =
         proxy.ok_or_else(|| invalid("the URL of the proxy is invalid").hint("check proxy-url and HTTPS_PROXY"))?;
     if proxy.uri().scheme_str() == Some("socks5") {

@@ -88,7 +88,7 @@ async fn exchange(settings: &Settings) -> Outcome<Value> {
         (None, Some(path)) => std::fs::read(path)?,
         (None, None) => Vec::new(),
     };
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    crate::tls::install_provider();
     let client = reqwest::Client::builder().timeout(TIMEOUT).redirect(reqwest::redirect::Policy::none());
     let client = client.tls_certs_merge(reqwest::Certificate::from_pem_bundle(&ca)?).build()?;
     let json = async |response: reqwest::Response| -> Outcome<Value> {

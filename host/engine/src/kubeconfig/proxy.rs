@@ -33,7 +33,7 @@ fn is_proxied(server: &Uri, no_proxy: &str) -> bool {
         entry => entry.trim_start_matches('*').trim_matches(['[', ']']),
     });
     let excluded = Vec::from_iter(entries.chain(["localhost", "127.0.0.0/8", "::1"])).join(",");
-    Matcher::builder().https("http://proxy").no(excluded).build().intercept(server).is_some()
+    Matcher::builder().https("http://proxy").no(excluded).build_lossy().intercept(server).is_some()
 }
 
 #[cfg(test)]

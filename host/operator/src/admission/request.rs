@@ -10,8 +10,8 @@ use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
 use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use barbless_engine::nodes::Nodes;
+use barbless_yaml::JsonText;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 /// Nodes of a new spec.
@@ -35,7 +35,7 @@ pub(crate) struct Request {
     pub(super) old_object: Option<Object>,
 }
 
-type Raw = Option<Box<RawValue>>;
+type Raw = Option<JsonText<String>>;
 
 /// The fields of an Application that [`Review`] reads.
 #[derive(Deserialize, Serialize)]
@@ -107,7 +107,7 @@ struct Spec {
 impl Object {
     fn outline(&self) -> Result<Value, Failure> {
         let spec = serde_json::from_str::<Option<Spec>>(text(&self.spec)).map_err(malformed)?.unwrap_or_default();
-        let version = self.status.as_ref().and_then(|it| it.current_version.as_deref()).map(RawValue::get);
+        let version = self.status.as_ref().and_then(|it| it.current_version.as_ref()).map(JsonText::get);
         Ok(json!({"metadata": self.metadata, "status": {"currentVersion": version}, "spec": {
             "packageRepositoryName": spec.package_repository_name, "packageName": spec.package_name,
             "packageVersion": spec.package_version, "settings": text(&spec.settings), "text": text(&self.spec),
@@ -171,7 +171,7 @@ impl RawReview {
 }
 
 fn text(raw: &Raw) -> &str {
-    raw.as_deref().map_or("null", RawValue::get)
+    raw.as_ref().map_or("null", JsonText::get)
 }
 
 fn malformed(error: impl fmt::Display) -> Failure {

@@ -34,7 +34,7 @@ pub(super) async fn client(
         }
     };
     // It fails if there is one already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    barbless_engine::tls::install_provider();
     let client = reqwest::Client::builder()
         .tls_certs_only(reqwest::Certificate::from_pem_bundle(bundle.as_bytes())?)
         .resolve_to_addrs(SERVER_NAME, &addresses)

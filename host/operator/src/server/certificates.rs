@@ -68,12 +68,12 @@ impl Issued {
         let mut ca = dated(CertificateParams::default(), &format!("barbless-ca@{}", now.0));
         ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-        let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?;
+        let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)?;
         let mut serving = dated(CertificateParams::new(Vec::from_iter(generation.names.clone()))?, "barbless");
         serving.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         serving.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ServerAuth];
         serving.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = serving.signed_by(&key, &ca)?.pem();
         Ok(Self { generation, ca: ca.pem(), certificate, key: key.serialize_pem(), webhook_key: String::new() })
     }
@@ -167,7 +167,9 @@ impl Certificates {
         }
         let key = match kept.iter().find(|it| !it.webhook_key.is_empty()) {
             Some(older) => older.webhook_key.clone(),
-            None => barbless_domain::values::digest(&KeyPair::generate()?.serialize_pem().into()),
+            None => barbless_domain::values::digest(
+                &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?.serialize_pem().into(),
+            ),
         };
         kept.iter_mut().for_each(|it| it.webhook_key.clone_from(&key));
         let stored = self.store.replace_keys(stored, serde_json::to_vec(&kept)?).await?;

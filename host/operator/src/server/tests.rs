@@ -36,7 +36,11 @@ async fn replica(cluster: &Cluster) -> (SocketAddr, Serving) {
 
 /// Whether a client that trusts this bundle gets an answer.
 async fn answers(address: SocketAddr, bundle: &str) -> bool {
-    let config = rustls::ClientConfig::builder().with_root_certificates(tls::roots(bundle)).with_no_client_auth();
+    let config = rustls::ClientConfig::builder_with_provider(barbless_engine::tls::provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(tls::roots(bundle))
+        .with_no_client_auth();
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
     let stream = connector.connect("web.default.svc".try_into().unwrap(), TcpStream::connect(address).await.unwrap());
     let Ok(mut stream) = stream.await else { return false };

@@ -13,7 +13,7 @@ use tokio_rustls::TlsAcceptor;
 
 /// The provider of cryptography.
 pub fn provider() -> Arc<CryptoProvider> {
-    Arc::new(crypto::ring::default_provider())
+    Arc::new(barbless_engine::tls::provider())
 }
 
 /// The CAs of a PEM bundle, as far as they can be read.

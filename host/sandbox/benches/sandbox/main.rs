@@ -76,7 +76,7 @@ fn bench(runtime: &tokio::runtime::Runtime, options: &Options) -> Result<()> {
     let native = Process::native(files.path())?;
     let bash = Process::bash(files.path());
     let python = Process::python(files.path());
-    let cache = cache()?;
+    let cache = cache();
 
     let idle = match options.packages {
         0 => None,
@@ -154,11 +154,9 @@ fn build_guest(guest: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Beside this program in the target folder, so that copies are compiled once.
-fn cache() -> Result<PathBuf> {
-    let executable = std::env::current_exe().context("find this program")?;
-    let profile = executable.ancestors().nth(2).context("this program is not in a target folder")?;
-    Ok(profile.join("sandbox-bench-cache"))
+/// In the target folder, so that copies are compiled once.
+fn cache() -> PathBuf {
+    PathBuf::from(concat!(env!("CARGO_TARGET_TMPDIR"), "/sandbox-bench-cache"))
 }
 
 /// Keeps this process on the last of the cores that it may use: interrupts are mostly taken by the first.

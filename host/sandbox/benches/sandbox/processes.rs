@@ -25,10 +25,7 @@ impl Process {
     /// The native program. Cargo builds examples only when asked by name, so it is built here, by the same profile.
     pub(crate) fn native(files: &Path) -> Result<Self> {
         let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-        // This program is `<target>/release/deps/sandbox-…`.
-        let executable = std::env::current_exe().context("find this program")?;
-        let profile = executable.ancestors().nth(2).context("this program is not in a target folder")?;
-        let target = profile.parent().context("this program is not in a target folder")?;
+        let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().context("find the target folder")?;
         let status = Command::new(cargo)
             .args(["build", "--quiet", "--release", "--example", "process-hook", "--manifest-path"])
             .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"))

@@ -73,7 +73,7 @@ fn validate(wasm: &[u8]) -> Result<(), Refusal> {
         .union(WasmFeatures::MULTI_MEMORY);
     match Validator::new_with_features(features).validate_all(wasm) {
         Ok(_types) => Ok(()),
-        Err(error) => Err(Refusal::Malformed { offset: error.offset() as u64, what: shown(error.message(), 512) }),
+        Err(error) => Err(Refusal::Malformed { offset: error.offset(), what: shown(error.message(), 512) }),
     }
 }
 

@@ -143,7 +143,6 @@ async fn read(from: Option<impl AsyncRead + Unpin>, max: u64) -> io::Result<Vec<
 ///
 /// Limits itself, reads an order and a component from standard input, and writes machine code to standard output. Words
 /// go to standard error. The caller should return the exit code at once.
-#[must_use]
 pub fn compile_main() -> ExitCode {
     let (code, what) = match serve() {
         Ok(Ok(())) => return ExitCode::SUCCESS,

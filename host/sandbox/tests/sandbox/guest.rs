@@ -330,9 +330,9 @@ pub(crate) fn component(module: &[u8], world: &str) -> Vec<u8> {
     };
     let world = resolve.select_world(&[package], Some(world)).expect("the world is there");
     let mut module = module.to_vec();
-    embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8).expect("the world embeds");
+    embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8, false).expect("the world embeds");
     ComponentEncoder::default()
         .module(&module)
-        .and_then(|mut encoder| encoder.encode())
+        .and_then(|encoder| encoder.encode())
         .unwrap_or_else(|error| panic!("the guest is no component of the world: {error:?}"))
 }

@@ -14,7 +14,7 @@ use crate::build::{BuildError, ProgramProblem, read_bounded};
 
 pub(super) static TOOLS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/go");
 
-const INSTALL: &str = "install Go 1.24 or later: https://go.dev/dl/";
+const INSTALL: &str = "install Go 1.27 or later: https://go.dev/dl/";
 
 /// All that a module can import. A component keeps only the imports that its module has.
 const WORLDS: &str = "
@@ -85,7 +85,9 @@ pub(super) fn build(job: &Job<'_>) -> Result<(Vec<u8>, Report), BuildError> {
         .push_dir(job.work.join("wit"))
         .and_then(|_| resolve.push_str("go.wit", WORLDS))
         .and_then(|package| resolve.select_world(&[package], Some(name)))
-        .and_then(|world| wit_component::embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8))
+        .and_then(|world| {
+            wit_component::embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8, false)
+        })
         .map_err(|error| job.error(ProgramProblem::Failed, format!("{error:#}")))?;
     Ok((module, report))
 }
@@ -120,7 +122,7 @@ fn with_one_data_segment(wasm: &[u8]) -> wasmparser::Result<Vec<u8>> {
             }
             module.section(DataSection::new().active(0, &ConstExpr::i32_const(0), memory));
         } else if let Some((id, range)) = payload.as_section() {
-            module.section(&RawSection { id, data: &wasm[range] });
+            module.section(&RawSection { id, data: &wasm[range.start as usize..range.end as usize] });
         }
     }
     Ok(module.finish())

@@ -89,7 +89,8 @@ pub(super) const FUNCTIONS: &[Entry] = &[
             Ok(bytes) => call.text(bytes),
             Err(error) => {
                 let offset = match error {
-                    base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => at,
+                    base64::DecodeError::InvalidByte(at, _)
+                    | base64::DecodeError::InvalidLastSymbol { offset: at, .. } => at,
                     // A missing end is reported at the group of four that it belongs to.
                     _ => compact.len() / 4 * 4,
                 };

@@ -6,9 +6,10 @@ use super::{Answer, Call, Entry, int, s};
 use crate::{exec::Fault, value::Value};
 
 const NUMERIC: std::ops::RangeInclusive<u8> = b'0'..=b'9';
+const PRINTABLE: std::ops::RangeInclusive<u8> = b' '..=b'~';
 const ALPHA: &[std::ops::RangeInclusive<u8>] = &[b'a'..=b'z', b'A'..=b'Z'];
 const ALPHANUMERIC: &[std::ops::RangeInclusive<u8>] = &[b'a'..=b'z', b'A'..=b'Z', NUMERIC];
-const ASCII: &[std::ops::RangeInclusive<u8>] = &[b' '..=b'~'];
+const ASCII: &[std::ops::RangeInclusive<u8>] = &[PRINTABLE];
 const DIGITS: &[std::ops::RangeInclusive<u8>] = &[NUMERIC];
 
 pub(super) const FUNCTIONS: &[Entry] = &[

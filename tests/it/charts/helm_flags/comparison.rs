@@ -290,7 +290,9 @@ fn write_inputs(folder: &Path) {
 /// Relays TLS connections to `address`. Returns its own address, and its certificate for `name`.
 async fn with_tls(address: &str, name: &str) -> (String, String) {
     let key = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
-    let tls = rustls::ServerConfig::builder()
+    let tls = rustls::ServerConfig::builder_with_provider(barbless_engine::tls::provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
         .with_no_client_auth()
         .with_single_cert(vec![key.cert.der().clone()], key.signing_key.serialize_der().try_into().unwrap());
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(tls.unwrap()));

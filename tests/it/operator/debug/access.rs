@@ -44,7 +44,10 @@ async fn operator(cluster: &Cluster, flags: &[&str]) -> (Operator, SocketAddr) {
 }
 
 async fn https(address: SocketAddr, bundle: &str, request: Request) -> axum::response::Response {
-    let config = rustls::ClientConfig::builder().with_root_certificates(barbless::https::tls::roots(bundle));
+    let config = rustls::ClientConfig::builder_with_provider(barbless_engine::tls::provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(barbless::https::tls::roots(bundle));
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config.with_no_client_auth()));
     let stream = connector.connect(address.ip().into(), tokio::net::TcpStream::connect(address).await.unwrap());
     let (mut sender, connection) =
@@ -69,12 +72,13 @@ async fn pod_proxy(pod: SocketAddr, bundle: String, mut request: Request) -> axu
 fn authority() -> CertifiedIssuer<'static, KeyPair> {
     let mut params = CertificateParams::default();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap()
 }
 
 /// A user of a kubeconfig.
 fn certified(authority: &CertifiedIssuer<'_, KeyPair>, group: &str) -> Value {
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    let (mut params, key) =
+        (CertificateParams::default(), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
     params.distinguished_name.push(DnType::CommonName, "carol");
     params.distinguished_name.push(DnType::OrganizationName, group);
     let certificate = params.signed_by(&key, authority).unwrap().pem();

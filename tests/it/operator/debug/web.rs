@@ -20,7 +20,7 @@ impl WebUi {
 
     /// Starts a command that prints the URL.
     pub(crate) async fn of(command: &mut tokio::process::Command) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        barbless_engine::tls::install_provider();
         let log = tempfile::NamedTempFile::new().unwrap();
         let file = log.reopen().unwrap();
         let process = command.stdout(file.try_clone().unwrap()).stderr(file).kill_on_drop(true).spawn().unwrap();

@@ -166,7 +166,7 @@ async fn a_chart_repository_is_scanned_pinned_followed_and_never_verified() {
     assert_eq!(fetch(None, "1.0.1").await.unwrap_err(), "VersionNotFound");
 
     publish(&[("1.0.0", "hello"), ("1.0.1", "newer")]);
-    let key = rcgen::KeyPair::generate().unwrap().public_key_pem();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem();
     edit(json!({"verify": {"publicKeys": [key]}})).await;
     scanned("False/BadVerification").await;
     assert_eq!(fetch(Some("cache"), "1.0.1").await.unwrap_err(), "BadVerification");

@@ -31,7 +31,8 @@ impl Places {
     pub(super) fn set(&mut self, parent: NodeId, segment: String, place: Place) -> (NodeId, Option<Place>) {
         let new = self.children.len() + 1;
         let (id, stored) = self.children.entry((parent, segment)).or_insert((new, place));
-        (*id, Some(std::mem::replace(stored, place)).filter(|_| *id != new))
+        let earlier = std::mem::replace(stored, place);
+        (*id, (*id != new).then_some(earlier))
     }
 
     /// The place of a JSON pointer, or of the nearest node above it.

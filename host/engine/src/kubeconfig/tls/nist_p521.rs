@@ -24,7 +24,7 @@ const FOR_HANDSHAKES: Algorithms = &[&Verification::Sha512];
 
 /// The algorithms of `ring`, and those of P-521.
 pub(super) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
-    let ring = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+    let ring = crate::tls::provider().signature_verification_algorithms;
     WebPkiSupportedAlgorithms {
         all: [ring.all, FOR_CERTIFICATES].concat().leak(),
         mapping: Vec::from_iter(ring.mapping.iter().copied().chain([(SCHEME, FOR_HANDSHAKES)])).leak(),

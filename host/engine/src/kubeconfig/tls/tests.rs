@@ -66,8 +66,11 @@ fn transfer(from: &mut Connection, to: &mut Connection) {
 #[test]
 fn a_handshake_with_a_p521_key_succeeds() {
     let key = Identity { certificate: CA.to_vec(), key: KEY.to_vec() }.certified_key().unwrap();
-    let server =
-        ServerConfig::builder().with_no_client_auth().with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+    let server = ServerConfig::builder_with_provider(crate::tls::provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
     let mut server = Connection::from(ServerConnection::new(Arc::new(server)).unwrap());
 
     let mut config = kube::Config::new("https://api.test".parse().unwrap());

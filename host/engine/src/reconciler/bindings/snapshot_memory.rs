@@ -33,7 +33,7 @@ impl SnapshotMemory {
     pub(crate) fn resize(&self, bytes: u64) -> Result<(), String> {
         let before = self.bytes.load(Relaxed);
         let within = |all: u64| Some(all - before + bytes).filter(|all| bytes <= before || *all <= self.limit);
-        if self.application_bytes.fetch_update(Relaxed, Relaxed, within).is_err() {
+        if self.application_bytes.try_update(Relaxed, Relaxed, within).is_err() {
             let limit = Limit::SnapshotMemory;
             return Err(format!("the snapshots need more memory than {limit}, {}", limit.format(self.limit)));
         }

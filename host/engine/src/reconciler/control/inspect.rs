@@ -165,7 +165,7 @@ impl Inspection {
     }
 
     fn namespace(&self) -> Option<&str> {
-        Some(self.app.id().namespace()).filter(|_| !self.app.id().is_module())
+        (!self.app.id().is_module()).then(|| self.app.id().namespace())
     }
 
     /// The queues.

@@ -34,7 +34,7 @@ impl Seed {
         if digits.len() != 2 * seed.len() {
             return None;
         }
-        for (byte, pair) in seed.iter_mut().zip(digits.chunks_exact(2)) {
+        for (byte, pair) in seed.iter_mut().zip(digits.as_chunks::<2>().0) {
             *byte = u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()?;
         }
         Some(Self(seed))

@@ -110,7 +110,7 @@ impl Writer {
             upgrade_needed(last, &plan.digest, missing)
         });
         let reason = match needed {
-            Some(reason) => Some(reason.to_string()).filter(|_| applies),
+            Some(reason) => applies.then(|| reason.to_string()),
             None if planned.is_some_and(|it| it.is_upgrade_requested) => {
                 applies.then(|| "the upgrade was requested".to_owned())
             }

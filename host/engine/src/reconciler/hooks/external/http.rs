@@ -73,7 +73,7 @@ async fn exchange(
         }
     }
     // It fails if one is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    crate::tls::install_provider();
     let roots = transport.ca.iter().flat_map(|it| CertificateDer::pem_slice_iter(it.0.as_bytes()));
     let roots = roots.collect::<Result<Vec<_>, _>>().map_err(|_| "httpCA of the grant is not valid PEM".to_owned())?;
     let builder = Client::builder().resolve_to_addrs(&host, &addresses).no_proxy().redirect(redirect::Policy::none());

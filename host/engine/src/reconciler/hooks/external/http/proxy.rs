@@ -73,7 +73,7 @@ impl Proxy {
 
 /// Blocks while it reads the system's certificates, which plain HTTP does not need.
 fn tls_config(is_https: bool, roots: Vec<CertificateDer<'static>>) -> Result<ClientConfig, rustls::Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(crate::tls::provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions()?;
     if !is_https {
         return Ok(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth());
