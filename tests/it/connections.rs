@@ -248,7 +248,7 @@ impl ClientCertVerifier for HasKey {
     }
 
     fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
-        vec![rustls::SignatureScheme::ECDSA_NISTP256_SHA256]
+        barbless_engine::tls::provider().signature_verification_algorithms.supported_schemes()
     }
 }
 

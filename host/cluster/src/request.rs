@@ -13,7 +13,6 @@ use barbless_domain::operation::Propagation;
 use kube::api::{
     DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy,
 };
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use crate::Cluster;
@@ -38,12 +37,6 @@ impl Target<'_> {
     pub(crate) fn misplaced(&self) -> Option<&'static str> {
         (self.resource.scope == Scope::Cluster && !self.object.namespace.is_empty())
             .then_some("the kind is cluster-scoped, but the object names a namespace")
-    }
-
-    /// The name of the object in a URL.
-    fn path_segment(&self) -> String {
-        const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b':');
-        utf8_percent_encode(&self.object.name, ESCAPED).to_string()
     }
 
     /// The request builder of the collection, for a request that changes something.
@@ -138,7 +131,7 @@ impl Cluster {
         if let Some(prediction) = self.prediction(target.object) {
             return Ok(prediction.into_object());
         }
-        let request = target.requests(ACTION)?.get(&target.path_segment(), &GetParams::default());
+        let request = target.requests(ACTION)?.get(&target.object.name, &GetParams::default());
         match self.send_within(ACTION, target.object, request, bound).await {
             Ok(object) => Ok(Some(object)),
             Err(error) if error.is_not_found() => Ok(None),
@@ -354,7 +347,7 @@ impl Cluster {
         let params = PostParams { dry_run: false, field_manager: Some(manager.to_owned()) };
         let requests = target.writes(ACTION)?;
         let body = Self::body(ACTION, target.object, object)?;
-        let name = &target.path_segment();
+        let name = &target.object.name;
         let request = match subresource {
             None => requests.replace(name, &params, body),
             Some(subresource) => requests.replace_subresource(subresource, name, &params, body),
@@ -372,7 +365,7 @@ impl Cluster {
         if let Some(prediction) = self.prediction(target.object).filter(|_| subresource == "scale") {
             return Ok(prediction.into_object().as_ref().map(scale_of));
         }
-        let request = target.requests(ACTION)?.get_subresource(subresource, &target.path_segment());
+        let request = target.requests(ACTION)?.get_subresource(subresource, &target.object.name);
         match self.send(ACTION, target.object, request).await {
             Ok(object) => Ok(Some(object)),
             Err(error) if error.is_not_found() => Ok(None),
@@ -427,7 +420,7 @@ impl Cluster {
         const ACTION: &str = "patch";
         let params = PatchParams { field_manager: Some(manager.to_owned()), ..PatchParams::default() };
         // The client has this kind of patch for operations of a type of its own only; the header is the difference.
-        let request = target.writes(ACTION)?.patch(&target.path_segment(), &params, &Patch::Merge(operations));
+        let request = target.writes(ACTION)?.patch(&target.object.name, &params, &Patch::Merge(operations));
         let request = request.map(|mut request| {
             let kind = http::HeaderValue::from_static("application/json-patch+json");
             request.headers_mut().insert(http::header::CONTENT_TYPE, kind);
@@ -445,7 +438,7 @@ impl Cluster {
         patch: &Patch<&Value>,
     ) -> Result<Value, Error> {
         let requests = target.writes(action)?;
-        let name = &target.path_segment();
+        let name = &target.object.name;
         let request = match subresource {
             None => requests.patch(name, params, patch),
             Some(subresource) => requests.patch_subresource(subresource, name, params, patch),
@@ -483,7 +476,7 @@ impl Cluster {
             preconditions: uid.map(|uid| Preconditions { uid: Some(uid.to_owned()), resource_version: None }),
             ..DeleteParams::default()
         };
-        let request = target.writes(ACTION)?.delete(&target.path_segment(), &params);
+        let request = target.writes(ACTION)?.delete(&target.object.name, &params);
         let response = self.send(ACTION, target.object, request).await;
         let is_gone = |it: &Value| match metadata(it, "uid") {
             Some(_) => metadata(it, "deletionTimestamp").is_none(),
