@@ -351,17 +351,20 @@ impl Work<'_> {
             Some(outcome) => return outcome,
             None => {}
         }
+        // The object as it was before an apply whose response was lost. Later attempts see what that apply has made of it.
+        let mut original = None;
         for _ in 0..CONFLICT_RETRIES {
-            match self.attempt().await {
+            match self.attempt(&mut original).await {
                 Err(refusal) if refusal.is_lost_race() => {
                     in_doubt |= refusal.is_in_doubt();
                     tokio::time::sleep(pause).await;
                     pause *= 2;
                 }
                 // All is as it should be, since the attempt that was not answered.
-                Ok(performed) if in_doubt && performed.result == OperationResult::Unchanged => {
-                    return Ok(Performed { result: OperationResult::Done, ..performed });
+                Ok(Performed { result: OperationResult::Unchanged, before, after }) if in_doubt => {
+                    return Ok(Performed { result: OperationResult::Done, before: original.or(before), after });
                 }
+                Ok(performed) => return Ok(Performed { before: original.or(performed.before), ..performed }),
                 outcome => return outcome,
             }
         }
@@ -387,21 +390,21 @@ impl Work<'_> {
         Some(self.send_replacement(&copy, &copy, after).await)
     }
 
-    async fn attempt(&self) -> Outcome {
+    async fn attempt(&self, original: &mut Option<Value>) -> Outcome {
         let live = if reads_object(self.operation) { self.read().await? } else { None };
         let write = Box::pin(self.prepare(live)).await?;
-        Box::pin(self.send(write)).await
+        Box::pin(self.send(write, original)).await
     }
 
     async fn read(&self) -> Result<Option<Value>, Error> {
         self.cluster.get_in_within(&self.target(), LIVE_BOUND).await
     }
 
-    async fn send(&self, write: CheckedWrite<'_>) -> Outcome {
+    async fn send(&self, write: CheckedWrite<'_>, original: &mut Option<Value>) -> Outcome {
         match write {
             CheckedWrite::Nothing => Ok(Performed::of(OperationResult::Unchanged)),
             CheckedWrite::Create { object } => self.create(object).await,
-            CheckedWrite::Apply { live, object } => self.apply(live, &object).await,
+            CheckedWrite::Apply { live, object } => self.apply(live, &object, original).await,
             CheckedWrite::Replace { live, scale, after } => {
                 self.send_replacement(&live, scale.as_ref().unwrap_or(&live), after).await
             }
@@ -423,7 +426,7 @@ impl Work<'_> {
         }
     }
 
-    async fn apply(&self, live: Option<Value>, object: &Value) -> Outcome {
+    async fn apply(&self, live: Option<Value>, object: &Value, original: &mut Option<Value>) -> Outcome {
         let subresource = self.operation.subresource.map(Subresource::as_str);
         let manager = self.operation.field_manager(self.manager);
         match self
@@ -436,7 +439,12 @@ impl Work<'_> {
             Err(error) if live.is_some() && error.is_not_found() && !error.is_missing_namespace() => {
                 Err(lost_race(&self.operation.target))
             }
-            Err(error) => Err(error.into()),
+            Err(error) => {
+                if error.is_in_doubt() && original.is_none() {
+                    *original = live;
+                }
+                Err(error.into())
+            }
         }
     }
 

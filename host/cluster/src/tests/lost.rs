@@ -82,6 +82,19 @@ async fn an_operation_whose_answer_is_lost_is_done_once() {
     }
 }
 
+#[tokio::test]
+async fn an_apply_whose_answer_is_lost_reports_the_object_as_it_was_before() {
+    let (devcluster, cluster) = start(false).await;
+    let apply = |key: &str| Action::Apply { object: json!({"data": {key: "set"}}) };
+    assert_eq!(perform(&cluster, apply("first"), "c").await, OperationResult::Done);
+
+    devcluster.inject(lost_answer(0));
+    let performed = cluster.perform_seen(&app(), "hooks", &operation(apply("second"), "ConfigMap", "c"), &SetsK).await;
+    assert_eq!(performed.result, OperationResult::Done);
+    let data = [performed.before, performed.after].map(|it| it.expect("an object")["data"].take());
+    assert_eq!(data, [json!({"first": "set"}), json!({"second": "set"})]);
+}
+
 /// What `add` of a JSON patch does twice shows.
 #[tokio::test]
 async fn a_json_patch_goes_in_once_though_others_write_meanwhile() {
