@@ -97,11 +97,14 @@ fn a_crate_is_built_from_its_content_and_for_wasi_only_if_it_needs_it() {
         assert!(imports_wasi(&build(original.path(), body)), "{body}");
     }
 
-    // Earlier versions made shared folders without this file, and Cargo refuses to clean those.
+    // Earlier versions made shared folders without this file.
     let tag = Path::new(env!("CARGO_TARGET_TMPDIR")).join("probe/CACHEDIR.TAG");
     let signature = std::fs::read(&tag).unwrap();
     std::fs::remove_file(&tag).unwrap();
+    let of_another_crate = tag.with_file_name("wasm32-unknown-unknown/release/other.wasm");
+    std::fs::write(&of_another_crate, "other").unwrap();
     let component = build(original.path(), "log::info!(\"FOURTH-WORD\")");
     std::fs::write(&tag, signature).unwrap();
     assert!(String::from_utf8_lossy(&component).contains("FOURTH-WORD"));
+    assert_eq!(std::fs::read_to_string(of_another_crate).unwrap(), "other");
 }

@@ -30,11 +30,10 @@ const MESSAGES: &str = "json-render-diagnostics";
 const POLL: Duration = Duration::from_millis(20);
 
 /// What of the surroundings would change the build.
-const FOREIGN_VARIABLES: [&str; 6] = [
+const FOREIGN_VARIABLES: [&str; 5] = [
     "RUSTFLAGS",
     "CARGO_ENCODED_RUSTFLAGS",
     "CARGO_BUILD_TARGET",
-    "CARGO_TARGET_DIR",
     "RUSTC_WORKSPACE_WRAPPER",
     "CARGO_PROFILE_RELEASE_DEBUG",
 ];
@@ -101,17 +100,11 @@ impl Run<'_> {
 
     /// Makes the next build compile this crate again.
     fn clean(&self, toolchain: &Toolchain, target: Target, name: &str) -> Result<(), BuildError> {
-        let cleaned = self.run(self.command(toolchain, target, &["clean", "--package", name]));
-        // With the tag, it fails for a crate that the build does not use; other failures repeat in the build.
-        if !matches!(cleaned, Err(BuildError::Compile { .. })) || self.target_dir.join(CACHE_TAG).exists() {
-            return Ok(());
+        match self.run(self.command(toolchain, target, &["clean", "--package", name])) {
+            // It makes no module, and fails for a crate that the build does not use. Other failures repeat in the build.
+            Ok(_) | Err(BuildError::NoModule { .. } | BuildError::Compile { .. }) => Ok(()),
+            Err(error) => Err(error),
         }
-        tracing::warn!(
-            folder = %self.target_dir.display(),
-            "all crates are compiled again, because Cargo cleans no target folder without {CACHE_TAG}: start with an empty one"
-        );
-        let path = self.target_dir.join(target.triple());
-        fs::remove_dir_all(&path).map_err(|source| BuildError::Write { path, source })
     }
 
     fn run(&self, mut command: Command) -> Result<PathBuf, BuildError> {
@@ -148,13 +141,14 @@ impl Run<'_> {
             }
         };
         command.args(arguments).args(["--release", "--target", target.triple()]);
-        command.arg("--target-dir").arg(self.target_dir);
         if self.locked {
             command.arg("--locked");
         }
         for variable in FOREIGN_VARIABLES {
             command.env_remove(variable);
         }
+        // With `--target-dir`, Cargo cleans no crate in a folder without the tag, such as one that an earlier release made.
+        command.env("CARGO_TARGET_DIR", self.target_dir);
         command.env("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUSTFLAGS", RUSTFLAGS);
         command.env("CARGO_TERM_COLOR", "never");
         command.current_dir(self.dir).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
