@@ -212,3 +212,24 @@ async fn a_dropped_connection_over_http_ends_the_answer_early() {
     assert!(!answer.contains("\r\n0\r\n"), "the last chunk must not come: {answer}");
     server.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_revision_without_leases_follows_every_other_write() {
+    use k8s_openapi::api::coordination::v1::Lease;
+
+    let (cluster, client) = cluster().await;
+    let maps = Api::<ConfigMap>::default_namespaced(client.clone());
+    let leases = Api::<Lease>::default_namespaced(client);
+    // The paused clock advances when the controllers are idle.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let before = cluster.revision_without_leases();
+
+    let lease = serde_json::from_value(json!({"metadata": {"name": "a"}})).unwrap();
+    leases.create(&PostParams::default(), &lease).await.unwrap();
+    assert_eq!(cluster.revision_without_leases(), before);
+
+    maps.create(&PostParams::default(), &map("a", json!({}))).await.unwrap();
+    assert_eq!(cluster.revision_without_leases(), before + 2);
+    maps.delete("a", &DeleteParams::default()).await.unwrap();
+    assert_eq!(cluster.revision_without_leases(), before + 3);
+}

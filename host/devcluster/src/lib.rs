@@ -281,6 +281,13 @@ impl DevCluster {
         }
     }
 
+    /// Internal. A number that changes when any object does, except a Lease. Controllers' writes count too.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn revision_without_leases(&self) -> u64 {
+        self.shared.registry.store.revision_without("coordination.k8s.io/leases")
+    }
+
     /// API requests served since the start.
     pub fn request_count(&self) -> u64 {
         self.shared.request_count()

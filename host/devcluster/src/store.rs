@@ -218,6 +218,12 @@ impl Store {
         self.state.lock().revision
     }
 
+    /// A revision after which no other table has changed.
+    pub(crate) fn revision_without(&self, table: &str) -> u64 {
+        let state = self.state.lock();
+        state.log.iter().rfind(|it| &*it.table != table).map_or(state.log_floor, |it| it.revision)
+    }
+
     pub(crate) fn get(&self, table: &str, namespace: &str, name: &str) -> Option<Arc<Stored>> {
         let key = (namespace.to_owned(), name.to_owned());
         self.state.lock().tables.get(table)?.objects.get(&key).cloned()

@@ -100,12 +100,15 @@ pub(super) struct ModelCluster {
     folder: tempfile::TempDir,
     /// What users have set in a spec, by the names of [`features`].
     features: Mutex<BTreeSet<String>>,
+    /// By path, with the revision of the cluster before the request. The checks poll, and mostly nothing has changed.
+    responses: Mutex<BTreeMap<String, (u64, Value)>>,
 }
 
 impl ModelCluster {
     pub(super) async fn new() -> Self {
         let api = DevCluster::start(barbless_devcluster::Config::default()).await.unwrap();
-        Self { router: api.router(), api, folder: tempfile::tempdir().unwrap(), features: Mutex::default() }
+        let folder = tempfile::tempdir().unwrap();
+        Self { router: api.router(), api, folder, features: Mutex::default(), responses: Mutex::default() }
     }
 
     /// A connection into which faults can be injected.
@@ -127,6 +130,19 @@ impl ModelCluster {
 
     /// Sends a user's request. Returns null if the object is not found.
     pub(super) async fn send(&self, method: &str, path: &str, body: &Value) -> Value {
+        if method != "GET" || path.contains("/leases") {
+            return self.request(method, path, body).await;
+        }
+        let revision = self.api.revision_without_leases();
+        if let Some((_, response)) = self.responses.lock().unwrap().get(path).filter(|it| it.0 == revision) {
+            return response.clone();
+        }
+        let response = self.request(method, path, body).await;
+        self.responses.lock().unwrap().insert(path.to_owned(), (revision, response.clone()));
+        response
+    }
+
+    async fn request(&self, method: &str, path: &str, body: &Value) -> Value {
         if path.starts_with(APPLICATIONS) {
             self.features.lock().unwrap().extend(features::of_spec(&body["spec"]));
         }
@@ -140,7 +156,8 @@ impl ModelCluster {
         let response = self.router.clone().oneshot(request).await.unwrap();
         let status = response.status();
         let bytes = to_bytes(response.into_body(), usize::MAX).await.unwrap();
-        let answer: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+        // Unlike `from_slice`, this parser is compiled in serde_json, which is optimised.
+        let answer: Value = String::from_utf8_lossy(&bytes).parse().unwrap_or_default();
         assert!(status.is_success() || status == StatusCode::NOT_FOUND, "{method} {path}: {answer}");
         if status.is_success() { answer } else { Value::Null }
     }
