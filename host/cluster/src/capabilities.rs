@@ -129,7 +129,8 @@ impl Cluster {
 
     async fn discover_kinds(&self, version: &str) -> Result<Kinds, Error> {
         let late = |_| Error::TimedOut { action: "discover", object: version.to_owned(), waited: GROUP_TIMEOUT };
-        let list = tokio::time::timeout(GROUP_TIMEOUT, kinds_of(&self.inner.plain, version)).await.map_err(late)??;
+        let client = self.inner.plain.clone().into_client();
+        let list = tokio::time::timeout(GROUP_TIMEOUT, kinds_of(&client, version)).await.map_err(late)??;
         Ok(list
             .resources
             .into_iter()

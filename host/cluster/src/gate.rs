@@ -11,9 +11,9 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use tower::BoxError;
 
-use crate::Cluster;
 use crate::crd::{GROUP, VERSION};
 use crate::limits::{IN_FLIGHT, IN_FLIGHT_COUNTS};
+use crate::{Cluster, Transport};
 
 #[cfg(test)]
 mod tests;
@@ -56,11 +56,11 @@ impl Cluster {
     /// at once. A write that does not pass fails with the reason `NotLeader`.
     #[must_use]
     pub fn fenced(&self, fence: &Fence) -> Self {
-        let (client, fence, seats) = (self.inner.plain.clone(), fence.clone(), Arc::new(Semaphore::new(IN_FLIGHT)));
-        let service = tower::service_fn(move |request| {
-            let (client, fence, seats) = (client.clone(), fence.clone(), Arc::clone(&seats));
+        let (fence, seats) = (fence.clone(), Arc::new(Semaphore::new(IN_FLIGHT)));
+        let transport = self.inner.plain.wrap(move |client, request| {
+            let (fence, seats) = (fence.clone(), Arc::clone(&seats));
             async move {
-                let seat = seats.acquire().await?;
+                let seat = seats.acquire().await.map_err(service_error)?;
                 let mut answer = std::pin::pin!(through(&client, &fence, request));
                 if let Ok(answer) = tokio::time::timeout(IN_FLIGHT_COUNTS, &mut answer).await {
                     return answer;
@@ -69,37 +69,39 @@ impl Cluster {
                 answer.await
             }
         });
-        let client = kube::Client::new(service, self.client().default_namespace());
-        Self { record_key: self.record_key.clone(), ..Self::new(client) }
+        Self { record_key: self.record_key.clone(), ..Self::with_transport(transport) }
     }
 
     /// A connection that impersonates a ServiceAccount. What the host writes about an application, which is its
     /// `Application` or `Module` and Events, it still writes as itself.
     #[must_use]
     pub fn as_service_account(&self, namespace: &str, name: &str) -> Self {
-        let (client, user) = (self.inner.plain.clone(), format!("system:serviceaccount:{namespace}:{name}"));
+        let user = format!("system:serviceaccount:{namespace}:{name}");
         // No package can name these kinds. It can name Events, so those of the host go by `host`.
         let own = [
             format!("/apis/{GROUP}/{VERSION}/namespaces/{namespace}/applications/"),
             format!("/apis/{GROUP}/{VERSION}/modules/"),
         ];
-        let service = tower::service_fn(move |mut request: Request<Body>| {
+        let transport = self.inner.plain.wrap(move |client, mut request| {
             let is_own = own.iter().any(|path| request.uri().path().starts_with(path));
             let user = (!is_own).then(|| HeaderValue::from_str(&user));
-            let client = client.clone();
             async move {
                 if let Some(user) = user {
-                    request.headers_mut().insert("impersonate-user", user?);
+                    request.headers_mut().insert("impersonate-user", user.map_err(service_error)?);
                 }
-                Ok::<_, BoxError>(client.send(request).await?)
+                client.send(request).await
             }
         });
-        let client = kube::Client::new(service, self.client().default_namespace());
-        Self { host: Some(Arc::new(self.clone())), record_key: self.record_key.clone(), ..Self::new(client) }
+        let host = Some(Arc::new(self.clone()));
+        Self { host, record_key: self.record_key.clone(), ..Self::with_transport(transport) }
     }
 }
 
-async fn through(client: &kube::Client, fence: &Fence, request: Request<Body>) -> Result<Response<Body>, BoxError> {
+fn service_error(error: impl Into<BoxError>) -> kube::Error {
+    kube::Error::Service(error.into())
+}
+
+async fn through(client: &Transport, fence: &Fence, request: Request<Body>) -> Result<Response<Body>, kube::Error> {
     let writes = request.method() != Method::GET;
     tokio::select! {
         biased;
@@ -108,8 +110,9 @@ async fn through(client: &kube::Client, fence: &Fence, request: Request<Body>) -
                 "apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 403,
                 "reason": Code::NotLeader.as_str(), "message": "this process does not hold the Lease",
             });
-            Ok(Response::builder().status(StatusCode::FORBIDDEN).body(Body::from(serde_json::to_vec(&status)?))?)
+            let body = Body::from(status.to_string().into_bytes());
+            Response::builder().status(StatusCode::FORBIDDEN).body(body).map_err(service_error)
         }
-        answer = client.send(request) => Ok(answer?),
+        answer = client.send(request) => answer,
     }
 }

@@ -49,6 +49,7 @@ mod seen;
 mod served;
 mod standalone;
 mod stateful_sets;
+mod transport;
 mod trust;
 mod user_objects;
 mod warnings;
@@ -107,6 +108,8 @@ pub use release::{
 };
 pub use review::{Access, User};
 pub use seen::SeenApplication;
+#[doc(hidden)]
+pub use transport::Transport;
 pub use trust::{StoredKeys, TrustStore};
 pub use watch::{Observation, WatchEvent, WatchSpec};
 
@@ -156,7 +159,7 @@ struct Inner {
     /// Asks again what was not answered.
     client: kube::Client,
     /// Asks once: a watch goes on by itself.
-    plain: kube::Client,
+    plain: Transport,
     /// The client of watches, from its first use on.
     watches: OnceLock<kube::Client>,
     patience: watch::WatchTimeouts,
@@ -175,10 +178,17 @@ impl Cluster {
     /// Makes a connection of a client.
     #[must_use]
     pub fn new(client: kube::Client) -> Self {
-        Self::with_patience(client, watch::WatchTimeouts::default())
+        Self::with_transport(Transport::new(client))
     }
 
-    pub(crate) fn with_patience(client: kube::Client, patience: watch::WatchTimeouts) -> Self {
+    /// Internal. The same for a client with layers around it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_transport(transport: Transport) -> Self {
+        Self::with_patience(transport, watch::WatchTimeouts::default())
+    }
+
+    pub(crate) fn with_patience(transport: Transport, patience: watch::WatchTimeouts) -> Self {
         Self {
             host: None,
             application_uid: None,
@@ -199,8 +209,8 @@ impl Cluster {
             predicted: None,
             warnings: warnings::ApiWarnings::default(),
             inner: Arc::new(Inner {
-                client: retry::with_retries(&client),
-                plain: client,
+                client: retry::with_retries(&transport).into_client(),
+                plain: transport,
                 watches: OnceLock::new(),
                 patience,
                 discovery: discovery::Discovery::default(),
@@ -244,7 +254,7 @@ impl Cluster {
             record_key: self.record_key.clone(),
             takes_unowned_objects: self.takes_unowned_objects,
             host: self.host.as_ref().map(|it| Arc::new(it.for_dry_runs())),
-            ..Self::new(harmless(self.inner.plain.clone()))
+            ..Self::new(harmless(self.inner.plain.clone().into_client()))
         }
     }
 

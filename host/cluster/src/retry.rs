@@ -16,10 +16,10 @@ use std::time::Duration;
 
 use http::{Request, Response, header};
 use kube::client::Body;
-use tower::BoxError;
 use tower::retry::backoff::{Backoff as _, ExponentialBackoffMaker, MakeBackoff as _};
 use tower::util::rng::HasherRng;
 
+use crate::Transport;
 use crate::limits::{ASKED_AGAIN, RETRY_AFTER_MAX, RETRY_PAUSE, RETRY_PAUSE_MAX};
 use crate::warnings::ApiWarnings;
 
@@ -56,11 +56,9 @@ impl Meaning {
     }
 }
 
-/// The same client. A watch passes: who watches goes on by themselves.
-pub(crate) fn with_retries(client: &kube::Client) -> kube::Client {
-    let inner = client.clone();
-    let service = tower::service_fn(move |request: Request<Body>| ask(inner.clone(), request));
-    kube::Client::new(service, client.default_namespace())
+/// The same transport. A watch passes: who watches goes on by themselves.
+pub(crate) fn with_retries(transport: &Transport) -> Transport {
+    transport.wrap(ask)
 }
 
 /// Whether the answer has no end.
@@ -72,14 +70,15 @@ fn is_eviction(request: &http::request::Parts) -> bool {
     request.method == http::Method::POST && request.uri.path().ends_with("/eviction")
 }
 
-async fn ask(client: kube::Client, request: Request<Body>) -> Result<Response<Body>, BoxError> {
+async fn ask(client: Transport, request: Request<Body>) -> Result<Response<Body>, kube::Error> {
     if is_watch(&request) {
-        return Ok(client.send(request).await?);
+        return client.send(request).await;
     }
     let (parts, body) = request.into_parts();
     let body = body.collect_bytes().await?;
     // It cannot fail: the bounds are in order, see their test.
-    let mut backoff = ExponentialBackoffMaker::new(RETRY_PAUSE, RETRY_PAUSE_MAX, 0.5, HasherRng::new())?.make_backoff();
+    let maker = ExponentialBackoffMaker::new(RETRY_PAUSE, RETRY_PAUSE_MAX, 0.5, HasherRng::new());
+    let mut backoff = maker.map_err(|error| kube::Error::Service(error.into()))?.make_backoff();
     let mut left = ASKED_AGAIN;
     loop {
         let answer = once(&client, Request::from_parts(parts.clone(), Body::from(body.to_vec()))).await;
@@ -95,7 +94,7 @@ async fn ask(client: kube::Client, request: Request<Body>) -> Result<Response<Bo
         // A PodDisruptionBudget refuses with 429, and can do so for hours.
         let is_final = meaning == Meaning::Answer || (meaning == Meaning::Refused && is_eviction(&parts));
         if is_final || left == 0 {
-            return answer.map_err(Into::into);
+            return answer;
         }
         left -= 1;
         let told = answer.as_ref().ok().and_then(retry_after);
@@ -109,7 +108,7 @@ async fn ask(client: kube::Client, request: Request<Body>) -> Result<Response<Bo
 }
 
 /// One attempt, with all of the answer.
-async fn once(client: &kube::Client, request: Request<Body>) -> Result<Response<Body>, kube::Error> {
+async fn once(client: &Transport, request: Request<Body>) -> Result<Response<Body>, kube::Error> {
     let (parts, body) = client.send(request).await?.into_parts();
     Ok(Response::from_parts(parts, Body::from(body.collect_bytes().await?.to_vec())))
 }

@@ -102,7 +102,7 @@ pub enum Observation {
 impl Cluster {
     /// The client of watches.
     pub(crate) fn watch_client(&self) -> &kube::Client {
-        self.inner.watches.get_or_init(|| timeouts::patient(&self.inner.plain, self.inner.patience))
+        self.inner.watches.get_or_init(|| timeouts::patient(self.inner.plain.clone(), self.inner.patience))
     }
 
     /// Watches a selection.

@@ -13,6 +13,7 @@ use http_body_util::{BodyExt as _, BodyStream, Full, StreamBody};
 use kube::client::Body;
 
 use super::memory::{Content, WatchMeter};
+use crate::Transport;
 use crate::limits::{REQUEST_WAIT, WATCH_ANSWER_WAIT};
 use crate::retry::is_watch;
 
@@ -55,8 +56,8 @@ impl Unanswered {
 }
 
 /// The same client, for lists and watches. It also passes each response to the [`WatchMeter`] of the caller.
-pub(crate) fn patient(client: &kube::Client, patience: WatchTimeouts) -> kube::Client {
-    let inner = client.clone();
+pub(crate) fn patient(inner: Transport, patience: WatchTimeouts) -> kube::Client {
+    let namespace = inner.default_namespace().to_owned();
     let service = tower::service_fn(move |request: Request<Body>| {
         let client = inner.clone();
         async move {
@@ -90,5 +91,5 @@ pub(crate) fn patient(client: &kube::Client, patience: WatchTimeouts) -> kube::C
             }
         }
     });
-    kube::Client::new(service, client.default_namespace())
+    kube::Client::new(service, namespace)
 }

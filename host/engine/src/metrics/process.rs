@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use axum::http::Request;
+use barbless_cluster::Transport;
 use barbless_domain::metrics::Value;
 use kube::client::Body;
 use opentelemetry::trace::TraceContextExt as _;
@@ -110,9 +111,16 @@ impl Process {
     /// The same client, whose requests are counted and timed; within a trace each is a span.
     #[must_use]
     pub fn metered(&self, client: &kube::Client) -> kube::Client {
-        let (process, inner) = (self.clone(), client.clone());
-        let service = tower::service_fn(move |request: Request<Body>| {
-            let (process, inner) = (process.clone(), inner.clone());
+        self.metered_transport(client.clone()).into_client()
+    }
+
+    /// Internal. The same as a transport.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn metered_transport(&self, client: kube::Client) -> Transport {
+        let process = self.clone();
+        Transport::new(client).wrap(move |inner, request| {
+            let process = process.clone();
             async move {
                 let (method, span, begun) = (request.method().to_string(), span_of(&request), Instant::now());
                 let answer = inner.send(request).await;
@@ -130,8 +138,7 @@ impl Process {
                 process.requests.get_or_create(&[("code", code), ("method", method)]).inc();
                 answer
             }
-        });
-        kube::Client::new(service, client.default_namespace())
+        })
     }
 
     /// A webhook of a module was called.
