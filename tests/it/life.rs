@@ -76,6 +76,24 @@ async fn a_new_version_upgrades_in_place() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_effect_that_panics_fails_and_the_application_goes_on() {
+    let engine = TestEngine::new().await;
+    let app = engine.install("buggy", package("buggy"), nothing()).await;
+    app.ready().await;
+    app.panic_on_fetch();
+    engine.cluster.patch_application(&app.id, &json!({"packageVersion": "2.0.0"})).await.unwrap();
+    let failure = app.failure().await;
+    assert_eq!(failure.reason, "InternalError");
+    assert!(failure.message.contains("a planted bug"), "{failure:?}");
+    assert!(app.object("v1", "ConfigMap", "buggy-config").await.is_some());
+
+    app.set_package(package("buggy"));
+    engine.cluster.patch_application(&app.id, &json!({"packageVersion": "1.0.0"})).await.unwrap();
+    let state = app.wait("repaired", |app| app.is_idle() && app.status().observed_generation == 3).await;
+    assert_eq!(state.status().summary.state, "Ready");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn changed_settings_stop_an_apply_that_hangs() {
     let engine = TestEngine::new().await;
     let deployment = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  annotations: {}\nspec:\n  replicas: 1\n  \

@@ -28,12 +28,12 @@ use super::{PATIENCE, Polling, TestCluster, eventually};
 
 /// Bundles that a test can exchange.
 #[derive(Default)]
-pub(crate) struct TestBundles(Mutex<PackageSource>);
+pub(crate) struct TestBundles(Mutex<Option<PackageSource>>);
 
 impl Bundles for TestBundles {
     fn fetch<'a>(&'a self, _version: &'a str) -> BoxFuture<'a, Result<PackageSource, Failure>> {
         let source = self.0.lock().unwrap().clone();
-        Box::pin(async move { Ok(source) })
+        Box::pin(async move { Ok(source.expect("a planted bug")) })
     }
 }
 
@@ -133,7 +133,7 @@ impl TestEngine {
         grants: Grants,
     ) -> TestApplication {
         let id = ApplicationId::new(self.namespace(), name).unwrap();
-        let bundles = Arc::new(TestBundles(Mutex::new(source)));
+        let bundles = Arc::new(TestBundles(Mutex::new(Some(source))));
         let running = self.begin(&id, &bundles, grants);
         self.cluster.create_application(&id, "a-package", "1.0.0", &settings).await.unwrap();
         running
@@ -241,7 +241,12 @@ impl TestApplication {
 
     /// Replaces the package that the next fetch returns.
     pub(crate) fn set_package(&self, source: PackageSource) {
-        *self.bundles.0.lock().unwrap() = source;
+        *self.bundles.0.lock().unwrap() = Some(source);
+    }
+
+    /// Makes each fetch panic until [`Self::set_package`] is called.
+    pub(crate) fn panic_on_fetch(&self) {
+        *self.bundles.0.lock().unwrap() = None;
     }
 
     pub(crate) async fn names(&self, api_version: &str, kind: &str) -> Vec<String> {

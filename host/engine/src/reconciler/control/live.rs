@@ -1,6 +1,7 @@
 //! Performs effects against the cluster. Each runs in a task of its own, so a panic ends that effect and nothing else.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -14,6 +15,7 @@ use barbless_domain::queue::{Ticket, Time};
 use barbless_domain::reason::Code;
 use barbless_domain::requirement::Platform;
 use barbless_domain::status::Status;
+use futures::FutureExt as _;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::Instrument as _;
@@ -254,9 +256,10 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
             }
         }
     };
-    let work = tokio::spawn(work.in_current_span());
-    let answer = work.await.unwrap_or_else(|error| {
-        tracing::error!(application = %parts.env.id, %error, "an effect panicked: this is a bug in Barbless");
+    let answer = AssertUnwindSafe(Box::pin(work)).catch_unwind().await.unwrap_or_else(|panic| {
+        let error = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+        let error = error.unwrap_or("a panic");
+        tracing::error!(application = %parts.env.id, error, "an effect panicked: this is a bug in Barbless");
         Answer::Failed(Code::InternalError.failure(format!("{what}: the host failed ({error})")))
     });
     for warning in parts.env.cluster.take_warnings() {
