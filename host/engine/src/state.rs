@@ -4,13 +4,14 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::pipeline::App;
 use tokio::sync::watch;
 
 /// The state of an application, and word of each change. A clone is cheap and shows the same.
 #[derive(Debug, Clone)]
 pub struct State {
-    app: Arc<Mutex<App>>,
+    app: Arc<Slot>,
     changes: watch::Receiver<()>,
 }
 
@@ -18,42 +19,35 @@ impl State {
     /// A state, and what tells of its changes; they are over when that is dropped.
     pub(crate) fn new(app: App) -> (Self, Changes) {
         let (told, changes) = watch::channel(());
-        let app = Arc::new(Mutex::new(app));
+        let app = Arc::new(Slot { id: app.id().clone(), app: Mutex::new(Some(app)) });
         (Self { app: Arc::clone(&app), changes }, Changes { app, told })
-    }
-
-    fn lock(&self) -> MutexGuard<'_, App> {
-        locked(&self.app)
     }
 
     /// What this makes of the state now. It should take but a moment: the application waits.
     pub fn read<T>(&self, look: impl FnOnce(&App) -> T) -> T {
-        look(&self.lock())
+        self.app.read(look)
     }
 
     /// A copy of the state now.
     #[must_use]
     pub fn copy(&self) -> Arc<App> {
-        Arc::new(self.lock().clone())
+        Arc::new(self.read(App::clone))
     }
 
     /// Waits until it satisfies this. Nothing if the application is gone before. States that follow each other within a
     /// moment may be seen as one.
     pub async fn wait_for(&self, mut holds: impl FnMut(&App) -> bool) -> Option<Arc<App>> {
         let mut changes = self.changes.clone();
+        let mut satisfying = || self.read(|app| holds(app).then(|| Arc::new(app.clone())));
         loop {
             // Before the look, so that no change after it is missed.
             changes.borrow_and_update();
-            {
-                let app = self.lock();
-                if holds(&app) {
-                    return Some(Arc::new(app.clone()));
-                }
+            if let Some(app) = satisfying() {
+                return Some(app);
             }
             if changes.changed().await.is_err() {
                 // The last change may have come with the end.
-                let app = self.lock();
-                return holds(&app).then(|| Arc::new(app.clone()));
+                return satisfying();
             }
         }
     }
@@ -61,24 +55,22 @@ impl State {
 
 /// The hand of the loop in the state.
 pub(crate) struct Changes {
-    app: Arc<Mutex<App>>,
+    app: Arc<Slot>,
     told: watch::Sender<()>,
 }
 
 impl Changes {
     /// Looks at the state.
     pub(crate) fn read<T>(&self, look: impl FnOnce(&App) -> T) -> T {
-        look(&locked(&self.app))
+        self.app.read(look)
     }
 
     /// Makes another state of it.
     pub(crate) fn step<T>(&self, next: impl FnOnce(App) -> (App, T)) -> T {
         let given = {
-            let mut app = locked(&self.app);
-            // An application of which nothing is known takes its place for the moment, under the lock.
-            let placeholder = App::new(app.id().clone());
-            let (next, given) = next(std::mem::replace(&mut *app, placeholder));
-            *app = next;
+            let mut app = self.app.lock();
+            let (next, given) = next(app.take().unwrap_or_else(|| self.app.unknown()));
+            *app = Some(next);
             given
         };
         self.told.send_replace(());
@@ -86,16 +78,31 @@ impl Changes {
     }
 }
 
-/// A step that panicked ends the loop; what is left is still an application.
-fn locked(app: &Mutex<App>) -> MutexGuard<'_, App> {
-    app.lock().unwrap_or_else(PoisonError::into_inner)
+#[derive(Debug)]
+struct Slot {
+    id: ApplicationId,
+    /// Empty after a step has panicked, which ends the loop.
+    app: Mutex<Option<App>>,
+}
+
+impl Slot {
+    fn lock(&self) -> MutexGuard<'_, Option<App>> {
+        self.app.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn read<T>(&self, look: impl FnOnce(&App) -> T) -> T {
+        look(self.lock().get_or_insert_with(|| self.unknown()))
+    }
+
+    fn unknown(&self) -> App {
+        App::new(self.id.clone())
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use barbless_domain::application::ApplicationInput;
     use barbless_domain::event::Event;
-    use barbless_domain::identity::ApplicationId;
     use barbless_domain::pipeline;
     use barbless_domain::queue::Time;
 
@@ -109,6 +116,16 @@ mod tests {
 
     fn generation(app: &App) -> i64 {
         app.status().observed_generation
+    }
+
+    #[test]
+    fn a_step_that_panics_leaves_an_application_of_which_nothing_is_known() {
+        let id = ApplicationId::new("demo", "shop").expect("a valid name");
+        let (state, changes) = State::new(App::new(id.clone()));
+        observe(&changes, 2);
+        let step = std::panic::AssertUnwindSafe(|| changes.step::<()>(|_| panic!("a bug")));
+        assert!(std::panic::catch_unwind(step).is_err());
+        assert_eq!(state.read(|app| (app.id().clone(), generation(app))), (id, 0));
     }
 
     #[tokio::test]
