@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -42,6 +42,8 @@ const UNWRITTEN: usize = 1024;
 const UNWRITTEN_INPUTS: usize = 64;
 /// The shortest time between two commits. A commit costs more than a small run.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
+/// Jobs that wake the writing thread before the next commit is due. A wake-up for each would cost more than writing it.
+const BATCH: usize = 16;
 /// How long a reader waits for a commit.
 const FLUSH_WAIT: Duration = Duration::from_secs(5);
 /// Bytes of the input of one run that are kept in memory, where there is no disk.
@@ -147,6 +149,7 @@ struct Writer {
     jobs: Option<SyncSender<Job>>,
     thread: Option<JoinHandle<()>>,
     inputs_waiting: Arc<AtomicUsize>,
+    jobs_sent: AtomicUsize,
 }
 
 impl Writer {
@@ -158,7 +161,7 @@ impl Writer {
             .name("run-records".to_owned())
             .spawn(move || write_all(&mut disk, &inbox, &waiting))
             .map_err(RunsError::Thread)?;
-        Ok(Self { jobs: Some(jobs), thread: Some(thread), inputs_waiting })
+        Ok(Self { jobs: Some(jobs), thread: Some(thread), inputs_waiting, jobs_sent: AtomicUsize::new(0) })
     }
 
     fn hand_over(&self, mut job: Job) -> Result<(), RunsError> {
@@ -174,16 +177,28 @@ impl Writer {
             }
         }
         let counted = usize::from(job.record.as_ref().is_some_and(|new| new.inputs.is_some()));
-        jobs.try_send(job).map_err(|_| {
+        let is_awaited = job.committed.is_some();
+        if jobs.try_send(job).is_err() {
             self.inputs_waiting.fetch_sub(counted, Ordering::Relaxed);
-            RunsError::Behind
-        })
+            return Err(RunsError::Behind);
+        }
+        if is_awaited || self.jobs_sent.fetch_add(1, Ordering::Relaxed).is_multiple_of(BATCH) {
+            self.wake();
+        }
+        Ok(())
+    }
+
+    fn wake(&self) {
+        if let Some(thread) = &self.thread {
+            thread.thread().unpark();
+        }
     }
 }
 
 impl Drop for Writer {
     fn drop(&mut self) {
         self.jobs = None;
+        self.wake();
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
@@ -453,15 +468,36 @@ fn owner_only(path: &Path) -> std::io::Result<()> {
     file.set_permissions(std::fs::Permissions::from_mode(0o600))
 }
 
+/// The jobs of one commit.
+struct Batch {
+    due: Instant,
+    /// Those that came while the thread slept are taken after the commit is due. The bound keeps a burst from delaying it.
+    late_jobs_left: usize,
+}
+
+impl Batch {
+    fn next(&mut self, inbox: &Receiver<Job>) -> Option<Job> {
+        while let Some(wait) = self.due.checked_duration_since(Instant::now()) {
+            match inbox.try_recv() {
+                Ok(job) => return Some(job),
+                Err(TryRecvError::Empty) => std::thread::park_timeout(wait),
+                Err(TryRecvError::Disconnected) => return None,
+            }
+        }
+        self.late_jobs_left = self.late_jobs_left.checked_sub(1)?;
+        inbox.try_recv().ok()
+    }
+}
+
 /// Writes what comes, several at a time, until nobody can send any more.
 fn write_all(disk: &mut Disk, inbox: &Receiver<Job>, inputs_waiting: &AtomicUsize) {
     let (mut failing, mut due) = (false, Instant::now());
     while let Ok(first) = inbox.recv() {
         let (mut first, mut committed) = (Some(first), None);
+        let mut batch = Batch { due, late_jobs_left: BATCH };
         // After a quiet time, the first record is committed at once.
         let jobs = std::iter::from_fn(|| {
-            let wait = || due.checked_duration_since(Instant::now()).filter(|_| committed.is_none());
-            let mut job = first.take().or_else(|| inbox.recv_timeout(wait()?).ok())?;
+            let mut job = first.take().or_else(|| committed.is_none().then(|| batch.next(inbox))?)?;
             committed = job.committed.take();
             let inputs = job.record.iter().filter(|it| it.inputs.is_some()).count();
             inputs_waiting.fetch_sub(inputs, Ordering::Relaxed);

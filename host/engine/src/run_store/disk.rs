@@ -37,7 +37,7 @@ pub(super) const PROCESS_OPTIONS: &str = "process-options ";
 /// A snapshot up to this size is not compressed: setting up the compressor would cost more than the run.
 const UNPACKED_BYTES: usize = 2048;
 /// Memory for pages of the file; the library takes 1 GiB unless told. The kernel caches the rest.
-const CACHE_BYTES: usize = 4 * 1024 * 1024;
+const CACHE_BYTES: usize = 1024 * 1024;
 
 /// The key of a record.
 pub(super) fn key(application: &str, id: u64) -> String {

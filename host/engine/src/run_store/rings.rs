@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use barbless_domain::limits::{RUN_RECORDS, WEBHOOK_RECORDS};
-use barbless_domain::run::{RunInput, RunRecord};
+use barbless_domain::run::RunInput;
 
 use super::packed::PackedRecord;
 
@@ -20,6 +20,29 @@ pub(super) const RETIRED: usize = 16;
 
 /// The order in which rings lose records: the largest first, then by the oldest record.
 type Rank = (Reverse<Option<u32>>, u64, String);
+
+/// Webhook runs come by the thousand. They are counted apart, and so are those among them that failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Class {
+    Hook,
+    Webhook,
+    FailedWebhook,
+}
+
+impl Class {
+    fn of(kept: &Kept) -> Self {
+        let record = &kept.record.summary;
+        match (record.is_of_webhook(), record.end.is_ok()) {
+            (false, _) => Self::Hook,
+            (true, true) => Self::Webhook,
+            (true, false) => Self::FailedWebhook,
+        }
+    }
+
+    fn records_max(self) -> usize {
+        if self == Self::Hook { RUN_RECORDS } else { WEBHOOK_RECORDS }
+    }
+}
 
 #[derive(Debug, Default)]
 pub(super) struct State {
@@ -36,6 +59,7 @@ pub(super) struct State {
 #[derive(Debug, Default)]
 pub(super) struct Ring {
     bytes: usize,
+    counts: BTreeMap<Class, usize>,
     pub(super) records: VecDeque<Kept>,
 }
 
@@ -89,9 +113,7 @@ impl State {
     /// Keeps a record of so many bytes; says which had to go for it.
     pub(super) fn keep(&mut self, kept: Kept) -> Vec<(String, u64)> {
         let (application, id, bytes) = (kept.record.summary.application.clone(), kept.record.summary.id, kept.bytes);
-        // Webhook runs come by the thousand. They are counted apart, and so are those among them that failed.
-        let class_of = |record: &RunRecord| record.is_of_webhook().then(|| record.end.is_ok());
-        let class = class_of(&kept.record.summary);
+        let class = Class::of(&kept);
         self.retired.retain(|it| *it != application);
         let ring = self.rings.entry(application.clone()).or_default();
         // Two runs that end at once may come here in another order than that of their ids.
@@ -101,10 +123,11 @@ impl State {
             ring.bytes += bytes;
         });
         self.bytes += bytes;
-        let alike = |it: &Kept| class_of(&it.record.summary) == class;
+        let count = ring.counts.entry(class).or_default();
+        *count += 1;
         let mut dropped = Vec::new();
-        if ring.records.iter().filter(|it| alike(it)).count() > class.map_or(RUN_RECORDS, |_| WEBHOOK_RECORDS) {
-            dropped.extend(self.drop_first(&application, alike).filter(|_| class.is_none()));
+        if *count > class.records_max() {
+            dropped.extend(self.drop_first(&application, |it| Class::of(it) == class).filter(|_| class == Class::Hook));
         }
         // The newest stays, whatever its size: the output of a run is bounded.
         while self.rings.get(&application).is_some_and(|it| it.bytes > RING_BYTES && it.records.len() > 1) {
@@ -127,7 +150,10 @@ impl State {
         let ring = self.rings.get_mut(application)?;
         let at = ring.records.iter().position(which)?;
         let oldest = ring.change(&mut self.ranks, |ring| ring.records.remove(at).inspect(|it| ring.bytes -= it.bytes));
-        self.bytes -= oldest.as_ref().map_or(0, |it| it.bytes);
+        if let Some(oldest) = &oldest {
+            self.bytes -= oldest.bytes;
+            ring.counts.entry(Class::of(oldest)).and_modify(|count| *count -= 1);
+        }
         if ring.records.is_empty() {
             self.rings.remove(application);
             self.retired.retain(|it| it != application);

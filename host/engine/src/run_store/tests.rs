@@ -68,6 +68,19 @@ fn the_ring_is_bounded_and_survives_on_disk() {
 }
 
 #[test]
+fn a_commit_that_is_due_takes_waiting_jobs_but_not_a_whole_burst() {
+    let (jobs, inbox) = sync_channel(UNWRITTEN);
+    for _ in 0..BATCH + 3 {
+        jobs.send(Job { record: None, dropped: Vec::new(), committed: None }).unwrap();
+    }
+    let taken = || {
+        let mut batch = Batch { due: Instant::now() - Duration::from_secs(1), late_jobs_left: BATCH };
+        std::iter::from_fn(|| batch.next(&inbox)).count()
+    };
+    assert_eq!([taken(), taken(), taken()], [BATCH, 3, 0]);
+}
+
+#[test]
 fn only_the_owner_may_read_the_file() {
     use std::os::unix::fs::PermissionsExt as _;
     let folder = tempfile::tempdir().unwrap();
