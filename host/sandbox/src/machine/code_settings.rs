@@ -23,6 +23,9 @@ pub(super) fn new(strategy: wasmtime::Strategy) -> wasmtime::Config {
         // A pre-initialised heap has gaps. Without an image, its data would be copied for each call.
         .memory_guaranteed_dense_image_size(64 << 20)
         .generate_address_map(true)
+        // Only native debuggers and profilers read these. The back-traces of guests need neither.
+        .native_unwind_info(false)
+        .debug_symbols(false)
         .wasm_backtrace_details(wasmtime::WasmBacktraceDetails::Disable);
     config
 }
