@@ -4,21 +4,6 @@ mod authority;
 mod changes;
 mod charts;
 mod interfaces;
-#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
-#[path = "../compat/0.1.0/library.rs"]
-mod library_0_1_0;
-#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
-#[path = "../compat/0.1.1/library.rs"]
-mod library_0_1_1;
-#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
-#[path = "../compat/0.1.2/library.rs"]
-mod library_0_1_2;
-#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
-#[path = "../compat/0.1.3/library.rs"]
-mod library_0_1_3;
-#[allow(deprecated, reason = "programs written against a release use items that later ones deprecate")]
-#[path = "../compat/0.1.4/library.rs"]
-mod library_0_1_4;
 mod stored;
 mod tasks;
 

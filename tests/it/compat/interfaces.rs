@@ -1,4 +1,4 @@
-//! Names that scripts, dashboards, manifests and components depend on. Additions pass; removals fail.
+//! Names that scripts, dashboards, manifests and components depend on. Additions pass, and a removal must be listed.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -9,6 +9,9 @@ use tower::ServiceExt as _;
 
 use super::*;
 use crate::support::{async_barbless_command, operator_log};
+
+/// The reason codes that a release had, and the flags as `COMMAND FLAG`. The changelog has an upgrade step for each.
+const REMOVED: &[&str] = &[];
 
 /// The lines of a list, from all releases.
 fn lines(name: &str) -> BTreeSet<String> {
@@ -49,7 +52,10 @@ fn commands_flags_and_environment_variables_exist() {
             known.extend(argument.get_short().map(|name| format!("-{name}")));
             known.extend(argument.get_env().map(|name| name.display().to_string()));
         }
-        options.split_whitespace().for_each(|option| assert!(known.contains(option), "{path} lost {option}"));
+        for option in options.split_whitespace() {
+            let name = format!("{path} {option}");
+            assert_eq!(known.contains(option), !REMOVED.contains(&name.as_str()), "{name}");
+        }
     }
 }
 
@@ -57,11 +63,10 @@ fn commands_flags_and_environment_variables_exist() {
 fn reason_codes_are_still_defined() {
     let source = source(&root().join("host"));
     let literals: BTreeSet<&str> = source.split('"').collect();
-    let mut missing = lines("reasons.txt");
-    missing.retain(|reason| {
-        !literals.contains(reason.as_str()) && barbless_domain::reason::Reason::find(reason).is_none()
-    });
-    assert!(missing.is_empty(), "{missing:?}");
+    for reason in lines("reasons.txt") {
+        let exists = literals.contains(reason.as_str()) || barbless_domain::reason::Reason::find(&reason).is_some();
+        assert!(exists || REMOVED.contains(&reason.as_str()), "{reason} is gone");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
