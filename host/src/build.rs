@@ -84,6 +84,25 @@ pub fn build_package(package: &Path, options: &Options) -> Result<Vec<Built>, Bu
     Ok(built)
 }
 
+/// Checks that each component is what its sources build to. It starts no program, so it is safe for any package.
+///
+/// # Errors
+/// [`BuildError::NotBuilt`] for the first that is missing or stale.
+pub(crate) fn check_components(package: &Path) -> Result<(), BuildError> {
+    let hooks = package.join("hooks");
+    for dir in crates_in(&hooks).unwrap_or_default() {
+        let (name, _) = manifest::read(&dir.join("Cargo.toml"))?;
+        let component = hooks.join(format!("{name}.wasm"));
+        if Sources::read(&dir).current(&component).is_none() {
+            return Err(BuildError::not_built(package, component));
+        }
+    }
+    match programs(package).into_iter().find(|it| !it.is_optional() && it.current().is_none()) {
+        Some(program) => Err(BuildError::not_built(package, program.component)),
+        None => Ok(()),
+    }
+}
+
 pub(crate) fn build_rust(package: &Path, options: &Options) -> Result<Vec<Built>, BuildError> {
     let hooks = package.join("hooks");
     if package.is_dir() && !hooks.exists() {
@@ -122,8 +141,7 @@ pub fn build_crate(dir: &Path, out: &Path, options: &Options) -> Result<Built, B
     // Read before the build: a source that changes while the compiler runs must make the component stale.
     let (begun, sources) = (Instant::now(), Sources::read(dir));
     if !options.force
-        && let Ok(bytes) = read_bounded(out)
-        && sources.built(&bytes, out)
+        && let Some(bytes) = sources.current(out)
     {
         return Ok(finished(name, out, &bytes, Duration::ZERO, true));
     }

@@ -65,6 +65,27 @@ pub(crate) struct Change {
     pub(crate) objects: Vec<Value>,
 }
 
+/// Checks the components of a package without running its build, which has no sandbox.
+pub(crate) fn check_hooks(package: &Path) -> Result<(), Report> {
+    warn_of_overlooked_hooks(package);
+    check_components(package)
+}
+
+/// The same without warnings about overlooked hooks.
+pub(crate) fn check_components(package: &Path) -> Result<(), Report> {
+    // What a publisher has left beside the components cannot be built here.
+    if is_download(package) {
+        return Ok(());
+    }
+    build::check_components(package).map_err(|error| build_report(&error))
+}
+
+fn warn_of_overlooked_hooks(package: &Path) {
+    if !is_download(package) {
+        build::overlooked::warnings(package).iter().for_each(|it| tracing::warn!("{it}"));
+    }
+}
+
 /// Brings the components up to date. Go and Python hooks that `barbless build` has never built stay as they are: ignored,
 /// with a warning. Many modules can be rendered without them. A package with test cases was written for its hooks.
 pub(crate) fn build_hooks(package: &Path, ui: &Ui) -> Result<(), Report> {
@@ -91,14 +112,7 @@ pub(crate) enum Unbuilt {
 }
 
 pub(crate) fn build_with(package: &Path, ui: &Ui, unbuilt: Unbuilt) -> Result<(), Report> {
-    if !is_download(package) {
-        build::overlooked::warnings(package).iter().for_each(|it| tracing::warn!("{it}"));
-    }
-    build_sources(package, ui, unbuilt)
-}
-
-/// The same without warnings about overlooked hooks.
-pub(crate) fn build_sources(package: &Path, ui: &Ui, unbuilt: Unbuilt) -> Result<(), Report> {
+    warn_of_overlooked_hooks(package);
     // A build runs outside the sandbox, and a downloaded chart can contain sources and a build command.
     if is_download(package) || !build::has_sources(package) {
         return Ok(());

@@ -1,6 +1,6 @@
 //! Why hooks could not be built.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -16,6 +16,16 @@ pub enum BuildError {
         path: PathBuf,
         /// Why.
         source: io::Error,
+    },
+    /// A command that runs no build has found sources without their component.
+    #[error("{} is {state}", component.display())]
+    NotBuilt {
+        /// The folder of the package.
+        package: PathBuf,
+        /// The component.
+        component: PathBuf,
+        /// Whether it is missing or stale, in words.
+        state: &'static str,
     },
     /// A manifest names no package.
     #[error("{} has no name in its [package] section", manifest.display())]
@@ -123,10 +133,16 @@ pub enum ProgramProblem {
 }
 
 impl BuildError {
+    pub(super) fn not_built(package: &Path, component: PathBuf) -> Self {
+        let state = if component.exists() { "stale: its sources have changed" } else { "missing" };
+        Self::NotBuilt { package: package.to_owned(), component, state }
+    }
+
     /// A stable name in PascalCase.
     pub fn reason(&self) -> &'static str {
         match self {
             Self::Read { .. } => Code::BuildInputUnreadable.as_str(),
+            Self::NotBuilt { .. } => Code::ComponentNotBuilt.as_str(),
             Self::NoPackageName { .. } => Code::HookManifestInvalid.as_str(),
             Self::NoToolchain { .. } | Self::Program { problem: ProgramProblem::ToolMissing(_), .. } => {
                 Code::GuestToolchainMissing.as_str()
@@ -150,6 +166,10 @@ impl BuildError {
     /// What a user can do about it.
     pub fn hint(&self) -> Option<String> {
         let hint = match self {
+            Self::NotBuilt { package, .. } => {
+                let command = format!("barbless build {}", package.display());
+                return Some(format!("run `{command}` if you trust the package: a build runs outside the sandbox"));
+            }
             Self::NoToolchain { .. } => INSTALL,
             Self::NoModule { .. } => "add `[lib] crate-type = [\"cdylib\", \"rlib\"]` to its Cargo.toml",
             Self::NoHooks { .. } => "write `barbless_sdk::component!();` once at the top level of the crate",

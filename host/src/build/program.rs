@@ -116,20 +116,32 @@ impl Program {
         self.is_for_deckhouse() && !self.component.exists()
     }
 
-    pub(crate) fn build(&self, options: &Options) -> Result<Built, BuildError> {
-        let name = self.component.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let root = super::sources::canonical(&self.package);
-        let tools = match self.language {
+    fn tools(&self) -> Option<&'static Dir<'static>> {
+        match self.language {
             Language::Go => Some(&go::TOOLS),
             Language::Python(_) => Some(&python::TOOLS),
             Language::TypeScript => Some(&typescript::TOOLS),
             Language::Custom => None,
-        };
+        }
+    }
+
+    /// Its component, if that is up to date.
+    pub(super) fn current(&self) -> Option<Vec<u8>> {
+        let bytes = read_bounded(&self.component).ok()?;
+        if self.language == Language::TypeScript && typescript::has_other_interpreter(&bytes) {
+            return None;
+        }
+        let root = super::sources::canonical(&self.package);
+        // Another tool's component of that name is replaced only by `--force`, or if the folder has opted in.
+        Stamp::is_current(&bytes, &root, self.tools()).unwrap_or_else(|| self.is_for_deckhouse()).then_some(bytes)
+    }
+
+    pub(crate) fn build(&self, options: &Options) -> Result<Built, BuildError> {
+        let name = self.component.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+        let root = super::sources::canonical(&self.package);
+        let tools = self.tools();
         if !options.force
-            && let Ok(bytes) = read_bounded(&self.component)
-            && !(self.language == Language::TypeScript && typescript::has_other_interpreter(&bytes))
-            // Another tool's component of that name is replaced only by `--force`, or if the folder has opted in.
-            && Stamp::is_current(&bytes, &root, tools).unwrap_or_else(|| self.is_for_deckhouse())
+            && let Some(bytes) = self.current()
         {
             return Ok(finished(name, &self.component, &bytes, Duration::ZERO, true));
         }

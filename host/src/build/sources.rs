@@ -11,7 +11,7 @@ use std::time::SystemTime;
 use barbless_engine::run_store::component_digest as digest;
 use serde::{Deserialize, Serialize};
 
-use super::{component, manifest};
+use super::{component, manifest, read_bounded};
 
 pub(super) const SECTION: &str = "barbless-sources";
 /// Deeper than any source tree, so that a loop of links ends.
@@ -58,6 +58,11 @@ impl Sources {
         others.insert("Cargo.lock".into());
         let parts: Vec<&str> = self.crates.values().map(String::as_str).collect();
         digest(format!("{}\n{}", parts.join("\n"), digest_of(&self.dir, &others)).as_bytes())
+    }
+
+    /// The component at this path, if it is up to date.
+    pub(super) fn current(&self, path: &Path) -> Option<Vec<u8>> {
+        read_bounded(path).ok().filter(|component| self.built(component, path))
     }
 
     /// Whether a component was built from these sources. One without a digest, from 0.1.0 or another tool, is judged by time.

@@ -32,7 +32,7 @@ pub struct Build {
 /// `barbless package push`
 #[derive(Debug, Args)]
 pub struct Push {
-    /// Folder of a package or of an OCI layout.
+    /// Folder of a package whose hooks are built, or of an OCI layout.
     pub source: PathBuf,
     /// HOST/PATH, as in spec.registry.repo of a PackageRepository.
     pub registry: String,

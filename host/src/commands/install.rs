@@ -18,7 +18,6 @@ use self::values::ValuesPolicy;
 use super::debug::Session;
 use crate::cli::{Install, Upgrade};
 use crate::source::{self, Resolved};
-use crate::ui::Ui;
 use crate::value_flags::GivenValues;
 use crate::{local_package, output};
 
@@ -106,9 +105,7 @@ impl<'a> Request<'a> {
         let manifest = local_package::manifest(&chart.path)?;
         local_package::refuse_module(&manifest, "the operator's configuration lists it")?;
         let values = args.values.read_for(&chart.path)?;
-        if !chart.is_downloaded() {
-            local_package::build_hooks(&chart.path, &Ui::new(true))?;
-        }
+        local_package::check_hooks(&chart.path)?;
         let files = read_package(&chart.path)?;
         let (is_bare, has_hooks) = (files.is_bare_chart(), files.has_components());
         Ok(Self {

@@ -11,7 +11,6 @@ use barbless_engine::report::{Exit, Report};
 use super::permissions::needs_beyond;
 use crate::cli::Permissions;
 use crate::cli::authoring::Lint;
-use crate::ui::Ui;
 use crate::{build, local_package, output};
 
 #[derive(Default)]
@@ -28,7 +27,7 @@ pub(super) async fn command(
     let chart = crate::source::resolve(&package, &source).await?;
     let package = chart.path.clone();
     local_package::manifest(&package)?;
-    local_package::build_sources(&package, &Ui::new(true), local_package::Unbuilt::Try)?;
+    local_package::check_components(&package)?;
     let mut findings =
         findings(&Permissions { settings, platform, limits, attachments, values, ..arguments(&package) }).await;
     findings.warnings.extend(build::overlooked::warnings(&package).iter().map(|it| format!("warning: {it}")));

@@ -27,7 +27,8 @@ use crate::source::credentials;
 pub(crate) async fn run(command: &Command) -> Result<Exit, Report> {
     let done = match command {
         Command::Build(args) => {
-            let bundle = built(&args.package, args.include_sensitive_files).await?;
+            crate::local_package::build_all_hooks(&args.package, &crate::ui::Ui::new(true))?;
+            let bundle = bundle_of(&args.package, args.include_sensitive_files).await?;
             // The next build would pack this one.
             let absolute = |path: &Path| std::path::absolute(path).unwrap_or_default();
             if let Ok(inner) = absolute(&args.output).strip_prefix(absolute(&args.package))
@@ -61,7 +62,8 @@ async fn publish(args: &Push) -> Result<(), Report> {
         tell(&format!("{}/", registry.access.address()), &bundle)
     };
     let Some(layout) = Layout::at(&args.source) else {
-        let bundle = built(&args.source, args.include_sensitive_files).await?;
+        crate::local_package::check_hooks(&args.source)?;
+        let bundle = bundle_of(&args.source, args.include_sensitive_files).await?;
         super::lint::tell_findings(&args.source).await;
         return send(bundle).await;
     };
@@ -126,9 +128,7 @@ async fn pull(args: &Pull) -> Result<(), Report> {
     tell("", &bundle)
 }
 
-/// The bundle of a folder, with hooks that are up to date.
-async fn built(folder: &Path, include_sensitive_files: bool) -> Result<Bundle, Report> {
-    crate::local_package::build_all_hooks(folder, &crate::ui::Ui::new(true))?;
+async fn bundle_of(folder: &Path, include_sensitive_files: bool) -> Result<Bundle, Report> {
     let source = match bundle::chart::is_chart(folder) {
         true => bundle::chart::read(folder)?,
         false => bundle::without_ignored(&bundle::read(folder)?)?,

@@ -25,7 +25,6 @@ use self::module::PlatformObjects;
 use crate::attach_flags::permissions::{PermissionCollector, PermissionsByAttachment};
 use crate::cli::{AttachFlags, Permissions};
 use crate::local_platform::LocalPlatform;
-use crate::ui::Ui;
 use crate::{local_cluster, local_package, output};
 
 /// Not `default`: an object that a chart puts there by name must show as one in another namespace.
@@ -40,7 +39,7 @@ pub(crate) async fn command(args: &Permissions) -> Result<Exit, Report> {
     }
     let args = &Permissions { package: chart.path.clone(), ..args.clone() };
     let manifest = local_package::manifest(&args.package)?;
-    local_package::build_hooks(&args.package, &Ui::new(true))?;
+    local_package::check_hooks(&args.package)?;
     let (findings, of_attachments) = needs_beyond(args, &manifest, &Grants::AsAsked).await?;
     let Findings { granted: missing, warnings, invalid_objects, gaps } = findings;
     for warning in warnings.into_iter().chain(invalid_objects).chain(gaps) {

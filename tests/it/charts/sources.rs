@@ -168,7 +168,7 @@ fn put_bundle(server: &ChartServer, home: &Home, repository: &str, tag: &str) {
 }
 
 #[tokio::test]
-async fn the_build_command_of_a_downloaded_bundle_is_not_run() {
+async fn only_a_command_for_authors_runs_the_build_of_a_package_and_never_of_a_download() {
     let (server, home) = (ChartServer::start(|_, _| None).await, Home::new());
     let build = json!({"command": ["/bin/sh", "-c", format!(": > {}/ran", home.0.path().display())]}).to_string();
     let files = PackageSource::new()
@@ -182,7 +182,17 @@ async fn the_build_command_of_a_downloaded_bundle_is_not_run() {
     assert!(!home.0.path().join("ran").exists());
 
     chart(home.0.path(), "local", &[("hooks/custom/barbless-build.yaml", &build)]);
-    home.expect("permissions local", 1, "did not write").await;
+    for command in [
+        "permissions local",
+        "lint local",
+        "plan local --no-cluster",
+        "render local --attach image-mirror",
+        &format!("package push local {} --plain-http", server.host),
+    ] {
+        home.expect(command, 1, "run `barbless build local`").await;
+        assert!(!home.0.path().join("ran").exists(), "{command}");
+    }
+    home.expect("build local", 1, "did not write").await;
     assert!(home.0.path().join("ran").exists());
 }
 

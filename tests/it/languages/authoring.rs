@@ -121,6 +121,8 @@ fn a_custom_command_runs_when_its_folder_changes() {
     let is_skipped = || succeeds("build", folder.path(), &[]).contains("up to date");
     assert_eq!([is_skipped(), is_skipped()], [false, true]);
     write(&sources.join("src/new.c"), "");
+    write(&folder.path().join("Chart.yaml"), "{apiVersion: v2, name: web, version: 1.0.0}");
+    fails("lint", folder.path(), &[], &["ComponentNotBuilt", "own.wasm is stale"]);
     assert_eq!([is_skipped(), is_skipped()], [false, true]);
 
     let built = fs::read(folder.path().join("hooks/own.wasm")).unwrap();

@@ -176,6 +176,8 @@ reasons! {
         BuildOutputUnwritable(Failed, "The built component cannot be written."),
         ComponentEncodingFailed(Failed,
             "The WebAssembly module of a hook crate cannot be turned into a component."),
+        ComponentNotBuilt(Failed, "A component is missing or stale, and this command runs no build.")
+            .fix("Run `barbless build` if you trust the package."),
         GuestToolchainBroken(Failed, "A program of the Rust toolchain cannot be run."),
         GuestToolchainMissing(Failed, "A program that builds the hooks is not installed.")
             .fix("Install what the message names. For Rust, run `rustup target add wasm32-unknown-unknown wasm32-wasip2`."),

@@ -19,7 +19,6 @@ use super::release::{self, Release};
 use crate::cli::{AttachFlags, ChartSource};
 use crate::local_package;
 use crate::source::{self, Resolved};
-use crate::ui::Ui;
 
 /// The Application of a release that has none.
 pub(super) fn application(release: &Release) -> Value {
@@ -84,9 +83,7 @@ pub(super) async fn package(
             format!("--package is {} {}, and the release is of {name} {version}", manifest.name, manifest.version);
         return Err(Report::new(Code::VersionMismatch.as_str(), message).hint("pass the installed version"));
     }
-    if !package.is_downloaded() {
-        local_package::build_hooks(&package.path, &Ui::new(true))?;
-    }
+    local_package::check_hooks(&package.path)?;
     Ok(Some(package))
 }
 

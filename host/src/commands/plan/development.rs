@@ -20,7 +20,6 @@ use crate::commands::names;
 use crate::connection::namespace_from_environment;
 use crate::local_package::{self, Script};
 use crate::local_platform::LocalPlatform;
-use crate::ui::Ui;
 
 pub(super) async fn review(args: &Plan, manifest: &Manifest, name: &str, target: PlanTarget) -> Result<Review, Report> {
     // What costs nothing is checked before hooks are built.
@@ -32,7 +31,7 @@ pub(super) async fn review(args: &Plan, manifest: &Manifest, name: &str, target:
         PackageType::Module => module::identity(args, manifest)?,
         PackageType::Application => identity(args, name)?,
     };
-    local_package::build_hooks(&args.package, &Ui::new(true))?;
+    local_package::check_hooks(&args.package)?;
     let target = target.open().await?;
     let review = async {
         let writable = Cluster::new(target.client.clone());

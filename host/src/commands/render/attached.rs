@@ -17,7 +17,6 @@ use tokio::sync::watch;
 
 use super::Request;
 use crate::cli::Render;
-use crate::ui::Ui;
 use crate::{hook_output, local_cluster, local_package, output};
 
 /// The objects as a YAML stream.
@@ -29,7 +28,7 @@ pub(super) async fn render(args: &Render, request: Request) -> Result<String, Re
     if request.id.is_module() {
         args.attachments.refuse_for_modules()?;
     }
-    local_package::build_hooks(&args.package, &Ui::new(true))?;
+    local_package::check_hooks(&args.package)?;
     let devcluster = local_cluster::start(None, false).await?;
     let rendered = Box::pin(objects(args, request, local_cluster::client_of(&devcluster))).await;
     devcluster.stop().await;
