@@ -25,7 +25,7 @@ config:
   platform: {}
   # What packages may do (docs/operating/grants.md). Without a grant, hooks have no access to the cluster.
   grants: []
-  # enforce, compatible or audit (docs/operating/policy.md). Default: enforce, but compatible after an upgrade from 0.1.0.
+  # enforce or audit (docs/operating/policy.md).
   # enforcement: enforce
   # Limits the packages that namespaces may install, such as [{namespaces: [team-*], packages: [miniflux]}].
   # allowedPackages: []

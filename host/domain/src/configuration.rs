@@ -79,7 +79,7 @@ impl Trust {
     #[doc(hidden)]
     #[must_use]
     pub fn as_confirmed(pod_security: PodSecurity) -> Self {
-        let policy = Policy { enforcement: Enforcement::Enforce, pod_security, ..Policy::default() };
+        let policy = Policy { pod_security, ..Policy::default() };
         let attachments = Box::new(AttachmentPolicy::unrestricted());
         Self { as_approved: true, take_over_from: vec!["*".to_owned()], policy, attachments, ..Self::default() }
     }

@@ -59,10 +59,22 @@ pub struct PlanFindings {
     pub missing: Vec<MissingPermission>,
     /// The violations of the policy by the objects that the plan writes.
     pub violations: Vec<Violation>,
+    /// Whether the exemptions of the release cover them.
+    pub inputs: RenderInputs,
     /// The keys of the release's Secrets that the plan changes.
     pub secret_changes: BTreeSet<GuardedWrite>,
     /// The first step, if the plan continues the release of a deleted Application.
     pub rename: Option<Rename>,
+}
+
+/// How the inputs of a plan relate to the records of its release.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum RenderInputs {
+    /// A record has them, or the plan does not come from a render.
+    #[default]
+    Recorded,
+    /// The version, the settings or the attachments are new.
+    Changed,
 }
 
 /// The data that a plan would destroy, as read from the cluster.
@@ -283,7 +295,11 @@ pub fn authorize(plan: &Plan, authority: &Authority<'_>, findings: &PlanFindings
     } else {
         needs::deny_missing(&plan.application, &granted)?;
     }
-    let warning = authority.policy.decide(&violations, Origin::Manifests, &mut exemptions)?;
+    let origin = match findings.inputs {
+        RenderInputs::Recorded => Origin::Manifests,
+        RenderInputs::Changed => Origin::Change,
+    };
+    let warning = authority.policy.decide(&violations, origin, &mut exemptions)?;
     Ok(Authorization { granted, warning, exemptions })
 }
 

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use axum::extract::Request;
 use barbless_domain::configuration::Configuration;
 use barbless_domain::grant::policy::Enforcement;
-use barbless_template::{Lookup, NoLookup};
+use barbless_template::NoLookup;
 use clap::Parser as _;
 
 use super::*;
@@ -124,28 +124,13 @@ fn the_ports_and_the_host_network_reach_the_pods_and_the_network_policy() {
     }
 }
 
-/// A cluster whose operator has this configuration.
-struct Installed(&'static str);
-
-impl Lookup for Installed {
-    fn lookup(&self, _: &str, kind: &str, _: &str, name: &str) -> Result<Value, String> {
-        let is_it = (kind, name) == ("ConfigMap", "barbless") && !self.0.is_empty();
-        Ok(if is_it { json!({"data": {"config.yaml": self.0}}) } else { json!({}) })
-    }
-}
-
 #[test]
-fn a_new_installation_enforces_and_one_from_before_the_policy_does_not() {
-    for (installed, config, expected) in [
-        ("", json!({}), Enforcement::Enforce),
-        ("enforcement: enforce", json!({}), Enforcement::Enforce),
-        ("kind: OperatorConfiguration", json!({}), Enforcement::Compatible),
-        ("", json!({"enforcement": "audit"}), Enforcement::Audit),
-    ] {
-        let rendered = chart(json!({"config": config})).render("barbless-system", 1, &Installed(installed)).unwrap();
-        let objects = Vec::from_iter(rendered.manifests.into_iter().map(|it| it.object));
+fn the_policy_is_enforced_unless_the_values_say_audit() {
+    for (config, expected) in [(json!({}), Enforcement::Enforce), (json!({"enforcement": "audit"}), Enforcement::Audit)]
+    {
+        let objects = rendered(json!({"config": config})).unwrap();
         let text = own(&objects, "ConfigMap")["data"]["config.yaml"].as_str().unwrap();
-        assert_eq!(Configuration::parse("config.yaml", text).unwrap().enforcement(), expected, "{installed}");
+        assert_eq!(Configuration::parse("config.yaml", text).unwrap().enforcement(), expected);
     }
 }
 
@@ -314,7 +299,7 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
         "watchNamespace": if env.api.is_real() { namespace } else { "" },
         // With `enforce`, a cluster-wide operator would refuse an application in its own namespace.
         "config": {
-            "enforcement": if env.api.is_real() { "enforce" } else { "compatible" },
+            "enforcement": if env.api.is_real() { "enforce" } else { "audit" },
             "grants": [{"packages": ["shop"], "asRequested": true}],
         },
         "webhook": {"timeoutSeconds": 30},

@@ -68,6 +68,9 @@ async fn installations_and_upgrades_wait_and_nothing_else_does() {
 async fn another_namespace_needs_a_grant_and_may_be_in_another_shard() {
     let env = OperatorEnv::new().await;
     let own = env.api.namespace();
+    // `web` is in the namespace of the operators.
+    let configure = |grant: Value| env.set_configuration(json!({"enforcement": "audit", "grants": [grant]}));
+    configure(json!({"packages": ["*"]}));
     let mut names = (0..1000).map(|number| format!("{own}-s{number}"));
     let other = names.find(|it| Shard::of(it, 2).index != Shard::of(own, 2).index).unwrap();
     env.cluster.ensure_namespace(&other).await.unwrap();
@@ -80,7 +83,7 @@ async fn another_namespace_needs_a_grant_and_may_be_in_another_shard() {
     let message = env.stalled("web", "DependencyNotGranted").await;
     assert_eq!(message, format!("the installation waits: {}; {}", denied("db"), denied("cache")));
 
-    env.configure(&json!({}), &json!([{"packages": ["*"], "dependsOnNamespaces": [other]}]));
+    configure(json!({"packages": ["*"], "dependsOnNamespaces": [other]}));
     waits(&env, "web", &format!("the installation waits: dependency {other}/cache does not exist")).await;
     create(&env, &other, "cache", json!([])).await;
     env.ready("web").await;

@@ -54,7 +54,7 @@ fn budget(name: &str, labels: &Value) -> Value {
 
 async fn enforcing() -> OperatorEnv {
     let env = OperatorEnv::new().await;
-    configure(&env, json!({"enforcement": "enforce"}));
+    configure(&env, json!({}));
     env
 }
 
@@ -171,21 +171,15 @@ async fn store_as_0_1_1(env: &OperatorEnv, exemptions: &Value) {
 }
 
 #[tokio::test]
-async fn a_release_from_before_a_rule_upgrades_and_rolls_back_and_gains_nothing() {
+async fn a_release_from_before_a_rule_runs_and_rolls_back_and_a_change_needs_the_grant() {
     let env = OperatorEnv::new().await;
     configure(&env, json!({"enforcement": "audit"}));
-    for name in ["first", "second", "third"] {
+    for name in ["first", "second"] {
         env.send("POST", "apis/apps/v1", "statefulsets", &of_kind("StatefulSet", name)).await.unwrap();
     }
-    let agent = |name| workload(name, json!({"hostPID": true}));
-    for (version, scaled, agent) in [
-        ("1.0.0", "first", agent("agent")),
-        ("2.0.0", "second", agent("agent")),
-        ("3.0.0", "second", agent("agent")),
-        ("4.0.0", "third", agent("agent")),
-        ("5.0.0", "second", agent("another")),
-    ] {
-        env.publish(&package("shop", version, &[autoscaler("StatefulSet", scaled), agent]));
+    let agent = workload("agent", json!({"hostPID": true}));
+    for (version, scaled) in [("1.0.0", "first"), ("2.0.0", "second"), ("3.0.0", "second")] {
+        env.publish(&package("shop", version, &[autoscaler("StatefulSet", scaled), agent.clone()]));
     }
     let runs = async |version: &str| {
         env.change("web", json!({"packageVersion": version})).await;
@@ -203,17 +197,14 @@ async fn a_release_from_before_a_rule_upgrades_and_rolls_back_and_gains_nothing(
         env.send("DELETE", "api/v1", &path, &json!({})).await.unwrap();
     }
 
-    configure(&env, json!({"enforcement": "enforce"}));
+    configure(&env, json!({}));
     let _operator = env.operator(&[]).await;
-    runs("3.0.0").await;
+    env.change("web", json!({"packageVersion": "3.0.0"})).await;
+    env.fails_with("web", "NotGranted").await;
+    runs("2.0.0").await;
     if !env.api.has_faults() {
         warns(&env, "PolicyNotEnforced", "StatefulSet 'second'").await;
     }
-    for (version, reason) in [("4.0.0", "NotGranted"), ("5.0.0", "PodSecurityNotGranted")] {
-        env.change("web", json!({"packageVersion": version})).await;
-        env.fails_with("web", reason).await;
-    }
-    runs("3.0.0").await;
     env.cluster.annotate_application(&env.id("web"), ROLLBACK_TO, Some("1")).await.unwrap();
     env.shows("web", "version", json!("1.0.0")).await;
 }

@@ -20,10 +20,8 @@ pub(super) fn shop(version: &str, object: &Value) -> PackageSource {
     plain("shop", version, "").with("templates/object.yaml", &object.to_string())
 }
 
-pub(super) fn configure(env: &OperatorEnv, mut configuration: Value) {
-    configuration["kind"] = json!("OperatorConfiguration");
-    std::fs::write(env.path("next.yaml"), configuration.to_string()).unwrap();
-    std::fs::rename(env.path("next.yaml"), env.path("config.yaml")).unwrap();
+pub(super) fn configure(env: &OperatorEnv, configuration: Value) {
+    env.set_configuration(configuration);
 }
 
 pub(super) async fn warns(env: &OperatorEnv, reason: &str, text: &str) {
@@ -50,7 +48,6 @@ async fn a_pod_beyond_baseline_needs_a_grant() {
 #[tokio::test]
 async fn a_foreign_secret_needs_consent_and_an_own_one_does_not() {
     let env = OperatorEnv::new().await;
-    configure(&env, json!({"enforcement": "enforce"}));
     let volumes = ["own", "theirs"].map(|name| json!({"name": name, "secret": {"secretName": name}}));
     let source = shop("1.0.0", &workload("web", json!({"volumes": volumes})));
     env.publish(&source.with("templates/own.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: own}}"));
@@ -84,26 +81,34 @@ async fn a_shared_object_does_not_overwrite_a_foreign_one() {
 }
 
 #[tokio::test]
-async fn an_installed_release_upgrades_with_what_it_has_and_gains_nothing() {
+async fn an_installed_release_keeps_running_and_its_next_change_needs_the_grant() {
     let env = OperatorEnv::new().await;
     configure(&env, json!({"enforcement": "audit"}));
-    for (version, pod) in [("1.0.0", "hostPID"), ("2.0.0", "hostPID"), ("3.0.0", "hostNetwork")] {
-        env.publish(&shop(version, &workload("agent", json!({pod: true}))));
+    for version in ["1.0.0", "2.0.0"] {
+        env.publish(&shop(version, &workload("agent", json!({"hostPID": true}))));
     }
     let operator = env.operator(&[]).await;
     env.install("web", "shop", json!({})).await;
     env.ready("web").await;
     operator.stop().await;
+    env.send("DELETE", "apis/apps/v1", "deployments/agent", &json!({})).await.unwrap();
 
-    configure(&env, json!({"enforcement": "enforce", "allowedPackages": [{"namespaces": ["*"], "packages": []}]}));
+    let allowed = json!([{"namespaces": ["*"], "packages": []}]);
+    configure(&env, json!({"allowedPackages": allowed}));
     let _operator = env.operator(&[]).await;
-    env.change("web", json!({"packageVersion": "2.0.0"})).await;
-    env.shows("web", "version", json!("2.0.0")).await;
+    eventually("the repair", async || {
+        env.object("apps/v1", "Deployment", "agent").await.is_object().then_some(()).ok_or_else(String::new)
+    })
+    .await;
+    env.ready("web").await;
     if !env.api.has_faults() {
         warns(&env, "PolicyNotEnforced", "podSecurity: privileged").await;
     }
-    env.change("web", json!({"packageVersion": "3.0.0"})).await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
     env.fails_with("web", "PodSecurityNotGranted").await;
+    let grants = json!([{"packages": ["shop"], "podSecurity": "privileged"}]);
+    configure(&env, json!({"allowedPackages": allowed, "grants": grants}));
+    env.shows("web", "version", json!("2.0.0")).await;
     env.install("second", "shop", json!({})).await;
     env.stalled("second", "PackageNotAllowed").await;
     env.delete("second").await;
@@ -112,7 +117,6 @@ async fn an_installed_release_upgrades_with_what_it_has_and_gains_nothing() {
 #[tokio::test]
 async fn a_cluster_wide_operator_refuses_applications_in_its_own_namespace() {
     let env = OperatorEnv::new().await;
-    configure(&env, json!({"enforcement": "enforce"}));
     env.publish(&plain("shop", "1.0.0", ""));
     let config = Config { watch_namespace: None, ..super::mistakes::config(&env, &[]).unwrap() };
     let operator = Box::pin(Operator::start(env.api.client(), crate::support::sandbox(), config)).await.unwrap();

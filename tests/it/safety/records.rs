@@ -117,7 +117,7 @@ async fn an_administrator_can_have_a_record_signed() {
 }
 
 #[tokio::test]
-async fn a_release_from_before_the_policy_is_signed_and_keeps_its_privileges() {
+async fn a_release_from_before_the_policy_is_signed_and_keeps_its_privileges_until_it_changes() {
     let env = OperatorEnv::new().await;
     configure(&env, json!({"grants": [{"packages": ["shop"], "podSecurity": "privileged"}]}));
     for version in ["1.0.0", "2.0.0"] {
@@ -131,8 +131,14 @@ async fn a_release_from_before_the_policy_is_signed_and_keeps_its_privileges() {
     edit_records(&env, |release| release["chart"]["files"] = json!([])).await;
     env.send("DELETE", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &json!({})).await.unwrap();
 
-    configure(&env, json!({"enforcement": "enforce"}));
+    configure(&env, json!({}));
     let _operator = env.operator(&[]).await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    env.fails_with("web", "PodSecurityNotGranted").await;
+    env.change("web", json!({"packageVersion": "1.0.0"})).await;
+    env.ready("web").await;
+
+    configure(&env, json!({"grants": [{"packages": ["shop"], "podSecurity": "privileged"}]}));
     env.change("web", json!({"packageVersion": "2.0.0"})).await;
     env.shows("web", "version", json!("2.0.0")).await;
     env.ready("web").await;

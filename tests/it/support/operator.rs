@@ -89,8 +89,12 @@ impl OperatorEnv {
     }
 
     pub(crate) fn configure(&self, platform: &Value, grants: &Value) {
-        let text = json!({"kind": "OperatorConfiguration", "platform": platform, "grants": grants}).to_string();
-        std::fs::write(self.path("next.yaml"), text).unwrap();
+        self.set_configuration(json!({"platform": platform, "grants": grants}));
+    }
+
+    pub(crate) fn set_configuration(&self, mut configuration: Value) {
+        configuration["kind"] = json!("OperatorConfiguration");
+        std::fs::write(self.path("next.yaml"), configuration.to_string()).unwrap();
         std::fs::rename(self.path("next.yaml"), self.path("config.yaml")).unwrap();
     }
 

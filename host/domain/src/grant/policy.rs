@@ -52,10 +52,8 @@ const NOT_OWNED: &str = "the application does not own";
 #[serde(rename_all = "lowercase")]
 pub enum Enforcement {
     /// All of them.
-    Enforce,
-    /// Pods beyond their Pod Security level, changes to foreign objects, and packages that a rule excludes.
     #[default]
-    Compatible,
+    Enforce,
     /// Only references to release records.
     Audit,
 }
@@ -241,8 +239,10 @@ fn text(value: &Value) -> &str {
 /// Where a write comes from.
 #[derive(Debug, Clone, Copy)]
 pub enum Origin<'a> {
-    /// The templates, or a release record.
+    /// A release record, or the templates with inputs that a record has.
     Manifests,
+    /// The templates with another version, other settings or other attachments. No exemption covers it.
+    Change,
     /// A hook of this version of the package.
     Hook(&'a str),
 }
@@ -253,7 +253,6 @@ enum DeniedBy {
     /// It is only reported, and becomes no exemption.
     None,
     Enforce,
-    Compatible,
     /// Whatever the enforcement and the exemptions.
     All,
 }
@@ -334,21 +333,17 @@ impl Policy {
         in_operator_namespace: bool,
         is_installed: bool,
     ) -> Result<Option<Failure>, Failure> {
-        let (denied_by, failure) = if self.is_excluded {
+        let failure = if self.is_excluded {
             let failure = Code::PackageNotAllowed.failure(format!("this namespace may not install '{package}'"));
-            (
-                DeniedBy::Compatible,
-                failure.hint(
-                    "an administrator can list the package and its repository in `allowedPackages` of the operator",
-                ),
-            )
+            failure
+                .hint("an administrator can list the package and its repository in `allowedPackages` of the operator")
         } else if in_operator_namespace {
             let failure = Code::NamespaceOfOperator.failure("this namespace has the operator and its credentials");
-            (DeniedBy::Enforce, failure.hint("install the application in another namespace"))
+            failure.hint("install the application in another namespace")
         } else {
             return Ok(None);
         };
-        if self.denies(denied_by) && !is_installed { Err(failure) } else { Ok(Some(failure)) }
+        if self.denies(DeniedBy::Enforce) && !is_installed { Err(failure) } else { Ok(Some(failure)) }
     }
 
     /// What the grant lacks for a need of `source`. `live` is its [subject](Need::subject), if that exists.
@@ -418,7 +413,7 @@ impl Policy {
                     let what = format!("{setting} violates the Pod Security level {}", self.pod_security.as_str());
                     let enough = if *level == PodSecurity::Baseline { "privileged" } else { "baseline" };
                     let remedy = format!("an administrator can set `podSecurity: {enough}` in the grant");
-                    violation(Code::PodSecurityNotGranted.as_str(), DeniedBy::Compatible, what, &remedy)
+                    violation(Code::PodSecurityNotGranted.as_str(), DeniedBy::Enforce, what, &remedy)
                 })
             }
             Need::HostSecret(name) => {
@@ -447,7 +442,7 @@ impl Policy {
                     return None;
                 }
                 let what = "would change an object that somebody else created".to_owned();
-                let violation = violation(Code::NotGranted.as_str(), DeniedBy::Compatible, what, "");
+                let violation = violation(Code::NotGranted.as_str(), DeniedBy::Enforce, what, "");
                 Some(violation.needing(permission_by_name(Verb::Apply, target)))
             }
             Need::Use(target) => use_of(target, DeniedBy::Enforce, "uses", "does not exist or cannot be read"),
@@ -504,7 +499,6 @@ impl Policy {
         match denied_by {
             DeniedBy::None => false,
             DeniedBy::Enforce => self.enforcement == Enforcement::Enforce,
-            DeniedBy::Compatible => self.enforcement != Enforcement::Audit,
             DeniedBy::All => true,
         }
     }

@@ -196,6 +196,14 @@ pub struct RecordedInput<'a> {
     pub is_held_rollback: bool,
 }
 
+impl RecordedInput<'_> {
+    /// Whether a render has this version, these settings and these attachments.
+    #[must_use]
+    pub fn is_input_of(&self, source: &RevisionSource<'_>, settings: &Value) -> bool {
+        self.version == source.version && self.settings == settings && self.attachments == source.attachments
+    }
+}
+
 /// The revision that a plan is compared with, in [`ReconcileMode::Once`]. Only the record stores the input then, so another
 /// version, other settings or other attachments need a revision even if the objects stay the same. A rollback ends with the
 /// next command.
@@ -206,10 +214,7 @@ pub fn compared_once(
     source: &RevisionSource<'_>,
     settings: &Value,
 ) -> Released {
-    let is_current = !recorded.is_held_rollback
-        && recorded.version == source.version
-        && recorded.settings == settings
-        && recorded.attachments == source.attachments;
+    let is_current = !recorded.is_held_rollback && recorded.is_input_of(source, settings);
     if is_current { released } else { outdated(released) }
 }
 

@@ -89,7 +89,6 @@ async fn retrying<T, F: Future<Output = Result<T, Error>>>(shared: &Shared, load
             Err(error) => error,
         };
         let is_enforced = shared.fleet.configuration().borrow().enforcement() == Enforcement::Enforce;
-        // Roles that were written for 0.1.0 do not cover the key.
         if error.code() == Some(403) && !is_enforced {
             tracing::warn!(error = error.chain(), "release records are not authenticated: grant access to the key");
             return None;

@@ -14,8 +14,8 @@ const EXEMPTIONS_MAX: usize = 1_000;
 const EDITION: u32 = 3;
 const SECOND_EDITION: u32 = 2;
 
-/// What an installed release may keep using without a grant: whatever was reported instead of denied, and whatever it had
-/// before there was a rule against it.
+/// What an installed release may keep using without a grant until its next change: whatever was reported instead of denied,
+/// and whatever it had before there was a rule against it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exemptions {
     package: String,
@@ -121,7 +121,11 @@ impl Exemptions {
                 }
         };
         violation.denied_by != DeniedBy::All
-            && (self.needs.contains(&violation.key) || matches!(origin, Origin::Hook(it) if covers_hook_of(it)))
+            && match origin {
+                Origin::Change => false,
+                Origin::Manifests => self.needs.contains(&violation.key),
+                Origin::Hook(version) => self.needs.contains(&violation.key) || covers_hook_of(version),
+            }
     }
 
     pub(super) fn add(&mut self, violations: &[Violation]) {

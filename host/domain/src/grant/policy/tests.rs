@@ -46,34 +46,26 @@ fn fresh(config: &str, object: &(ObjectRef, Value), live: Option<Value>) -> Stri
 }
 
 #[test]
-fn each_enforcement_denies_its_rules_and_a_grant_lifts_them() {
+fn a_violation_is_denied_by_default_and_a_grant_lifts_that() {
     let mut shared = object("v1", "ConfigMap", Value::Null);
     shared.1["metadata"]["annotations"] = json!({"werf.io/ownership": "anyone"});
     let (pod, denied, reported) = ("PodSecurityNotGranted", "NotGranted", "reported");
     let permission =
         |group, kind, verb| format!("permissions: [{{apiGroups: ['{group}'], kinds: [{kind}], verbs: [{verb}]}}]");
     for (object, expected, grant) in [
-        (deployment(json!({"hostPID": true})), [pod, pod, reported], "podSecurity: privileged".to_owned()),
-        (shared, [denied, denied, reported], permission("", "ConfigMap", "apply")),
-        (mounting("theirs"), [denied, reported, reported], permission("", "Secret", "use")),
-        (
-            deployment(json!({"serviceAccount": "admin"})),
-            [denied, reported, reported],
-            permission("", "ServiceAccount", "use"),
-        ),
-        (
-            object("v1", "Service", json!({"externalIPs": ["192.0.2.1"]})),
-            [denied, reported, reported],
-            "externalIPs: true".to_owned(),
-        ),
+        (deployment(json!({"hostPID": true})), pod, "podSecurity: privileged".to_owned()),
+        (shared, denied, permission("", "ConfigMap", "apply")),
+        (mounting("theirs"), denied, permission("", "Secret", "use")),
+        (deployment(json!({"serviceAccount": "admin"})), denied, permission("", "ServiceAccount", "use")),
+        (object("v1", "Service", json!({"externalIPs": ["192.0.2.1"]})), denied, "externalIPs: true".to_owned()),
         (
             object("gateway.networking.k8s.io/v1", "Gateway", json!({})),
-            [denied, reported, reported],
+            denied,
             permission("gateway.networking.k8s.io", "Gateway", "apply"),
         ),
     ] {
         let found = ["enforcement: enforce", "", "enforcement: audit"].map(|it| fresh(it, &object, Some(json!({}))));
-        assert_eq!(found, expected, "{object:?}");
+        assert_eq!(found, [expected, expected, reported], "{object:?}");
         let granted = format!("enforcement: enforce, grants: [{{packages: [shop], {grant}}}]");
         assert_eq!(fresh(&granted, &object, Some(json!({}))), "", "{object:?}");
     }
@@ -213,4 +205,15 @@ fn rules_limit_the_packages_of_the_namespaces_that_they_select() {
         assert_eq!(policy.admit(package, false, false).is_ok(), is_allowed, "{repository} {package} {namespace}");
         assert_eq!(policy.admit(package, false, true).unwrap().is_none(), is_allowed);
     }
+}
+
+#[test]
+fn an_exemption_covers_what_is_installed_and_no_change() {
+    let (target, object) = mounting("theirs");
+    let need = needs_of(&target, &object).pop_first().unwrap();
+    let violations = Vec::from_iter(Policy::default().violation((&shop(), &Grant::with(Vec::new())), "x", &need, None));
+    let mut exemptions = Exemptions::new("shop");
+    Policy::audit().decide(&violations, Origin::Change, &mut exemptions).unwrap();
+    let mut is_allowed = |origin| Policy::default().decide(&violations, origin, &mut exemptions).is_ok();
+    assert_eq!([Origin::Manifests, Origin::Hook("1.0.0"), Origin::Change].map(&mut is_allowed), [true, true, false]);
 }

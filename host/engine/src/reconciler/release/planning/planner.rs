@@ -8,6 +8,7 @@ use barbless_cluster::{InventoryCheck, Record};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::attachment::draft::with_edits;
 use barbless_domain::event::{Failure, Released};
+use barbless_domain::gate::RenderInputs;
 use barbless_domain::hook::Stage;
 use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::pin_annotations;
@@ -178,6 +179,9 @@ impl Planner<'_> {
             Box::pin(propose(&release.gate, package.origin(), input, options, take(&mut made.missing))).await;
         let mut proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
         proposal.findings.secret_changes = Box::pin(edited_secrets::changed_keys(env, history, &proposal.plan)).await?;
+        if !proposal.findings.violations.is_empty() {
+            proposal.findings.inputs = self.inputs(history, &proposal.plan);
+        }
         Box::pin(rename::add_step(release, intent, package, history, &mut proposal)).await?;
         Box::pin(proposal.authorize(&release.gate)).await?;
 
@@ -278,6 +282,14 @@ impl Planner<'_> {
             changes: made.changes,
             rendered: rendered.unplanned,
         })
+    }
+
+    /// Without records, a release has exemptions only if it is resumed.
+    fn inputs(&self, history: &[Record], plan: &Plan) -> RenderInputs {
+        let source = source_of(self.release, self.package);
+        let settings = self.release.packages.documents().settings;
+        let has_them = |it: &Record| it.digest == plan.digest || recorded_input(it).is_input_of(&source, &settings);
+        if history.is_empty() || history.iter().any(has_them) { RenderInputs::Recorded } else { RenderInputs::Changed }
     }
 
     fn incomplete(&self, history: &[Record], plan: &Plan) -> Option<IncompleteRender> {
