@@ -151,22 +151,18 @@ impl fmt::Display for Wanted<'_> {
     }
 }
 
-/// May a package see this object, which a watch or a read that [`super::allows`] let through has brought? A module sees no
-/// release record, no Secret of the host, and nothing that only a wildcard would give it of the host's namespaces.
+/// May a package see this object, which a watch or a read that [`super::allows`] let through has brought? None sees a release
+/// record or a Secret of the host, and a module nothing that only a wildcard would give it of the host's namespaces.
 #[must_use]
 pub fn sees(application: &ApplicationId, grant: &Grant, gvk: &Gvk, object: &Value) -> bool {
     let metadata = &object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
-    let is_record = crate::identity::is_release_record(gvk, name, object);
-    // A hook that saw the values that it has just set would trigger itself.
-    if is_record && name.ends_with(crate::values::HOOK_VALUES_SUFFIX) {
+    if crate::identity::is_release_record(gvk, name, object) || (gvk.is_core("Secret") && has_host_label(object)) {
         return false;
     }
     if !application.is_module() && !is_in_other_namespace(application, object) {
-        let owner = || metadata["labels"][super::INSTANCE_LABEL].as_str().unwrap_or_default();
-        return !(is_record && owner().starts_with(ApplicationId::MODULE_PREFIX));
+        return true;
     }
     let place = Place::of(metadata["namespace"].as_str().unwrap_or_default());
-    let is_hidden = is_record || (gvk.is_core("Secret") && has_host_label(object));
-    !is_hidden && Wanted { application, verb: Verb::Watch, gvk, name: Some(name), place }.is_in(grant)
+    Wanted { application, verb: Verb::Watch, gvk, name: Some(name), place }.is_in(grant)
 }

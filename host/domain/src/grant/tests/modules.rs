@@ -110,7 +110,11 @@ fn no_wildcard_shows_records_or_secrets_of_the_operator() {
     assert!(!seen(module(), "operator", "x", json!({})));
     assert!(!seen(module(), "demo", "x", json!({"app.kubernetes.io/name": "barbless"})));
     assert!(!seen(module(), "demo", "sh.helm.release.v1.x.v1", json!({})));
-    assert!(!seen(app(), "demo", "sh.helm.release.v1.x.v1", json!({INSTANCE_LABEL: "module.x"})));
+    assert!(seen(app(), "demo", "x", json!({})));
+    assert!(!seen(app(), "demo", "x", json!({"app.kubernetes.io/name": "barbless"})));
+    for labels in [json!({}), json!({INSTANCE_LABEL: "x"}), json!({INSTANCE_LABEL: "module.x"})] {
+        assert!(!seen(app(), "demo", "sh.helm.release.v1.x.v1", labels));
+    }
 }
 
 #[test]
