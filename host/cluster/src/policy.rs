@@ -58,7 +58,8 @@ impl Cluster {
                         page: PAGE,
                         pages: PAGES_MAX,
                     };
-                    let listed = self.list_some(&resource, Some(namespace), &selection).await?;
+                    let namespace = Some(namespace.as_str()).filter(|it| !it.is_empty());
+                    let listed = self.list_some(&resource, namespace, &selection).await?;
                     let why = format!("the list does not end after {PAGES_MAX} pages");
                     if listed.whole {
                         Ok(listed.objects)

@@ -125,3 +125,22 @@ async fn a_cluster_wide_operator_refuses_applications_in_its_own_namespace() {
     env.fails_with("web", "NamespaceOfOperator").await;
     env.delete("web").await;
 }
+
+#[tokio::test]
+async fn a_new_service_account_gets_no_roles_from_a_leftover_binding() {
+    let env = OperatorEnv::new().await;
+    env.publish(&shop("1.0.0", &json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "gone"}})));
+    let rbac = "apis/rbac.authorization.k8s.io/v1";
+    let binding = json!({
+        "metadata": {"name": "leftover"},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "admin"},
+        "subjects": [{"kind": "ServiceAccount", "name": "gone"}],
+    });
+    env.send("POST", rbac, "rolebindings", &binding).await.unwrap();
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.fails_with("web", "NotGranted").await;
+    assert_eq!(env.object("v1", "ServiceAccount", "gone").await, Value::Null);
+    env.send("DELETE", rbac, "rolebindings/leftover", &json!({})).await.unwrap();
+    env.ready("web").await;
+}

@@ -97,6 +97,8 @@ enum Rule {
     /// A search reaches this object of somebody else. If that `came_later` than the reference, the write changes nothing
     /// for it, and a denial would let a neighbour stop the application's upgrades.
     Affects { key: String, effect: &'static str, target: ObjectRef, came_later: bool, takes_it: bool },
+    /// A new ServiceAccount would get the roles of this binding of somebody else.
+    Bound { key: String, account: ObjectRef, binding: ObjectRef },
     /// A search cannot read the objects of this kind.
     Unchecked { key: String, gvk: Gvk, namespace: String, risks_data: bool },
 }
@@ -157,7 +159,7 @@ impl Need {
                 Rule::Kind(target) => kind(target),
                 Rule::SystemPriority(class) => format!("priority:{class}"),
                 Rule::AllPods(namespace) => format!("allPods:{namespace}"),
-                Rule::Affects { key, .. } | Rule::Unchecked { key, .. } => key.clone(),
+                Rule::Affects { key, .. } | Rule::Bound { key, .. } | Rule::Unchecked { key, .. } => key.clone(),
             },
         }
     }
@@ -448,6 +450,12 @@ impl Policy {
             Need::Use(target) => use_of(target, DeniedBy::Enforce, "uses", "does not exist or cannot be read"),
             Need::Other(Requirement(Rule::Affects { effect, target, came_later, .. })) => {
                 use_of(target, if *came_later { DeniedBy::None } else { DeniedBy::Enforce }, effect, NOT_OWNED)
+            }
+            Need::Other(Requirement(Rule::Bound { account, binding, .. })) => {
+                let wanted = Wanted { verb: Verb::Use, ..Wanted::apply(application, account) };
+                let what = format!("it would get the roles of {binding}, which {NOT_OWNED}");
+                unless_granted(wanted, DeniedBy::Enforce, what, "delete that binding if it is left over")
+                    .map(|it| it.needing(permission_by_name(Verb::Use, account)))
             }
             Need::Other(Requirement(Rule::Kind(target))) => {
                 let wanted = Wanted::apply(application, target);

@@ -42,6 +42,8 @@ pub(super) enum Check {
     ScaleTarget,
     /// The `imagePullSecrets` of a ServiceAccount.
     PullSecrets,
+    /// The bindings of others that name a ServiceAccount before it exists.
+    Bindings,
     /// `externalIPs`.
     ExternalIps,
     /// The Services that an Ingress publishes.
@@ -78,7 +80,7 @@ pub(super) const KINDS: &[(&str, &str, Class)] = &[
     // The grant checks the types that are credentials.
     ("", "Secret", Harmless),
     ("", "Service", Checked(&[Check::Selects("/spec/selector"), ExternalIps])),
-    ("", "ServiceAccount", Checked(&[PullSecrets])),
+    ("", "ServiceAccount", Checked(&[PullSecrets, Check::Bindings])),
     // A StatefulSet or DaemonSet adopts it by its labels, and may make Pods from it.
     ("apps", "ControllerRevision", Permission),
     ("apps", "DaemonSet", Checked(&[TEMPLATE, ADOPTS_PODS])),

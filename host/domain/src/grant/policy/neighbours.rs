@@ -1,4 +1,4 @@
-//! Finds the objects of others that a selector or a claim template reaches. It asks for live objects with a [`Query`].
+//! Finds the objects of others that a selector, a claim template or a name reaches. It asks for live objects with a [`Query`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +14,7 @@ use crate::manifest::lifecycle::HOOK_ANNOTATION;
 
 /// Owner references that are followed from one object.
 const OWNER_DEPTH_MAX: usize = 8;
+const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// A read that the policy needs. Internal.
 #[doc(hidden)]
@@ -21,7 +22,7 @@ const OWNER_DEPTH_MAX: usize = 8;
 pub enum Query {
     /// One object.
     Get(ObjectRef),
-    /// The objects of a kind in a namespace, with their managed fields.
+    /// The objects of a kind, with their managed fields. An empty namespace stands for the whole cluster.
     List { gvk: Gvk, namespace: String, labels: String, metadata_only: bool },
 }
 
@@ -65,6 +66,8 @@ pub(super) enum Search {
         is_deleted: bool,
     },
     Named(ObjectRef),
+    /// The RBAC bindings that give their roles to a new ServiceAccount.
+    Bindings,
 }
 
 impl Search {
@@ -77,6 +80,7 @@ impl Search {
                 format!("{} {}*{}", if *is_deleted { "deletes" } else { "claims" }, names.prefix, names.suffix)
             }
             Self::Named(target) => format!("names {}/{}", target.gvk.kind, target.name),
+            Self::Bindings => format!("bindings of {}", source.name),
         };
         format!("reach:{}/{}:{what}", source.gvk.kind, source.namespace)
     }
@@ -87,13 +91,14 @@ impl Search {
             Self::Adopts(..) | Self::Selects(_) => v1("", "Pod"),
             Self::Claims { .. } => v1("", CLAIM),
             Self::Named(target) => target.gvk.clone(),
+            Self::Bindings => v1(RBAC, "RoleBinding"),
         }
     }
 
     fn selector(&self) -> Option<&Selector> {
         match self {
             Self::Adopts(_, selector) | Self::Selects(selector) => Some(selector),
-            Self::Claims { .. } | Self::Named(_) => None,
+            Self::Claims { .. } | Self::Named(_) | Self::Bindings => None,
         }
     }
 
@@ -108,7 +113,19 @@ impl Search {
             Self::Selects(selector) => may_select(selector, object),
             Self::Claims { names, .. } => names.matches(name),
             Self::Named(_) => true,
+            Self::Bindings => items(&object["subjects"]).any(|it| is_account(it, object, source)),
         }
+    }
+}
+
+/// Whether a subject of a binding names this ServiceAccount.
+fn is_account(subject: &Value, binding: &Value, ObjectRef { namespace, name, .. }: &ObjectRef) -> bool {
+    let named_namespace = subject["namespace"].as_str().filter(|it| !it.is_empty());
+    let named_namespace = named_namespace.unwrap_or_else(|| text(&binding["metadata"]["namespace"]));
+    match text(&subject["kind"]) {
+        "ServiceAccount" => subject["name"] == *name && named_namespace == namespace,
+        "User" => subject["name"] == format!("system:serviceaccount:{namespace}:{name}"),
+        _ => false,
     }
 }
 
@@ -164,6 +181,7 @@ impl<'a> Searcher<'a> {
     pub(super) fn run(&mut self, search: &Search, source: &'a ObjectRef) -> Vec<Rule> {
         let (key, gvk, namespace) = (search.key(source), search.kind(), source.namespace.clone());
         let query = match search {
+            Search::Bindings => return Vec::from_iter(self.foreign_binding(source)),
             Search::Named(target) => Query::Get(target.clone()),
             _ => {
                 let labels = self.common_labels.get(&(gvk.clone(), source.namespace.as_str())).into_iter().flatten();
@@ -189,7 +207,7 @@ impl<'a> Searcher<'a> {
                 Search::Adopts(..) => ("its selector would adopt", object),
                 Search::Selects(_) if std::ptr::eq(owner, object) => ("its selector matches", object),
                 Search::Selects(_) => ("its selector matches Pods of", owner),
-                Search::Named(_) => ("refers to", object),
+                Search::Named(_) | Search::Bindings => ("refers to", object),
             };
             let Ok(target) = ObjectRef::of(affected) else { continue };
             let came_later = self.in_effect_since(&key, source).is_some_and(|since| since <= created(affected));
@@ -197,6 +215,27 @@ impl<'a> Searcher<'a> {
             rules.push(Rule::Affects { key: key.clone(), effect, target, came_later, takes_it });
         }
         rules
+    }
+
+    /// The first binding of somebody else that names a ServiceAccount which does not exist yet.
+    fn foreign_binding(&mut self, account: &ObjectRef) -> Option<Rule> {
+        if matches!(self.ask(Query::Get(account.clone()))?, Answer::Objects(live) if !live.is_empty()) {
+            return None;
+        }
+        let list = |kind: &str, namespace: &str| Query::List {
+            gvk: v1(RBAC, kind),
+            namespace: namespace.to_owned(),
+            labels: String::new(),
+            metadata_only: false,
+        };
+        let of_cluster = self.readable(list("ClusterRoleBinding", ""));
+        let of_namespaces = match self.ask(list("RoleBinding", ""))? {
+            Answer::Objects(all) => all.as_slice(),
+            Answer::Unreadable => self.readable(list("RoleBinding", &account.namespace)),
+        };
+        let mut naming = of_cluster.iter().chain(of_namespaces).filter(|it| Search::Bindings.reaches(account, it));
+        let binding = ObjectRef::of(naming.find(|it| self.foreign_owner(it).is_some())?).ok()?;
+        Some(Rule::Bound { key: Search::Bindings.key(account), account: account.clone(), binding })
     }
 
     fn ask(&mut self, query: Query) -> Option<&'a Answer> {

@@ -60,6 +60,7 @@ impl<'a> References<'a> {
                 self.uses(scaled_kind(text(&target["apiVersion"]), text(&target["kind"])), &target["name"]);
             }
             Check::PullSecrets => items(&object["imagePullSecrets"]).for_each(|it| self.secret(&it["name"])),
+            Check::Bindings => self.searches.push(Search::Bindings),
             Check::ExternalIps => {
                 self.needs.extend(items(&spec["externalIPs"]).map(|it| Need::ExternalIp(text(it).to_owned())));
             }

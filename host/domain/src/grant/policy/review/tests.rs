@@ -519,3 +519,31 @@ fn a_precheck_leaves_open_what_an_earlier_operation_can_change() {
     let replica_set = [workload("ReplicaSet", "old", "web")];
     assert_eq!(precheck(&[], &replica_set, &running(json!({"hostNetwork": true}))), "PodSecurityNotGranted");
 }
+
+#[test]
+fn a_new_service_account_that_a_foreign_binding_names_needs_use() {
+    let account = object("v1", "ServiceAccount", "web", Value::Null);
+    let here = shop().namespace().to_owned();
+    let binding = |kind: &str, namespace: &str, subject: Value| {
+        let binding = object("rbac.authorization.k8s.io/v1", kind, "left", Value::Null);
+        with(with(binding, "metadata namespace", json!(namespace)), "subjects", json!([subject]))
+    };
+    let subject = |namespace: &str, name: &str| json!({"kind": "ServiceAccount", "namespace": namespace, "name": name});
+    let user = json!({"kind": "User", "name": format!("system:serviceaccount:{here}:web")});
+    let left = binding("RoleBinding", &here, subject(&here, "web"));
+    for (live, expected) in [
+        (vec![left.clone()], DENIED),
+        (vec![binding("RoleBinding", &here, subject("", "web"))], DENIED),
+        (vec![binding("RoleBinding", "other", subject(&here, "web"))], DENIED),
+        (vec![binding("ClusterRoleBinding", "", user)], DENIED),
+        (vec![binding("RoleBinding", "other", subject("", "web"))], ""),
+        (vec![binding("RoleBinding", &here, subject(&here, "another"))], ""),
+        (vec![labelled(left.clone(), json!({INSTANCE_LABEL: "shop"}))], ""),
+        (vec![left, account.clone()], ""),
+    ] {
+        let (mut site, objects) = (Site::new(&live), [account.clone()]);
+        assert_eq!([site.render(&objects), site.hook("1", None, &account)], [expected; 2], "{live:?}");
+        site.permissions = site.missing.clone();
+        assert_eq!(site.render(&objects), "", "{live:?}");
+    }
+}
