@@ -21,7 +21,7 @@ use crate::reason::Code;
 use crate::release::prune_protection::PruneProtection;
 use crate::release::rename::Rename;
 use crate::release::scope::{self, GuardedWrite, PlanScope};
-use crate::release::{HookEvent, Plan, ReleaseAction};
+use crate::release::{HelmHook, HookEvent, Plan, ReleaseAction};
 
 mod operations;
 #[cfg(test)]
@@ -336,15 +336,39 @@ pub fn missing_permissions(
     grant: &Grant,
     known: &[MissingPermission],
 ) -> Result<Vec<MissingPermission>, Failure> {
-    let id = &plan.application;
+    missing_for(&plan.application, grant, &Vec::from_iter(written(plan)), known)
+}
+
+/// Checks a Helm hook that only `helm test` runs. It runs with the credentials of whoever calls that, so no exemption covers it.
+///
+/// # Errors
+/// The denial.
+pub fn authorize_test_hook(
+    application: &ApplicationId,
+    grant: &Grant,
+    policy: Policy,
+    hook: &HelmHook,
+    violations: &[Violation],
+) -> Result<(), Failure> {
+    let missing = missing_for(application, grant, &[(&hook.target, &hook.object, hook.source.as_str())], &[])?;
+    needs::deny_missing(application, &missing)?;
+    policy.decide(violations, Origin::Change, &mut Exemptions::default()).map(drop)
+}
+
+fn missing_for(
+    id: &ApplicationId,
+    grant: &Grant,
+    objects: &[(&ObjectRef, &Value, &str)],
+    known: &[MissingPermission],
+) -> Result<Vec<MissingPermission>, Failure> {
+    let written = || objects.iter().copied();
     let mut missing = known.to_vec();
-    missing
-        .extend(written(plan).filter_map(|(target, _, file)| MissingPermission::of_rendered(id, grant, target, file)));
+    missing.extend(written().filter_map(|(target, _, file)| MissingPermission::of_rendered(id, grant, target, file)));
     missing.extend(
-        written(plan).filter_map(|(target, object, file)| MissingPermission::of_token(id, grant, target, object, file)),
+        written().filter_map(|(target, object, file)| MissingPermission::of_token(id, grant, target, object, file)),
     );
     let extended = grant.extended(&missing);
-    for (target, object, _) in written(plan) {
+    for (target, object, _) in written() {
         grant::allows_rendered(id, &extended, target, object)
             .into_result()
             .map_err(|it| Failure::new(&it.reason, format!("{}: {}", it.what, it.why)).hint(it.hint))?;

@@ -144,3 +144,33 @@ async fn a_new_service_account_gets_no_roles_from_a_leftover_binding() {
     env.send("DELETE", rbac, "rolebindings/leftover", &json!({})).await.unwrap();
     env.ready("web").await;
 }
+
+#[tokio::test]
+async fn a_denied_test_hook_is_not_stored_and_the_installation_goes_on() {
+    let env = OperatorEnv::new().await;
+    let test = |name: &str| json!({"name": name, "annotations": {"helm.sh/hook": "test"}});
+    let pod = |name: &str, mut spec: Value| {
+        spec["containers"] = json!([{"name": "c", "image": "example.com/c"}]);
+        json!({"apiVersion": "v1", "kind": "Pod", "metadata": test(name), "spec": spec})
+    };
+    let token = json!({"kubernetes.io/service-account.name": "admin", "helm.sh/hook": "test"});
+    let hooks = [
+        pod("harmless", json!({})),
+        pod("privileged", json!({"hostPID": true})),
+        json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": test("all")}),
+        json!({"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/service-account-token",
+            "metadata": {"name": "token", "annotations": token}}),
+        pod("dependent", json!({"volumes": [{"name": "v", "secret": {"secretName": "token"}}]})),
+    ];
+    let hooks = hooks.map(|it| it.to_string()).join("\n---\n");
+    env.publish(&plain("shop", "1.0.0", "").with("templates/tests.yaml", &hooks));
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    let history = env.cluster.release_history(&env.id("web")).await.unwrap();
+    let stored = Vec::from_iter(history.last().unwrap().hooks.iter().map(|it| it.hook.target.name.as_str()));
+    assert_eq!(stored, ["harmless"]);
+    if !env.api.has_faults() {
+        warns(&env, "TestHookOmitted", "podSecurity: privileged").await;
+    }
+}

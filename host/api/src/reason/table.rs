@@ -493,6 +493,8 @@ reasons! {
             .fix("Add the grant from the message."),
         RecordNotAuthentic(Denied, "A release record has no valid signature, so it is not used.")
             .fix("Restore the record or the operator's key, or have the operator sign the record."),
+        TestHookOmitted(Denied, "A warning: the grant denies a Helm test hook, so `helm test` does not get it.")
+            .fix("Add the grant from the message, and upgrade the release."),
         TooManyPermissions(Denied, "A package that needs approval requests too many permissions to review."),
     }
     "Operations of hooks" {

@@ -30,6 +30,7 @@ pub(crate) mod approvals;
 pub(crate) mod attachments;
 pub(crate) mod permissions;
 pub(crate) mod policy;
+mod test_hooks;
 
 /// What the gate remembers of one application.
 pub(crate) struct Gate {
@@ -241,7 +242,8 @@ pub(crate) async fn propose(
     missing: Vec<MissingPermission>,
 ) -> Result<Proposal, Failure> {
     // The grant comes first: nothing is read for an object that the package may not write.
-    let plan = permissions::checked_plan(&gate.env, &origin, input, options, missing.clone()).await?;
+    let mut plan = permissions::checked_plan(&gate.env, &origin, input, options, missing.clone()).await?;
+    Box::pin(test_hooks::omit_denied(gate, &origin.grant, &mut plan)).await?;
     let violations = Box::pin(policy::violations_of_plan(gate, &origin.grant, &plan)).await?;
     Ok(Proposal {
         plan: Arc::new(plan),

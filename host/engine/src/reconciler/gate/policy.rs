@@ -175,13 +175,16 @@ async fn live_object(env: &Environment, target: &ObjectRef, is_referenced: bool)
     }
 }
 
+/// Whether this process has yet to report the warning. It counts as reported from now on.
+pub(super) fn is_new_warning(gate: &Gate, text: &str) -> bool {
+    let reported = &mut locked(&gate.reported);
+    reported.len() < REPORTED_MAX && reported.insert(text.to_owned())
+}
+
 pub(crate) async fn warn(gate: &Gate, warning: Option<Failure>) {
     let Some(Failure { message, hint, .. }) = warning else { return };
     let text = format!("{}; {}", message.replace('\n', "; "), hint.unwrap_or_default());
-    let is_new = {
-        let reported = &mut locked(&gate.reported);
-        reported.len() < REPORTED_MAX && reported.insert(text.clone())
-    };
+    let is_new = is_new_warning(gate, &text);
     match &gate.env.instance.grants {
         _ if !is_new => {}
         Grants::Configured(_) if gate.env.instance.uid.is_some() => {
