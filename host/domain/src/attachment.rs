@@ -453,6 +453,16 @@ impl Resolved {
         self.permissions.iter().map(|it| describe(application, it)).chain(hosts).collect()
     }
 
+    /// Those of its [requests](Self::requests) that its namesake among the deployed attachments lacks, each with its name.
+    #[must_use]
+    pub fn new_requests(&self, application: &ApplicationId, deployed: &[Self]) -> Vec<String> {
+        let name = &self.attachment.name;
+        let earlier = deployed.iter().find(|it| it.attachment.name == *name);
+        let earlier = earlier.map(|it| it.requests(application)).unwrap_or_default();
+        let new = self.requests(application).into_iter().filter(|it| !earlier.contains(it));
+        new.map(|request| format!("attachment '{name}': {request}")).collect()
+    }
+
     /// Its entry in an approval.
     #[must_use]
     pub fn reference(&self) -> String {

@@ -50,6 +50,10 @@ impl Redacted {
         let mut redacted = Self::new(plan, secrets).with_review(plan.review.as_ref());
         if !plan.attachments.is_empty() {
             redacted.0["attachments"] = json!(plan.attachments);
+            redacted.0["attachmentRequests"] = json!(plan.attachment_requests);
+        }
+        if !plan.removed_attachments.is_empty() {
+            redacted.0["removedAttachments"] = json!(plan.removed_attachments);
         }
         if let Some(permissions) = &plan.package_permissions {
             redacted.0["packagePermissions"] = json!(permissions);

@@ -144,3 +144,31 @@ async fn a_review_shows_what_has_changed_in_an_attachment() {
         assert!(review.contains(line), "{line}: {review}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_review_counts_what_attachments_request_and_names_the_removed_ones_without_a_plan() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    chart(&env.path("packages"), "web", &[]);
+    let script = |name: &str, kinds: &[&str], body: &str| {
+        let script = format!("import {{ hook }} from 'barbless';\nhook('a', {{ beforeHelm: 1 }}, () => {{ {body} }});");
+        let permissions =
+            Vec::from_iter(kinds.iter().map(|it| json!({"apiGroups": [""], "kinds": [it], "verbs": ["watch"]})));
+        json!({"name": name, "script": script, "permissions": permissions})
+    };
+    let hooks = json!({"hooks": [script("kept", &["ConfigMap"], ""), script("dropped", &[], "")]});
+    write(&env.path("own.yaml"), hooks.to_string().as_bytes());
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asApproved": true, "attachments": "Approved"}]));
+    let operator = env.operator(&["--secure-listen=127.0.0.1:0"]).await;
+    operator.leads().await;
+    run(&env, &format!("install web packages/web --yes --attach own.yaml {}", operator_flags(&env)), 0).await;
+    env.change("web", json!({"hooks": [script("kept", &["ConfigMap", "Secret"], "throw new Error('no plan');")]}))
+        .await;
+    env.wait_for_application("web", "waiting", |it| it["status"]["pendingApproval"].is_object()).await;
+
+    let review = run(&env, &format!("approve web --dry-run --operator-namespace {}", env.api.namespace()), 0).await;
+    let added = Vec::from_iter(review.lines().filter(|it| it.starts_with("  + attachment")));
+    assert!(matches!(added[..], [line] if line.starts_with("  + attachment 'kept': read Secrets")), "{review}");
+    let removed = review.split_once("Attachments that are removed:\n").expect(&review).1;
+    assert!(removed.lines().next().unwrap().contains("dropped") && review.contains("no plan"), "{review}");
+}

@@ -53,6 +53,10 @@ pub(super) const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "its kubeconfig has no credentials for the operator",
     ),
     (
+        "charts::approvals::a_review_counts_what_attachments_request_and_names_the_removed_ones_without_a_plan",
+        "its kubeconfig has no credentials for the operator",
+    ),
+    (
         "charts::exact_plans::the_operator_changes_only_the_shown_fields_after_a_wait",
         "its kubeconfig has no credentials for the operator",
     ),

@@ -146,6 +146,12 @@ pub struct ApprovalPlan {
     /// Set if the request is for attachments.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<ReviewedAttachment>,
+    /// The permissions and hosts that the attachments request beyond those of the deployed revision.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub attachment_requests: Vec<String>,
+    /// The attachments of the deployed revision that the Application no longer has.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed_attachments: Vec<String>,
     /// With `attachments`: the permissions of the package, if they would need an approval next.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<Value>>")]

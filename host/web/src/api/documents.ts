@@ -80,6 +80,8 @@ export interface ApplicationRow {
 
 /** What a version would change if its permissions were approved. */
 export interface ApprovalPlan {
+  /** The permissions and hosts that the attachments request beyond those of the deployed revision. */
+  attachmentRequests?: string[];
   /** Set if the request is for attachments. */
   attachments?: ReviewedAttachment[];
   /** The last revision. */
@@ -91,6 +93,8 @@ export interface ApprovalPlan {
   packagePermissions?: unknown[];
   /** Why the plan is incomplete. */
   problem: string | null;
+  /** The attachments of the deployed revision that the Application no longer has. */
+  removedAttachments?: string[];
   /** The whole plan, of which `objects` and `operations` are a part. Absent if no hook or template could be run. */
   review?: ScopedReview;
 }
@@ -419,6 +423,8 @@ export interface ReviewedAttachment {
 
 /** The operator's plan, or with `unavailable` and `hint` why there is none. */
 export interface ReviewedPlan {
+  /** The permissions and hosts that the attachments request beyond those of the deployed revision. */
+  attachmentRequests?: string[];
   attachments?: ReviewedAttachment[];
   from?: number;
   hint: string | null;
@@ -428,6 +434,8 @@ export interface ReviewedPlan {
   /** With `attachments`: the permissions of the package, which are approved with them. */
   packagePermissions?: unknown[];
   problem: string | null;
+  /** The attachments of the deployed revision that the Application no longer has. */
+  removedAttachments?: string[];
   review?: ScopedReview;
   unavailable?: string;
 }

@@ -124,16 +124,23 @@ function Permissions({ subject, status, review }: { subject: Subject; status: St
   const { changes, spec } = review;
   const attachments = review.plan.attachments ?? [];
   const withAttachments = attachments.length ? ` and ${count(attachments.length, "attachment")}` : "";
+  const removed = review.plan.removedAttachments ?? [];
+  const withoutRemoved = removed.length ? ` It removes ${removed.join(", ")}.` : "";
   const lines = [...changes.added.map((it) => `+ ${it}`), ...changes.removed.map((it) => `- ${it}`)];
   return (
     <div class="columns">
       <div class="stack">
         {changes.added.some((it) => it.endsWith("can escalate privileges")) && (
-          <Notice tone="bad" title="This package could escalate its privileges">
+          <Notice tone="bad" title="This request could escalate privileges">
             <p>It could get any permission that the operator has, unless its grant names a ServiceAccount.</p>
           </Notice>
         )}
         {attachments.length > 0 && <Attachments attachments={attachments} />}
+        {removed.length > 0 && (
+          <Card title="Removed attachments">
+            <DiffLines lines={removed.map((it) => `- ${it}`)} />
+          </Card>
+        )}
         <Card
           title="Permissions"
           aside={
@@ -142,7 +149,7 @@ function Permissions({ subject, status, review }: { subject: Subject; status: St
             </span>
           }
         >
-          {lines.length ? <DiffLines lines={lines} /> : <None>The package requests no new permissions.</None>}
+          {lines.length ? <DiffLines lines={lines.map(visible)} /> : <None>No new permissions are requested.</None>}
           <Disclosure summary="The ApplicationApproval that approving creates">
             <Yaml value={{ spec }} />
           </Disclosure>
@@ -155,7 +162,7 @@ function Permissions({ subject, status, review }: { subject: Subject; status: St
         id={review.id}
         scope={review.plan.review?.scope}
         objectChanges={review.plan.review?.objectChanges}
-        consequence={`${spec.packageName} ${review.version} will be installed with ${count(changes.added.length, "new permission")}${withAttachments}. The approval also covers later versions that request no more.`}
+        consequence={`${spec.packageName} ${review.version} will be installed with ${count(changes.added.length, "new permission")}${withAttachments}.${withoutRemoved} The approval also covers later versions that request no more.`}
       >
         <Facts
           rows

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use barbless_cluster::Record;
 use barbless_domain::application::{ApplicationInput, Intent};
-use barbless_domain::attachment::Resolved;
 use barbless_domain::attachment::policy::{AttachmentRequest, references};
+use barbless_domain::attachment::{AttachmentSpec, Resolved};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Permission;
 use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
@@ -182,9 +182,18 @@ impl Handle {
         let history = parts.env.cluster.release_history(id).await.map_err(cluster_failure)?;
         let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed).filter(|it| it.is_authentic());
         let deployed = deployed.and_then(Record::identity).map(|it| it.attachments.all).unwrap_or_default();
+        let attachment_requests = attachments.clone().flat_map(|it| it.new_requests(id, &deployed)).collect();
+        let removed_attachments = AttachmentSpec::of_resolved(&deployed).removed_in(&input.attachments());
         let attachments = attachments.map(|it| compared(id, it, &deployed)).collect();
         let plan = Box::pin(trial.plan(package_permissions.as_ref().unwrap_or(&pending.permissions))).await;
-        Ok(ApprovalPlan { id: pending.id, attachments, package_permissions, ..plan })
+        Ok(ApprovalPlan {
+            id: pending.id,
+            attachments,
+            attachment_requests,
+            removed_attachments,
+            package_permissions,
+            ..plan
+        })
     }
 }
 

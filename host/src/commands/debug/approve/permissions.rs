@@ -82,8 +82,9 @@ pub(super) async fn review(
         }),
         None => request.changes(&approvals).map(|it| convert(&it)),
     };
-    let changes =
+    let mut changes =
         changes.ok_or_else(|| Report::new(Code::NothingToApprove.as_str(), "the request is already approved"))?;
+    changes.added.extend_from_slice(&plan.attachment_requests);
     Ok(PermissionReview {
         namespace: application.namespace().to_owned(),
         name: application.name().to_owned(),
@@ -111,8 +112,9 @@ pub(super) fn text(review: &PermissionReview, is_dry_run: bool) -> String {
         false => "Permissions, compared with those approved:",
     };
     let added = changes.added.iter().map(|it| format!("+ {it}"));
-    if plan.attachments.is_empty() || plan.package_permissions.is_some() {
-        section(title, added.chain(changes.removed.iter().map(|it| format!("- {it}"))).collect());
+    section(title, added.chain(changes.removed.iter().map(|it| format!("- {it}"))).collect());
+    if !plan.removed_attachments.is_empty() {
+        section("Attachments that are removed:", plan.removed_attachments.clone());
     }
     if !plan.attachments.is_empty() {
         // JavaScript ends a line, and with it a comment, at each of these.
