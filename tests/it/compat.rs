@@ -3,6 +3,7 @@
 mod authority;
 mod changes;
 mod charts;
+mod controllers;
 mod interfaces;
 mod stored;
 mod tasks;
@@ -35,7 +36,8 @@ const V0_1_1: Release = Release { version: "0.1.1", contract: "0.1.1", operator_
 const V0_1_2: Release = Release { version: "0.1.2", contract: "0.1.2", operator_namespace: "barbless-system" };
 const V0_1_3: Release = Release { version: "0.1.3", contract: "0.2.0", operator_namespace: "barbless-system" };
 const V0_1_4: Release = Release { version: "0.1.4", contract: "0.2.1", operator_namespace: "barbless-system" };
-const RELEASES: [Release; 5] = [V0_1_0, V0_1_1, V0_1_2, V0_1_3, V0_1_4];
+const V0_1_5: Release = Release { version: "0.1.5", contract: "0.2.2", operator_namespace: "barbless-system" };
+const RELEASES: [Release; 6] = [V0_1_0, V0_1_1, V0_1_2, V0_1_3, V0_1_4, V0_1_5];
 
 impl Release {
     fn fixture(self, name: &str) -> PathBuf {
@@ -54,7 +56,7 @@ pub(crate) fn token_package() -> barbless_domain::package::PackageSource {
 /// Compiles the JavaScript interpreters of the releases into the shared cache. Beside other tests, the compiler would starve.
 pub(crate) async fn compile_interpreters() {
     let mut components = Vec::new();
-    for state in [V0_1_2, V0_1_3, V0_1_4].map(RecordedState::unpack) {
+    for state in [V0_1_2, V0_1_3, V0_1_4, V0_1_5].map(RecordedState::unpack) {
         for blob in std::fs::read_dir(state.path("packages/blobs/sha256")).unwrap() {
             let layer = flate2::read::GzDecoder::new(std::fs::File::open(blob.unwrap().path()).unwrap());
             // The blobs that are not archives fail.

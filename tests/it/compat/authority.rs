@@ -4,7 +4,7 @@ use barbless_domain::request::ROLLBACK_TO;
 
 use super::*;
 
-const SIGNING_RELEASES: [Release; 4] = [V0_1_1, V0_1_2, V0_1_3, V0_1_4];
+const SIGNING_RELEASES: [Release; 5] = [V0_1_1, V0_1_2, V0_1_3, V0_1_4, V0_1_5];
 
 /// Whether each record of the application is authentic, and whether the suspended release is.
 async fn signatures(cluster: &RecordedCluster, key_namespace: &str) -> (Vec<bool>, bool) {

@@ -92,24 +92,22 @@ fn has_request(application: &Value, name: &str) -> bool {
     application["metadata"]["annotations"][format!("packages.deckhouse.io/{name}")].is_string()
 }
 
-/// Declares a test for each release that has recorded changes.
+/// Declares a test of each function for each of these releases.
 macro_rules! for_each_release {
-    ($($name:ident),+ $(,)?) => {$(
-        mod $name {
+    ($releases:tt, $($name:ident),+ $(,)?) => {$(for_each_release!(@one $name $releases);)+};
+    (@one $name:ident [$($test:ident: $release:ident),+]) => {
+        mod $name {$(
             #[tokio::test(flavor = "multi_thread")]
-            async fn of_0_1_3() {
-                Box::pin(super::$name(super::V0_1_3)).await;
+            async fn $test() {
+                Box::pin(super::$name(super::$release)).await;
             }
-
-            #[tokio::test(flavor = "multi_thread")]
-            async fn of_0_1_4() {
-                Box::pin(super::$name(super::V0_1_4)).await;
-            }
-        }
-    )+};
+        )+}
+    };
 }
+pub(super) use for_each_release;
 
 for_each_release!(
+    [of_0_1_3: V0_1_3, of_0_1_4: V0_1_4, of_0_1_5: V0_1_5],
     pending_requests_make_one_revision_each,
     a_pending_deletion_rotation_and_uninstall_need_no_second_confirmation,
     a_rollback_holds_until_the_spec_changes,
@@ -225,7 +223,11 @@ async fn a_saved_plan_applies_its_own_change_and_no_other(release: Release) {
     let operator = cluster.operator(&[SECURE]).await;
     Database::new(&cluster, "upgrade").settles("first", APPLIED).await;
     let chart = release.fixture("changes/database").display().to_string();
-    let format = if release.version == "0.1.3" { 1 } else { 2 };
+    let format = match release.version {
+        "0.1.3" => 1,
+        "0.1.4" => 2,
+        _ => 3,
+    };
     for (namespace, flag) in [("planned", "--repository=local"), ("planned-standalone", "--no-operator")] {
         let database = Database::new(&cluster, namespace);
         let plan = cluster.state.path(&format!("{namespace}.json"));
@@ -240,5 +242,26 @@ async fn a_saved_plan_applies_its_own_change_and_no_other(release: Release) {
         assert_eq!(database.revisions().await, 2);
         database.assert_data_is_kept().await;
     }
+    operator.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pause_holds_its_change_until_it_ends() {
+    let cluster = recorded_changes(V0_1_5).await;
+    let database = Database::new(&cluster, "paused");
+    let operator = cluster.operator(&[]).await;
+    eventually("the pause", async || {
+        let state = operator.shared.fleet.get(&database.id).ok_or("it has no reconciler")?.state();
+        let summary = &state.status().summary;
+        if summary.state == "Paused" { Ok(()) } else { Err(format!("{summary:?}")) }
+    })
+    .await;
+    Database::new(&cluster, "upgrade").settles("first", APPLIED).await;
+    assert_eq!(database.live("ConfigMap").await["data"]["word"], "first");
+
+    cluster.api.patch_application(&database.id, &json!({"paused": null})).await.unwrap();
+    database.settles("second", APPLIED).await;
+    assert_eq!(database.revisions().await, 2);
+    database.assert_data_is_kept().await;
     operator.stop().await;
 }

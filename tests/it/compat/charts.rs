@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use super::*;
 
 /// The image as each release rendered it from `--set build=20261229`, after the extension has added its mirror.
-const RECORDED_IMAGES: [(Release, &str); 3] = [
+const RECORDED_IMAGES: [(Release, &str); 4] = [
     (V0_1_2, "mirror.example.com/hub/library/web:2.0261229e+07"),
     (V0_1_3, "mirror.example.com/hub/library/web:20261229"),
     (V0_1_4, "mirror.example.com/hub/library/web:20261229"),
+    (V0_1_5, "mirror.example.com/hub/library/web:20261229"),
 ];
 
 /// A release of the chart in the recorded cluster. Its objects all have its name.

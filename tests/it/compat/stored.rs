@@ -12,6 +12,7 @@ fn the_components_load() {
         (V0_1_1, "compat-program.wasm", &["program"]),
         (V0_1_3, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet"]),
         (V0_1_4, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet", "backup"]),
+        (V0_1_5, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet", "backup", "order"]),
     ] {
         let description = stdout(&["inspect", &RecordedState::unpack(release).path(component), "-o", "json"]);
         assert!(hooks.iter().all(|hook| description.contains(&format!("\"{hook}\""))), "{description}");
@@ -20,7 +21,7 @@ fn the_components_load() {
 
 /// The hook `license` has `cluster` and `http` responses, and `program` is in a `process-hooks` component. The hooks of
 /// 0.1.2 are JavaScript, and those with a colon belong to attachments. 0.1.3 adds Rust hooks of the contract 0.2.0. The
-/// hook `backup` of 0.1.4 reads the inputs of the contract 0.2.1.
+/// hook `backup` of 0.1.4 reads the inputs of the contract 0.2.1, and `order` of 0.1.5 is a controller.
 #[test]
 fn recorded_runs_are_listed_and_replay_identically() {
     for (release, hooks) in [
@@ -56,6 +57,22 @@ fn recorded_runs_are_listed_and_replay_identically() {
                 "token",
             ],
         ),
+        (
+            V0_1_5,
+            &[
+                "announce",
+                "backup",
+                "greet",
+                "image-mirror:rewrite",
+                "label",
+                "license",
+                "order",
+                "review",
+                "team:label",
+                "team:replicas",
+                "token",
+            ],
+        ),
     ] {
         let state = RecordedState::unpack(release);
         let (data_dir, recorded) = (state.path("operator"), state.json("runs.json"));
@@ -80,6 +97,7 @@ async fn the_cluster_store_and_release_records_are_read_in_full() {
         (V0_1_2, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
         (V0_1_3, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
         (V0_1_4, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
+        (V0_1_5, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
     ] {
         let cluster = RecordedCluster::start(release).await;
         for old in cluster.state.json("objects.json")["items"].as_array().unwrap() {
@@ -92,6 +110,14 @@ async fn the_cluster_store_and_release_records_are_read_in_full() {
         let revisions = history.iter().map(|it| json!([it.revision, it.settings, it.objects.len(), it.hooks.len()]));
         assert_eq!(Value::from_iter(revisions), expected);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_causes_of_revisions_are_read() {
+    let cluster = RecordedCluster::start(V0_1_5).await;
+    let history = cluster.api.release_history(&application()).await.unwrap();
+    let causes = history.iter().map(|it| json!(it.identity().unwrap().origin)["cause"].take());
+    assert_eq!(Value::from_iter(causes), json!(["Request", "Rotation", "Request"]));
 }
 
 /// UIDs by name, without the release records.
@@ -151,8 +177,13 @@ async fn a_release_of_0_1_4_keeps_names_passwords_and_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_release_of_0_1_5_keeps_names_passwords_and_keys() {
+    assert_kept_through_changes_and_restarts(V0_1_5, 10).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_suspended_application_resumes_with_its_password() {
-    for release in [V0_1_1, V0_1_2, V0_1_3, V0_1_4] {
+    for release in [V0_1_1, V0_1_2, V0_1_3, V0_1_4, V0_1_5] {
         let cluster = RecordedCluster::start(release).await;
         let secret = async || cluster.find("v1", "Secret", "team-a", "dependent").await;
         assert_eq!(secret().await, None);

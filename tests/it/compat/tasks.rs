@@ -1,7 +1,14 @@
-//! The change, the action and the schedules that release 0.1.4 had stored when its operator was killed.
+//! The change, the action and the schedules that the releases since 0.1.4 had stored when their operator was killed.
 
-use super::changes::{APPLIED, Database, recorded_changes};
+use super::changes::{APPLIED, Database, for_each_release, recorded_changes};
 use super::*;
+
+for_each_release!(
+    [of_0_1_4: V0_1_4, of_0_1_5: V0_1_5],
+    a_change_keeps_its_id_and_starts_no_job_again,
+    a_waiting_action_finishes_once_with_its_id_and_parameters,
+    a_schedule_that_is_due_or_unfinished_runs_once,
+);
 
 /// The data of the ConfigMaps that `tasks.js` writes at the end of each task.
 async fn finished_tasks(cluster: &RecordedCluster, namespace: &str) -> Vec<Value> {
@@ -29,9 +36,8 @@ async fn finish_tasks(cluster: &RecordedCluster, namespace: &str, holds: impl Fn
     finished_tasks(cluster, namespace).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_change_keeps_its_id_and_starts_no_job_again() {
-    let cluster = recorded_changes(V0_1_4).await;
+async fn a_change_keeps_its_id_and_starts_no_job_again(release: Release) {
+    let cluster = recorded_changes(release).await;
     let database = Database::new(&cluster, "interrupted");
     let change = database.recorded("Application", "db")["status"]["change"].take();
     assert_eq!(change["phase"], "Progressing");
@@ -51,9 +57,8 @@ async fn a_change_keeps_its_id_and_starts_no_job_again() {
     operator.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_waiting_action_finishes_once_with_its_id_and_parameters() {
-    let cluster = recorded_changes(V0_1_4).await;
+async fn a_waiting_action_finishes_once_with_its_id_and_parameters(release: Release) {
+    let cluster = recorded_changes(release).await;
     let action = Database::new(&cluster, "action").recorded("Application", "db")["status"]["actions"][0].take();
     assert_eq!(action["phase"], "Running");
 
@@ -61,10 +66,9 @@ async fn a_waiting_action_finishes_once_with_its_id_and_parameters() {
     assert_eq!(tasks, [json!({"id": action["id"], "note": "recorded"})]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_schedule_that_is_due_or_unfinished_runs_once() {
+async fn a_schedule_that_is_due_or_unfinished_runs_once(release: Release) {
     for (namespace, is_unfinished) in [("schedule-due", false), ("schedule-waiting", true)] {
-        let cluster = recorded_changes(V0_1_4).await;
+        let cluster = recorded_changes(release).await;
         let recorded =
             Database::new(&cluster, namespace).recorded("Application", "db")["status"]["schedules"][0].take();
         assert_eq!(recorded["unfinishedTime"].is_string(), is_unfinished, "{recorded}");

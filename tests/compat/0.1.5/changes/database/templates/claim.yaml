@@ -1,0 +1,10 @@
+{{- if .Values.disk }}
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: db
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: 1Gi}
+{{- end }}

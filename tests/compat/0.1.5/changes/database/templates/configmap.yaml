@@ -1,0 +1,6 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: db
+data:
+  word: {{ .Values.word | quote }}

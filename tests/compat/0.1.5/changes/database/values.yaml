@@ -1,0 +1,4 @@
+word: first
+disk: true
+migrate: false
+token: ""

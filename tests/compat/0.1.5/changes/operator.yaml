@@ -1,0 +1,3 @@
+kind: OperatorConfiguration
+grants:
+  - {packages: [database], asApproved: true, attachments: Approved, takeOver: true}

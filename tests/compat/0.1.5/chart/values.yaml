@@ -1,0 +1,3 @@
+build: 1
+word: first
+replicas: 1

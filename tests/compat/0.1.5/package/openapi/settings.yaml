@@ -1,0 +1,4 @@
+type: object
+properties:
+  word: {type: string, default: first}
+  apiKey: {type: string}
