@@ -8,6 +8,7 @@
 
 mod parts;
 mod pass;
+mod sample;
 mod scenarios;
 
 use std::collections::BTreeSet;
@@ -45,6 +46,10 @@ fn passes() {
     on_real
         .retain(|name| selection.has(Part::RealAll) || (selection.has(Part::Real) && is_in(NEED_A_REAL_SERVER, name)));
     let mut under_faults = except(&scenarios, NOT_UNDER_FAULTS);
+    if selection.is_sample {
+        on_real.retain(|name| sample::repeats(name));
+        under_faults.retain(|name| sample::repeats(name));
+    }
     if !selection.has(Part::Faults) {
         under_faults.clear();
     } else if under_faults.is_empty() && !selection.is_filtered {
@@ -82,18 +87,20 @@ fn first_pass(selection: &Selection) -> Vec<Pass> {
     precompile(&[&selection.default[..], &selection.added].concat());
 
     let without_programs = [(TARGET, "devcluster"), (NO_PROGRAMS, "1")];
-    let with_programs = [(TARGET, "devcluster")];
+    let mut with_programs = vec![(TARGET, "devcluster")];
+    with_programs.extend(selection.is_sample.then_some(("BARBLESS_HISTORIES", sample::HISTORIES)));
     let mut passes = Vec::new();
     for (name, tests, threads, variables) in [
         ("languages", languages, per_core(1), &without_programs[..]),
         ("devcluster", devcluster, per_core(4), &without_programs),
         // Their components take minutes to compile, and the Go or npm build of another test would starve that compiler.
-        ("more languages", more_languages, 1, &with_programs),
-        ("more on the devcluster", more_devcluster, per_core(4), &with_programs),
+        ("more languages", more_languages, 1, &with_programs[..]),
+        ("more on the devcluster", more_devcluster, per_core(4), &with_programs[..]),
     ] {
         if !tests.is_empty() {
-            let pass = Pass::run(name, &tests, threads, variables);
+            let pass = Pass::stored(name, &tests).unwrap_or_else(|| Pass::run(name, &tests, threads, variables));
             assert!(pass.problems().is_empty(), "{}", pass.problems().join("\n"));
+            pass.store();
             passes.push(pass);
         }
     }

@@ -5,10 +5,14 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
+use super::sample;
+
 /// The variable with the comma-separated parts.
 const PARTS: &str = "BARBLESS_PARTS";
 /// Limits all passes to the tests whose names contain one of these comma-separated texts.
 const ONLY: &str = "BARBLESS_ONLY";
+/// Not empty for `tests/run --sample`.
+const SAMPLE: &str = "BARBLESS_SAMPLE";
 const RUNNER: &str = "targets::passes";
 
 /// `tests/run --help` describes these.
@@ -48,6 +52,8 @@ pub(super) struct Selection {
     parts: BTreeSet<Part>,
     /// Only tests with certain names are considered.
     pub(super) is_filtered: bool,
+    /// See [`sample`].
+    pub(super) is_sample: bool,
     /// The tests that are not ignored.
     pub(super) default: Vec<String>,
     /// The ignored tests of the chosen parts.
@@ -64,17 +70,19 @@ type Listed = (String, Option<String>);
 impl Selection {
     pub(super) fn from_environment() -> Self {
         let variable = |name| std::env::var(name).unwrap_or_default();
-        Self::new(list_tests(), &variable(PARTS), &variable(ONLY)).unwrap_or_else(|error| panic!("{error}"))
+        let selection = Self::new(list_tests(), &variable(PARTS), &variable(ONLY), !variable(SAMPLE).is_empty());
+        selection.unwrap_or_else(|error| panic!("{error}"))
     }
 
-    fn new(tests: Vec<Listed>, parts: &str, only: &str) -> Result<Self, String> {
+    fn new(tests: Vec<Listed>, parts: &str, only: &str, is_sample: bool) -> Result<Self, String> {
         let parts = parts.split_terminator(',').map(Part::parse).collect::<Result<_, _>>()?;
-        let mut selection = Self { parts, is_filtered: !only.is_empty(), ..Self::default() };
+        let mut selection = Self { parts, is_filtered: !only.is_empty(), is_sample, ..Self::default() };
         for (name, reason) in tests {
             let part = reason.as_deref().map(part_of).transpose().map_err(|error| format!("{name}: {error}"))?;
             match part {
                 _ if !only.split(',').any(|text| name.contains(text)) => {}
                 None => selection.default.push(name),
+                Some((Part::Sweeps, _)) if is_sample && !sample::has_sweep(&name) => selection.left_out.push(name),
                 Some((part, _)) if selection.has(part) => selection.added.push(name),
                 Some((_, part_name)) => {
                     selection.left_out.push(name);
@@ -127,16 +135,24 @@ fn parts_and_names_select_the_ignored_tests() {
         ("go", "a::", ["a::plain", "", "a::helm", "programs"]),
         ("go,programs", "helm,go", ["", "a::helm b::go", "", ""]),
     ] {
-        let selection = Selection::new(tests.to_vec(), parts, only).unwrap();
+        let selection = Selection::new(tests.to_vec(), parts, only, false).unwrap();
         let parts = Vec::from_iter(selection.left_out_parts);
         assert_eq!([selection.default, selection.added, selection.left_out, parts].map(|it| it.join(" ")), expected);
     }
 }
 
 #[test]
+fn a_sample_has_some_sweeps_and_every_model_test() {
+    let [whole, sample] = [false, true].map(|it| Selection::new(list_tests(), "model,sweeps", "", it).unwrap().added);
+    let model = Selection::new(list_tests(), "model", "", false).unwrap().added;
+    assert!(model.iter().all(|it| sample.contains(it)));
+    assert!(model.len() < sample.len() && sample.len() < whole.len(), "{sample:?}");
+}
+
+#[test]
 fn an_ignored_test_without_a_part_is_an_error() {
     for (reason, advice) in [("", "PART: REASON"), ("too slow", "PART: REASON"), ("helm: needs it", "no part 'helm'")] {
-        let error = Selection::new(vec![("a".to_owned(), Some(reason.to_owned()))], "", "b").unwrap_err();
+        let error = Selection::new(vec![("a".to_owned(), Some(reason.to_owned()))], "", "b", false).unwrap_err();
         assert!(error.starts_with("a: ") && error.contains(advice), "{error}");
     }
 }
@@ -147,7 +163,7 @@ fn the_parts_of_all_select_every_test() {
     let help = String::from_utf8(help.stdout).unwrap();
     let rows = help.split_once("Parts:\n").unwrap().1.lines().take_while(|line| !line.is_empty());
     let parts = Vec::from_iter(rows.map(|row| row.split_whitespace().next().unwrap()));
-    let selection = Selection::new(list_tests(), &parts.join(","), "").unwrap();
+    let selection = Selection::new(list_tests(), &parts.join(","), "", false).unwrap();
     assert_eq!(selection.left_out, Vec::<String>::new());
     assert!(selection.added.iter().any(|name| name == "languages::typescript_conforms"));
 }

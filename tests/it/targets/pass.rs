@@ -1,6 +1,7 @@
 //! Runs some of the integration tests in another process, and reads what they print and log.
 
 use std::io::{BufRead as _, BufReader};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
@@ -10,6 +11,9 @@ use crate::support::cluster::{BEGAN, ENDED, FAULTS, LOG, TWICE};
 
 /// A pass that prints nothing for this long has a test that hangs.
 const SILENCE_MAX: Duration = Duration::from_secs(15 * 60);
+
+/// The variable with the folder in which `.ci/run --all` keeps the passes that have passed, for `--resume`.
+const STORE: &str = "BARBLESS_PASSED_PASSES";
 
 /// Prints and returns the output of a pass, and kills one that goes silent.
 fn follow_output(child: &mut Child, silence_max: Duration) -> String {
@@ -76,6 +80,33 @@ impl Pass {
         let tests = tests.iter().map(|&name| name.to_owned()).collect();
         let log = std::fs::read_to_string(log).unwrap();
         Self { name, tests, output, log, exited_well, seconds: begun.elapsed().as_secs() }
+    }
+
+    fn file(name: &str) -> Option<PathBuf> {
+        Some(PathBuf::from(std::env::var_os(STORE)?).join(name))
+    }
+
+    /// The result of an earlier run of the same tests, if that was stored.
+    pub(super) fn stored(name: &'static str, tests: &[&str]) -> Option<Self> {
+        let pass = Self::from_stored(name, tests, &std::fs::read_to_string(Self::file(name)?).ok()?)?;
+        println!("pass: {name} has passed before");
+        Some(pass)
+    }
+
+    fn from_stored(name: &'static str, wanted: &[&str], text: &str) -> Option<Self> {
+        let (tests, output, log): (Vec<String>, _, _) = serde_json::from_str(text).ok()?;
+        (tests == wanted).then_some(Self { name, tests, output, log, exited_well: true, seconds: 0 })
+    }
+
+    fn to_stored(&self) -> String {
+        serde_json::json!([self.tests, self.output, self.log]).to_string()
+    }
+
+    /// Keeps a pass that has passed.
+    pub(super) fn store(&self) {
+        if let Some(file) = Self::file(self.name) {
+            std::fs::write(file, self.to_stored()).unwrap();
+        }
     }
 
     /// The number in `test result: ok. 3 passed; 0 failed; …`.
@@ -146,6 +177,15 @@ fn a_pass_fails_unless_every_test_passed() {
         let pass = Pass { tests: vec!["a".into(), "b".into()], output: output.into(), exited_well, ..Pass::default() };
         assert_eq!(pass.problems().is_empty(), is_good, "{output}");
     }
+}
+
+#[test]
+fn a_stored_pass_stands_only_for_the_same_tests() {
+    let output = "test result: ok. 1 passed; 0 failed".to_owned();
+    let stored = Pass { tests: vec!["a".into()], output, log: "began a".into(), ..Pass::default() }.to_stored();
+    let pass = Pass::from_stored("first", &["a"], &stored).unwrap();
+    assert_eq!((pass.problems(), Vec::from_iter(pass.logged(BEGAN))), (Vec::new(), vec!["a"]));
+    assert!(Pass::from_stored("first", &["a", "b"], &stored).is_none());
 }
 
 #[test]
