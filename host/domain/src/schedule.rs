@@ -6,8 +6,7 @@
 //! A date that never comes is rejected. robfig gives up its search after five years, we after forty: the first of February
 //! is a Monday only every five to twelve years.
 //!
-//! A schedule is the set of instants whose civil time in its zone matches. So what falls into a gap is skipped, and what
-//! falls into a repeated hour runs twice.
+//! Unlike in robfig, a time of day fires once also if a change of the clocks skips or repeats it.
 
 use std::fmt;
 use std::str::FromStr;
@@ -22,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use crate::package::nearest;
 
 mod agenda;
+mod clock_change;
 
 pub use agenda::Agenda;
 #[doc(hidden)]
@@ -34,6 +34,8 @@ pub use barbless_api::crd::ScheduleStatus;
 const CHARACTERS: usize = 256;
 /// Years after which a search ends. The calendar repeats after 28, or 40 if a year such as 2100 lies between.
 const YEARS: i16 = 40;
+/// Where the search for any firing time begins.
+const SEARCH_START: DateTime = DateTime::constant(2000, 1, 1, 0, 0, 0, 0);
 
 /// Why a schedule is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -115,7 +117,7 @@ impl Schedule {
             cron::Schedule::Calendar(calendar) => {
                 let start = Timestamp::from_second(second.checked_add(1)?).ok()?;
                 let Zone(zone) = self.zone.as_ref().unwrap_or(default_zone);
-                calendar.first_in_zone(start, zone, YEARS)?.as_second().checked_mul(1000)
+                clock_change::first(calendar, start, zone, YEARS)?.as_second().checked_mul(1000)
             }
         }
     }
@@ -157,7 +159,7 @@ fn parse(text: &str) -> Result<(Option<Zone>, cron::Schedule), ParseError<'_>> {
     };
     let parsed = cron::parse(spec, Dialect::V2)?;
     if let cron::Schedule::Calendar(calendar) = &parsed
-        && calendar.first(DateTime::constant(2000, 1, 1, 0, 0, 0, 0), 2000 + YEARS).is_none()
+        && calendar.first(SEARCH_START, SEARCH_START.year() + YEARS).is_none()
     {
         return Err(ParseError::new(None, "it never fires").hint("none of the selected months has that day"));
     }
