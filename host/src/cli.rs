@@ -304,9 +304,8 @@ pub struct Build {
 #[command(
     after_help = "A chart is rendered as `helm template` renders it: the same bytes in the same order. Value flags, from \
          lowest to highest precedence: --values, --set-json, --set, --set-string, --set-file, --set-literal.\nRandom \
-         functions (randAlphaNum, uuidv4, genCA, htpasswd, …) are seeded from the namespace and the name, and `now` \
-         is 1970, or SOURCE_DATE_EPOCH if that is set: the same chart always renders the same output. --random \
-         behaves as Helm does, and so does `barbless template NAME PACKAGE`."
+         functions (randAlphaNum, uuidv4, genCA, htpasswd, …) draw new values in each run, and `now` is the current time, or \
+         SOURCE_DATE_EPOCH if that is set."
 )]
 pub struct Render {
     /// Folder of the package or chart, a chart archive (.tgz);
@@ -370,8 +369,12 @@ pub struct Render {
     /// Do not validate a chart's values against its `values.schema.json`.
     #[arg(long)]
     pub skip_schema_validation: bool,
-    /// Use real randomness and the current time, as Helm does.
+    /// Print the same output in each run: derive random values from the namespace and the name, and let `now` be 1970. Anyone can
+    /// compute such passwords.
     #[arg(long)]
+    pub repeatable: bool,
+    /// Draw new random values, which is the default.
+    #[arg(long, hide = true, conflicts_with = "repeatable")]
     pub random: bool,
     #[command(flatten)]
     pub(crate) limits: barbless_engine::flags::Limits,
@@ -405,7 +408,14 @@ impl Render {
     #[must_use]
     pub fn has_local_flags(&self) -> bool {
         let lists = [&self.api_versions, &self.show_only];
-        let switches = [self.no_hooks, self.skip_tests, self.is_upgrade, self.skip_schema_validation, self.random];
+        let switches = [
+            self.no_hooks,
+            self.skip_tests,
+            self.is_upgrade,
+            self.skip_schema_validation,
+            self.repeatable,
+            self.random,
+        ];
         lists.iter().any(|list| !list.is_empty())
             || switches.contains(&true)
             || !self.value_flags().is_empty()

@@ -197,14 +197,6 @@ impl Arguments {
             ("render" | "plan" | "dev", [_, _]) if self.value_of("name").is_none() => {
                 let name = self.positionals.remove(0);
                 self.flags.push(Flag { spelling: "--name".to_owned(), value: Some(name), id: Some("name".to_owned()) });
-                // Its output is often applied, so passwords must be as unpredictable as Helm's.
-                if typed_name == "template" {
-                    self.flags.push(Flag {
-                        spelling: "--random".to_owned(),
-                        value: None,
-                        id: Some("random".to_owned()),
-                    });
-                }
             }
             ("uninstall", [_, _, ..]) => {
                 return Err(Report::new(Code::BadArguments.as_str(), "uninstall takes one release")

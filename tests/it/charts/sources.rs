@@ -296,10 +296,10 @@ async fn an_index_that_breaks_off_is_not_taken_for_a_shorter_one() {
 }
 
 #[tokio::test]
-async fn template_with_a_name_draws_new_passwords_as_helm_does() {
+async fn template_draws_new_passwords_as_helm_does() {
     let home = Home::new();
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: '{{ randAlphaNum 24 }}'}}";
     let folder = chart(home.0.path(), "web", &[("templates/db.yaml", secret)]);
-    let render = || crate::support::barbless(&["template", "web", folder.to_str().unwrap()]).stdout;
+    let render = || crate::support::barbless(&["template", folder.to_str().unwrap()]).stdout;
     assert_ne!(render(), render());
 }

@@ -18,7 +18,7 @@ fn helms_forms_become_valid_commands() {
         ("install shop/web ./c --qps 50 --dependency-update", "install --namespace=shop -- web ./c"),
         ("install web ./c --set a=-1 --set-string b= -f -", "install --set=a=-1 --set-string=b= -f=- -- web ./c"),
         ("delete shop/web -n shop", "delete -n=shop --namespace=shop -- web"),
-        ("template web ./c --kube-context a --wait --timeout 1m", "template --name=web --random -- ./c"),
+        ("template web ./c --kube-context a --wait --timeout 1m", "template --name=web -- ./c"),
         ("plan shop/web ./c", "plan --name=web --namespace=shop -- ./c"),
         ("-n shop get values web --revision 2", "get values -n=shop --revision=2 -- web"),
         ("get values -o json", "get -o=json -- values"),

@@ -86,8 +86,7 @@ impl Request {
             spec.package_version = package.manifest.version.to_string();
             platform = global::platform(args, package, global, &kube_version)?;
         }
-        let seeded_by = if kind == Kind::Chart { release_name.as_str() } else { id.name() };
-        let (seed, now) = if args.random { fresh()? } else { (seed(namespace, seeded_by), clock()?) };
+        let seeded_by = if kind == Kind::Chart { release_name.clone() } else { id.name().to_owned() };
         let release = OfflineRelease {
             name: release_name,
             namespace: namespace.to_owned(),
@@ -96,9 +95,9 @@ impl Request {
             is_install: !args.is_upgrade,
             kube_version,
             api_versions: helm.api_versions.into_iter().chain(args.api_versions.iter().cloned()).collect(),
-            now,
-            seed,
-            is_seed_secret: args.random,
+            now: clock(args)?,
+            seed: seed(args, namespace, &seeded_by)?,
+            is_seed_secret: !args.repeatable,
         };
         Ok(Self { source, id, input: ApplicationInput::new(spec), release, platform, given_kube_version })
     }
@@ -145,15 +144,15 @@ pub(in crate::commands) fn release_of_manifest(
 ) -> Result<OfflineRelease, Report> {
     let helm = template::Capabilities::default();
     Ok(OfflineRelease {
-        seed: seed(namespace, &name),
+        seed: seed(args, namespace, &name)?,
         name,
         namespace: namespace.to_owned(),
         revision: 1,
         is_install: true,
         kube_version: args.kube_version.clone().unwrap_or(helm.kube_version),
         api_versions: helm.api_versions.into_iter().chain(args.api_versions.iter().cloned()).collect(),
-        now: clock()?,
-        is_seed_secret: false,
+        now: clock(args)?,
+        is_seed_secret: !args.repeatable,
     })
 }
 
@@ -177,25 +176,26 @@ fn package_identity(args: &Render, package: &Package, namespace: &str) -> Result
     Ok((id, name))
 }
 
-/// The same for the same release, and for no other.
-fn seed(namespace: &str, name: &str) -> Seed {
+/// With `--repeatable`, it is the same for the same release, and for no other.
+fn seed(args: &Render, namespace: &str, name: &str) -> Result<Seed, Report> {
     use sha2::Digest as _;
-    Seed(sha2::Sha256::digest(format!("{namespace}/{name}")).into())
-}
-
-/// The time that `now` returns: that of `SOURCE_DATE_EPOCH`, in seconds, or 1970.
-fn clock() -> Result<Time, Report> {
-    const VARIABLE: &str = "SOURCE_DATE_EPOCH";
-    let Some(text) = std::env::var_os(VARIABLE) else { return Ok(Time(0)) };
-    let seconds = text.to_str().and_then(|text| text.trim().parse::<u64>().ok());
-    let time = seconds.and_then(|seconds| seconds.checked_mul(1_000)).map(Time);
-    time.ok_or_else(|| Report::new(Code::BadTime.as_str(), format!("{VARIABLE} is not a number of seconds since 1970")))
-}
-
-fn fresh() -> Result<(Seed, Time), Report> {
+    if args.repeatable {
+        return Ok(Seed(sha2::Sha256::digest(format!("{namespace}/{name}")).into()));
+    }
     let mut seed = [0; 32];
     getrandom::fill(&mut seed).map_err(|error| {
         Report::new(Code::NoRandomness.as_str(), format!("the system's random number generator failed: {error}"))
     })?;
-    Ok((Seed(seed), reconciler::now()))
+    Ok(Seed(seed))
+}
+
+/// The time that `now` returns. Build systems set `SOURCE_DATE_EPOCH` unasked, so it does not make passwords predictable.
+fn clock(args: &Render) -> Result<Time, Report> {
+    const VARIABLE: &str = "SOURCE_DATE_EPOCH";
+    let Some(text) = std::env::var_os(VARIABLE) else {
+        return Ok(if args.repeatable { Time(0) } else { reconciler::now() });
+    };
+    let seconds = text.to_str().and_then(|text| text.trim().parse::<u64>().ok());
+    let time = seconds.and_then(|seconds| seconds.checked_mul(1_000)).map(Time);
+    time.ok_or_else(|| Report::new(Code::BadTime.as_str(), format!("{VARIABLE} is not a number of seconds since 1970")))
 }

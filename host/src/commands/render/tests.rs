@@ -109,16 +109,16 @@ fn a_chart_is_read_with_hidden_files_and_without_ignored_ones() {
 }
 
 #[test]
-fn the_same_chart_gives_the_same_text_again_unless_randomness_is_asked_for() {
+fn random_values_and_the_time_are_real_unless_the_output_is_to_be_repeatable() {
     let folder = tempfile::tempdir().unwrap();
     let show = "kind: A\na: {{ randAlphaNum 20 }}-{{ uuidv4 }}\nb: {{ now | date \"2006\" | quote }}\n";
     chart_at(folder.path(), &[CHART, ("templates/a.yaml", show)]);
     let path = folder.path().display().to_string();
-    let once = rendered(&parse(&[&path])).unwrap();
-    assert_eq!(once, rendered(&parse(&[&path])).unwrap());
-    assert_ne!(once, rendered(&parse(&[&path, "--name", "other"])).unwrap());
-    let random = rendered(&parse(&[&path, "--random"])).unwrap();
-    assert_ne!(random, rendered(&parse(&[&path, "--random"])).unwrap());
+    let once = rendered(&parse(&[&path, "--repeatable"])).unwrap();
+    assert_eq!(once, rendered(&parse(&[&path, "--repeatable"])).unwrap());
+    assert_ne!(once, rendered(&parse(&[&path, "--repeatable", "--name", "other"])).unwrap());
+    let random = rendered(&parse(&[&path])).unwrap();
+    assert_ne!(random, rendered(&parse(&[&path])).unwrap());
     assert!(once.contains("b: \"1970\"") && !random.contains("b: \"1970\""), "{random}");
 }
 

@@ -14,7 +14,7 @@ use super::{RENDER_DEADLINE, TemplateSource, View, render_with};
 use crate::reconciler::environment::offline::OfflineRelease;
 
 const PREDICTABLE: &str = "the output has predictable secrets: anyone who knows the namespace and the name can compute its \
-                           generated passwords and keys; use --random for output that you apply";
+                           generated passwords and keys; omit --repeatable for output that you apply";
 
 /// One render without a cluster.
 #[derive(Debug)]
