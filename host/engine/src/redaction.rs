@@ -17,6 +17,7 @@ use secrets::Secrets;
 
 pub(crate) use barbless_domain::sensitive::REDACTED;
 
+mod escapes;
 pub(crate) mod hook_values;
 pub mod logs;
 pub(crate) mod patterns;

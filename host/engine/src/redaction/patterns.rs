@@ -130,9 +130,21 @@ pub(crate) fn mask_word(text: &str, word: &str) -> String {
     masked + &text[copied..]
 }
 
-/// Masks a secret that YAML has folded: some of its spaces became a line break with indentation.
-pub(crate) fn mask_folded(text: &mut String, secret: &str) {
-    let Some((first, others)) = secret.split_once(' ').filter(|(first, _)| !first.is_empty()) else { return };
+/// Masks places that are in order and do not overlap.
+pub(crate) fn mask_places(text: &str, places: &[Range<usize>]) -> String {
+    let mut masked = String::with_capacity(text.len());
+    let mut copied = 0;
+    for place in places {
+        masked.extend([&text[copied..place.start], REDACTED]);
+        copied = place.end;
+    }
+    masked + &text[copied..]
+}
+
+/// Masks a secret that YAML has folded: some of its spaces became a line break with indentation. Returns whether it was there.
+pub(crate) fn mask_folded(text: &mut String, secret: &str) -> bool {
+    let Some((first, others)) = secret.split_once(' ').filter(|(first, _)| !first.is_empty()) else { return false };
+    let mut is_found = false;
     let mut from = 0;
     while let Some(start) = text[from..].find(first).map(|at| from + at) {
         from = start + first.len();
@@ -142,8 +154,10 @@ pub(crate) fn mask_folded(text: &mut String, secret: &str) {
         if let Some(end) = rest.map(|rest| text.len() - rest.len()).filter(|end| *end > from) {
             text.replace_range(start..end, REDACTED);
             from = start + REDACTED.len();
+            is_found = true;
         }
     }
+    is_found
 }
 
 /// The parts of a password that a parser may quote after it took the punctuation for syntax, as in `*alias` or `{key: x}`.

@@ -15,6 +15,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
+use super::escapes::Unescaped;
 use super::{REDACTED, patterns};
 
 mod body;
@@ -173,21 +174,35 @@ impl Secrets {
         let mut text = logins.fold(patterns::mask_private_keys(text), |text, login| text.replace(login, REDACTED));
         mask_quoted_variables(&mut text);
         let has_lines = text.contains('\n');
+        let mut unescaped = Unescaped::of(&text);
         for secret in &self.learnt {
+            let escaped = unescaped.find(secret, secret.len() < LEARNT_BYTES_MIN);
+            let mut is_changed = !escaped.is_empty();
+            if is_changed {
+                text = patterns::mask_places(&text, &escaped);
+            }
             if text.contains(secret.as_str()) {
+                is_changed = true;
                 text = match secret.len() {
                     ..LEARNT_BYTES_MIN => patterns::mask_word(&text, secret),
                     _ => text.replace(secret.as_str(), REDACTED),
                 };
             }
             if has_lines && secret.len() >= LEARNT_BYTES_MIN {
-                patterns::mask_folded(&mut text, secret);
+                is_changed |= patterns::mask_folded(&mut text, secret);
+            }
+            if is_changed {
+                unescaped = Unescaped::of(&text);
             }
         }
         let text = patterns::mask_base64(&text, |decoded| {
+            let unescaped = Unescaped::of(decoded);
             patterns::find_private_key(decoded).is_some()
                 || patterns::registry_logins(decoded).next().is_some()
-                || self.learnt.iter().any(|secret| decoded.contains(secret.as_str()))
+                || self
+                    .learnt
+                    .iter()
+                    .any(|secret| decoded.contains(secret.as_str()) || !unescaped.find(secret, false).is_empty())
         });
         if text.contains(CUT) { self.mask_beginnings(&text) } else { text }
     }

@@ -14,7 +14,7 @@ use barbless_domain::operation::Action;
 use barbless_domain::run::{LogLine, RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
 use serde_json::Value;
 
-use super::{CUT, LEARNT_BYTES_MIN, LEARNT_MAX, Place, Secrets, forms, patterns, places};
+use super::{CUT, LEARNT_BYTES_MIN, LEARNT_MAX, Place, Secrets, Unescaped, forms, patterns, places};
 
 /// Texts that are searched for in one run. A hook that wants to hide a secret from us can, in any number of ways; what
 /// it may not do is make the host search for ever.
@@ -75,10 +75,10 @@ impl RunOutput {
     /// A further text: what the host or the API server made of it.
     pub(crate) fn add(&mut self, text: &str) {
         if !text.is_empty() {
-            self.texts.push_str(text);
-            self.texts.push('\0');
-            for decoded in patterns::decoded_texts(text) {
-                self.texts.extend([decoded.as_str(), "\0"]);
+            let decoded = patterns::decoded_texts(text);
+            for text in std::iter::once(text).chain(decoded.iter().map(String::as_str)) {
+                self.texts.extend([text, "\0"]);
+                self.texts.extend(Unescaped::of(text).texts().into_iter().flat_map(|it| [it, "\0"]));
             }
         }
     }
