@@ -8,6 +8,7 @@ use barbless_catalog::Catalogue;
 use barbless_cluster::Cluster;
 use barbless_domain::attachment::{AttachmentSpec, BYTES_MAX, FIELDS, script};
 use barbless_domain::reason::Code;
+use barbless_domain::sensitive::{REDACTED, has_placeholder};
 use barbless_engine::bundle::extensions::Repositories;
 use barbless_engine::bundle::inline_component;
 use barbless_engine::files;
@@ -37,6 +38,7 @@ impl AttachFlags {
         let mut all = Map::new();
         for path in &self.attach {
             let fields = read_file(path, &mut AttachedFiles::default())?;
+            refuse_redacted(path, &fields)?;
             checked(&fields).map_err(|report| report.at(path.display().to_string()))?;
             for (field, entries) in fields {
                 if let (Value::Array(list), Value::Array(entries)) = (all.entry(field).or_insert(json!([])), entries) {
@@ -70,6 +72,19 @@ impl AttachFlags {
             false => Err(Report::new(Code::BadArguments.as_str(), "--attach is not for modules")),
         }
     }
+}
+
+/// The output of `barbless get attachments` must not replace a password. A script file is no such output, and may test for the
+/// placeholder.
+fn refuse_redacted(path: &Path, fields: &Map<String, Value>) -> Result<(), Report> {
+    let is_in_file = || std::fs::read_to_string(path).is_ok_and(|text| text.contains(REDACTED));
+    if is_script(path) || !fields.values().any(has_placeholder) || !is_in_file() {
+        return Ok(());
+    }
+    Err(Report::new(Code::BadAttachment.as_str(), format!("it contains {REDACTED} in place of a secret"))
+        .at(path.display().to_string())
+        .hint("print the attachments with --show-secrets")
+        .exit(Exit::Usage))
 }
 
 fn checked(fields: &Map<String, Value>) -> Result<AttachmentSpec, Report> {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use barbless_domain::reason::Code;
 use barbless_domain::release::integers::{self, Integers};
-use barbless_domain::sensitive::REDACTED;
+use barbless_domain::sensitive::{REDACTED, has_placeholder};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, process};
 use barbless_template::{self as template, Assigned};
@@ -74,8 +74,7 @@ impl ValueFlags {
 
 /// The output of `barbless get values` must not replace a password.
 fn refuse_redacted(settings: &Map<String, Value>) -> Result<(), Report> {
-    let has_marker = |value: &Value| value.to_string().contains(REDACTED);
-    let Some((key, _)) = settings.iter().find(|(_, value)| has_marker(value)) else { return Ok(()) };
+    let Some((key, _)) = settings.iter().find(|(_, value)| has_placeholder(value)) else { return Ok(()) };
     Err(Report::new(
         Code::BadSettings.as_str(),
         format!("the value of '{key}' contains {REDACTED} in place of a secret"),

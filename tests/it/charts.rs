@@ -22,6 +22,7 @@ mod recipes;
 mod release;
 mod requests;
 mod rollback;
+mod secrets;
 mod sources;
 pub(crate) mod standalone;
 mod tracked_claims;

@@ -1,4 +1,4 @@
-//! Settings that a schema marks as sensitive, and their placeholder in a status.
+//! Which settings are sensitive, and the placeholder that output has in place of a secret.
 
 use serde_json::Value;
 
@@ -9,6 +9,33 @@ use crate::package::document::join;
 
 /// Shown in place of a secret.
 pub const REDACTED: &str = "(redacted)";
+
+/// The label of a printed object that has placeholders.
+const REDACTED_LABEL: &str = "barbless.dev/redacted";
+
+/// Gives an object with placeholders an invalid label, so that applying it cannot overwrite a secret. The API server checks
+/// labels for every kind and every write, and quotes the value. `kubectl get -f` and `delete -f` still work.
+pub fn prevent_apply(object: &mut Value) {
+    if !has_placeholder(object) {
+        return;
+    }
+    let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else { return };
+    let labels = metadata.entry("labels").or_insert(Value::Null);
+    if labels.is_null() || labels.is_object() {
+        labels[REDACTED_LABEL] = "this object has placeholders; print it with --show-secrets".into();
+    }
+}
+
+/// Whether a key or a value has [`REDACTED`] in it.
+#[must_use]
+pub fn has_placeholder(value: &Value) -> bool {
+    match value {
+        Value::Object(map) => map.iter().any(|(key, inner)| key.contains(REDACTED) || has_placeholder(inner)),
+        Value::Array(items) => items.iter().any(has_placeholder),
+        Value::String(text) => text.contains(REDACTED),
+        _ => false,
+    }
+}
 
 /// JSON pointers of the settings with `format: password`, `writeOnly: true` or `x-sensitive: true`.
 #[must_use]
@@ -60,4 +87,25 @@ pub(crate) fn restore(shown: &Value, known: &Value) -> Option<Value> {
         Value::Array(items) => items.iter().enumerate().filter_map(|(index, it)| restore(it, &known[index])).collect(),
         other => other.clone(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_an_object_with_a_placeholder_gets_the_invalid_label() {
+        for (data, is_marked) in [
+            (json!({"url": "db://app:(redacted)@db"}), true),
+            (json!({"(redacted)": "a"}), true),
+            (json!({"args": ["-p", "(redacted)"]}), true),
+            (json!({"url": "db://db", "port": 1}), false),
+        ] {
+            let mut object = json!({"metadata": {"name": "a"}, "data": data});
+            prevent_apply(&mut object);
+            assert_eq!(object["metadata"]["labels"][REDACTED_LABEL].is_string(), is_marked, "{object}");
+        }
+    }
 }

@@ -196,7 +196,11 @@ pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Repor
             .hint(format!("nor was an application of that name found: {}", report.message)),
     })?;
     let options = Options { show_secrets: args.show_secrets, ..Options::default() };
-    let document = session.ask(&Query { scope, view: View::Render, options }).await?;
+    let mut document = session.ask(&Query { scope, view: View::Render, options }).await?;
+    if !args.show_secrets {
+        let items = document.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten();
+        items.filter_map(|it| it.get_mut("object")).for_each(barbless_domain::sensitive::prevent_apply);
+    }
     match args.output {
         None | Some(Listing::Yaml) => {
             output::print(&text::manifests(&documents::parse(&document)?)?).map(|()| Exit::Ok)

@@ -3,6 +3,7 @@
 use barbless_cluster::Record;
 use barbless_domain::attachment::{self, AttachmentSpec};
 use barbless_domain::reason::Code;
+use barbless_domain::sensitive::prevent_apply;
 use barbless_engine::documents::{List, RenderedObject};
 use barbless_engine::redaction::revisions::RevisionMask;
 use barbless_engine::redaction::secrets::Secrets;
@@ -53,9 +54,12 @@ fn text_of(part: &RevisionPart, args: &Recorded, record: &Record, secrets: &Secr
         }
         RevisionPart::Notes(_) => secrets.mask_text(&record.notes).into(),
         RevisionPart::Manifest(_) => {
-            let objects = record.objects.iter().map(|it| RenderedObject {
-                source: it.source.clone(),
-                object: secrets.mask_objects(None, Some(&it.object)).1.unwrap_or_default(),
+            let objects = record.objects.iter().map(|it| {
+                let mut object = secrets.mask_objects(None, Some(&it.object)).1.unwrap_or_default();
+                if object != it.object {
+                    prevent_apply(&mut object);
+                }
+                RenderedObject { source: it.source.clone(), object }
             });
             if args.output != Output::Json {
                 return text::manifests(&List { items: objects.collect() });

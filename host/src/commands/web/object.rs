@@ -119,9 +119,13 @@ fn manifest(mut live: Option<Value>, history: &[Record], target: &ObjectRef, sec
         let (released, live) = secrets.mask_objects(Some(&released), Some(&live));
         ObjectDifference { released: released.unwrap_or_default(), live: live.unwrap_or_default() }
     });
+    let mut shown = secrets.mask_objects(None, live.as_ref()).1;
+    if shown != live {
+        shown.iter_mut().for_each(barbless_domain::sensitive::prevent_apply);
+    }
     ObjectManifest {
         containers: live.iter().filter(|it| it["kind"] == "Pod").flat_map(containers).collect(),
-        live: secrets.mask_objects(None, live.as_ref()).1,
+        live: shown,
         revision: released.map(|it| it.0),
         difference,
         notes: Vec::new(),
