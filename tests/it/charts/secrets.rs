@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::standalone::run;
-use super::upgrade::{Mode, ReleaseFixture};
+use super::upgrade::{Mode, ReleaseFixture, in_both_modes};
 use super::write;
 
 const LOGIN: (&str, &str) = (
@@ -30,4 +30,41 @@ async fn redacted_output_has_no_escaped_password_and_cannot_be_applied() {
     let patches = json!({"patches": [{"target": {"kind": "Secret"}, "patch": "stringData: {password: (redacted)}"}]});
     write(&env.path("patch.yaml"), patches.to_string().as_bytes());
     assert!(fixture.upgrade("--attach patch.yaml", 2).await.contains("--show-secrets"));
+}
+
+fn failing_migration(annotations: &str) -> String {
+    let pod = json!({
+        "metadata": {"annotations": {"devcluster.barbless.dev/run": "fail", "devcluster.barbless.dev/log": "bad row: ada@example.com"}},
+        "spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "c"}]},
+    });
+    format!(
+        "apiVersion: batch/v1\nkind: Job\nmetadata: {{name: migrate, annotations: {{helm.sh/hook: pre-upgrade, {annotations}}} }}\n\
+         spec: {{backoffLimit: 0, template: {pod} }}"
+    )
+}
+
+in_both_modes!(only_the_caller_sees_the_log_of_a_failed_migration);
+
+async fn only_the_caller_sees_the_log_of_a_failed_migration(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[("templates/migrate.yaml", &failing_migration(""))]).await;
+    let env = &fixture.env;
+    fixture.upgrade("", 0).await;
+    let shown = fixture.upgrade("--set a=1", 1).await;
+    assert!(shown.contains("HelmHookFailed") && shown.contains("ada@example.com"), "{shown}");
+    let mut published = run(env, "history web -o json", 0).await;
+    if mode == Mode::Operator {
+        published += &env.object("deckhouse.io/v1alpha1", "Application", "web").await.to_string();
+        published += &json!(env.list("Event", "").await).to_string();
+    }
+    assert!(!published.contains("ada@example.com"), "{published}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_migration_that_is_deleted_can_ask_for_its_log_to_be_shown() {
+    let hook =
+        failing_migration("helm.sh/hook-delete-policy: hook-failed, helm.sh/hook-output-log-policy: hook-failed");
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/migrate.yaml", &hook)]).await;
+    fixture.upgrade("", 0).await;
+    let shown = fixture.upgrade("--set a=1", 1).await;
+    assert!(shown.contains("container c logged: bad row: ada@example.com"), "{shown}");
 }

@@ -479,9 +479,9 @@ async fn the_record_is_written_before_each_hook() {
     assert_eq!(phases, ["Succeeded", "Succeeded", "Succeeded"]);
 }
 
-/// Helm prints the output; ours is part of the failure, which also names the Pod's container, reason and exit code.
+/// Ours: the failure names the Pod's container, reason and exit code.
 #[tokio::test]
-async fn a_failed_hook_says_how_its_pod_ended_and_what_it_said() {
+async fn a_failed_hook_says_how_its_pod_ended_but_not_what_it_said() {
     let release = TestRelease::new().await;
     let hook = job("mig").hook("pre-install").policy("hook-failed").run("fail");
     let hook =
@@ -489,18 +489,8 @@ async fn a_failed_hook_says_how_its_pod_ended_and_what_it_said() {
     let said = json!({"devcluster.barbless.dev/log": "one\ntwo\n"});
     let hook = hook.set("/spec/template/metadata/annotations", said);
     let failed = release.install(&with_hooks([hook.clone()])).await.unwrap_err();
-    for part in ["42", "container main logged: one | two"] {
-        assert!(failed.message.contains(part), "{failed:?}");
-    }
+    assert!(failed.message.contains("42") && !failed.message.contains("two"), "{failed:?}");
     assert!(!release.has(&hook).await, "it was asked before it was deleted");
-    let quiet = hook.note("helm.sh/hook-output-log-policy", "hook-succeeded");
-    let failed = release.upgrade(&with_hooks([quiet.hook("pre-upgrade")])).await.unwrap_err();
-    assert!(
-        failed.message.contains("42")
-            && !failed.message.contains("logged")
-            && !failed.message.contains("container logs"),
-        "{failed:?}"
-    );
 }
 
 /// Ours: a Job is made anew, so that its changed template is no error.

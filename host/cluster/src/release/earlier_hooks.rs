@@ -66,9 +66,9 @@ impl Run<'_> {
         let failure = |why| ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why };
         match relation.decide(state, sighting, retries) {
             Decision::TimeOut => return Err(self.timed_out(vec![(target.clone(), "it has not finished".to_owned())])),
-            Decision::ReportFailure { uid, mut why } => {
+            Decision::ReportFailure { uid, why } => {
                 if let Some((_, hook)) = self.plan.running_hooks().find(|(_, it)| it.target == *target) {
-                    why += &self.output_of(&hook.object, target, &uid).await;
+                    self.log_output_of(&hook.object, target, &uid).await;
                 }
                 return Err(failure(why));
             }

@@ -743,8 +743,8 @@ impl<'r> PlanExecutor<'r> {
         let knows_trouble = self.waiter.knows_trouble(&target);
         let work = async move {
             let trouble = if knows_trouble { String::new() } else { run.trouble_of(&target, &uid).await };
-            let said = run.output_of(&hook.object, &target, &uid).await;
-            (id, Err(ReleaseError::ObjectFailed { target: Box::new(target), why: format!("{why}{trouble}{said}") }))
+            run.log_output_of(&hook.object, &target, &uid).await;
+            (id, Err(ReleaseError::ObjectFailed { target: Box::new(target), why: format!("{why}{trouble}") }))
         };
         self.work.push(work.boxed());
     }

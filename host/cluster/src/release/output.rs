@@ -1,6 +1,7 @@
 //! Asks the containers of a failed hook what they said last.
 //!
-//! That is for people, and nothing hangs on it: what cannot be had is said instead.
+//! That goes only to the log of this process. A failure is copied into the status and into Events, whose readers need no access
+//! to container logs.
 
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::release::{last_words, shows_output_of_failure, speakers};
@@ -13,27 +14,26 @@ use crate::limits::OUTPUT_WAIT;
 use crate::request::metadata;
 
 impl Run<'_> {
-    /// What the containers of a hook that failed said last, as the end of a message; empty if they said nothing, or if
-    /// its author does not want it shown. `uid` is that of the object that was applied.
-    pub(super) async fn output_of(&self, hook: &Value, target: &ObjectRef, uid: &str) -> String {
+    /// Logs what the containers of a failed hook said last, if its author asks for that. `uid` is that of the object that was
+    /// applied.
+    pub(super) async fn log_output_of(&self, hook: &Value, target: &ObjectRef, uid: &str) {
         if !shows_output_of_failure(hook) {
-            return String::new();
+            return;
         }
         let asking = async {
-            let mut said = String::new();
             for speaker in speakers(&self.cluster.pods_of(target, uid).await?) {
                 let output =
                     self.cluster.container_log(&target.namespace, &speaker.pod, &speaker.container, false).await?;
                 if let Some(words) = last_words(&output) {
-                    said.push_str(&format!("; Pod {}, container {} logged: {words}", speaker.pod, speaker.container));
+                    tracing::warn!("{target}: Pod {}, container {} logged: {words}", speaker.pod, speaker.container);
                 }
             }
-            Ok::<String, Error>(said)
+            Ok::<(), Error>(())
         };
         match tokio::time::timeout(OUTPUT_WAIT, asking).await {
-            Ok(Ok(said)) => said,
-            Ok(Err(error)) => format!("; its container logs cannot be read: {}", error.chain()),
-            Err(_) => "; its container logs could not be read in time".to_owned(),
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::warn!("{target}: its container logs cannot be read: {}", error.chain()),
+            Err(_) => tracing::warn!("{target}: its container logs could not be read in time"),
         }
     }
 

@@ -133,22 +133,27 @@ fn failing_hook(said: &str, notes: Value) -> Value {
     })
 }
 
+/// The Pods whose logs were read.
+fn asked_pods(devcluster: &barbless_devcluster::DevCluster) -> Vec<String> {
+    devcluster.journal().into_iter().filter(|it| it.subresource == "log").map(|it| it.name).collect()
+}
+
 #[tokio::test]
-async fn a_failed_hook_says_what_its_containers_said_last() {
+async fn the_log_of_a_failed_hook_is_read_on_request_and_stays_out_of_the_failure() {
     let cases = [
-        (json!({}), true),
+        (json!({}), false),
         (json!({"helm.sh/hook-output-log-policy": "hook-succeeded,hook-failed"}), true),
         (json!({"helm.sh/hook-output-log-policy": "hook-succeeded"}), false),
     ];
     for (notes, shown) in cases {
-        let (_devcluster, cluster) = start_fast().await;
+        let (devcluster, cluster) = start_fast().await;
         let hook = failing_hook("connecting\n\u{1b}[31mno such table: users\n", notes);
         let plan = plan_for(&cluster, vec![hook], &[]).await;
         let error = cluster.apply_release(&plan, &options(SOON).0).await.expect_err("it fails");
         assert_eq!(error.reason(), "HelmHookFailed");
         let text = error.to_string();
-        let said = "container main logged: connecting | \\u{1b}[31mno such table: users";
-        assert_eq!(text.contains(said), shown, "{text}");
+        assert!(!text.contains("no such table"), "{text}");
+        assert_eq!(asked_pods(&devcluster).len(), usize::from(shown));
         assert!(
             cluster.read(&reference("batch/v1", "Job", "demo", "mig")).await.is_none(),
             "it was asked before it went"
@@ -158,7 +163,7 @@ async fn a_failed_hook_says_what_its_containers_said_last() {
 
 #[tokio::test]
 async fn a_pod_of_others_that_wears_the_label_of_a_hook_is_not_asked() {
-    let (_devcluster, cluster) = start_fast().await;
+    let (devcluster, cluster) = start_fast().await;
     cluster
         .put(json!({
             "apiVersion": "v1", "kind": "Pod",
@@ -167,7 +172,9 @@ async fn a_pod_of_others_that_wears_the_label_of_a_hook_is_not_asked() {
             "spec": {"restartPolicy": "Never", "containers": [{"name": "main", "image": "i"}]},
         }))
         .await;
-    let plan = plan_for(&cluster, vec![failing_hook("bad", json!({}))], &[]).await;
-    let error = cluster.apply_release(&plan, &options(SOON).0).await.expect_err("it fails").to_string();
-    assert!(error.contains("logged: bad") && !error.contains("password"), "{error}");
+    let hook = failing_hook("bad", json!({"helm.sh/hook-output-log-policy": "hook-failed"}));
+    let plan = plan_for(&cluster, vec![hook], &[]).await;
+    cluster.apply_release(&plan, &options(SOON).0).await.expect_err("it fails");
+    let asked = asked_pods(&devcluster);
+    assert!(matches!(asked.as_slice(), [pod] if pod.starts_with("mig-")), "{asked:?}");
 }

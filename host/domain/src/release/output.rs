@@ -20,11 +20,11 @@ pub struct ContainerRef {
     pub container: String,
 }
 
-/// Whether the output of a hook is shown when it fails: unless its author lists other occasions only.
+/// Whether the author of a hook asks for its output to be logged when it fails.
 #[must_use]
 pub fn shows_output_of_failure(hook: &Value) -> bool {
     let policy = hook.pointer("/metadata/annotations").and_then(|all| all.get(POLICY)).and_then(Value::as_str);
-    policy.is_none_or(|words| words.split(',').any(|word| word.trim().eq_ignore_ascii_case("hook-failed")))
+    policy.is_some_and(|words| words.split(',').any(|word| word.trim().eq_ignore_ascii_case("hook-failed")))
 }
 
 /// The containers to ask, of the Pods of a failed hook: first those that ended with another code than 0, then those that
@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn the_author_says_when_output_is_shown() {
         let cases = [
-            (None, true),
+            (None, false),
             (Some("hook-failed"), true),
             (Some("hook-succeeded, Hook-Failed"), true),
             (Some("hook-succeeded"), false),
