@@ -23,6 +23,8 @@ pub(crate) struct ResolvedConnection {
     pub(crate) context: Option<String>,
     /// The context and the server, for messages.
     pub(crate) description: String,
+    /// See [`LoadedConfig::unsent_token`].
+    pub(crate) unsent_token: Option<secrecy::SecretString>,
 }
 
 impl Connection {
@@ -41,12 +43,12 @@ impl Connection {
         let namespace = environment.namespace()?;
         let overrides = self.override_with_flags(environment.overrides()?);
         let loaded = Box::pin(setup::load_config(self.kubeconfig.as_deref(), &overrides)).await?;
-        let LoadedConfig { mut config, context, description } = loaded;
+        let LoadedConfig { mut config, context, description, unsent_token } = loaded;
         if let Some(namespace) = namespace {
             config.default_namespace = namespace;
         }
         let client = setup::client(&config)?;
-        Ok(ResolvedConnection { config, client, context, description })
+        Ok(ResolvedConnection { config, client, context, description, unsent_token })
     }
 
     /// Whether a flag, a variable, the user's kubeconfig or the credentials of a Pod select a cluster.

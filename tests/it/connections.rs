@@ -16,6 +16,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
+use crate::support::tls::with_tls;
 use crate::support::{async_barbless_command, text};
 
 mod plugins;
@@ -45,6 +46,12 @@ async fn record(router: axum::Router) -> (String, Heard) {
     }));
     tokio::spawn(axum::serve(listener, router).into_future());
     (address, heard)
+}
+
+/// The entry of a kubeconfig that reaches `address` over TLS.
+async fn secure_cluster(address: &str) -> Value {
+    let (address, _) = with_tls(address, "api.example.com").await;
+    json!({"server": format!("https://{address}"), "insecure-skip-tls-verify": true})
 }
 
 /// The URL of an HTTP proxy that connects every tunnel to `address`.
@@ -93,11 +100,20 @@ fn assert_heard(heard: &Heard, expected: &str, stderr: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn absent_files_are_skipped_and_a_token_file_is_trimmed() {
     let (folder, (server, heard)) = (tempfile::tempdir().unwrap(), recorder().await);
-    let (folder, cluster) = (folder.path(), json!({"server": format!("http://{server}")}));
+    let (folder, cluster) = (folder.path(), secure_cluster(&server).await);
     std::fs::write(folder.join("token"), "abc\n").unwrap();
     write_kubeconfig(folder, &cluster, &json!({"tokenFile": "token"}));
     assert_heard(&heard, "Bearer abc", &run(folder, "get", &[("KUBECONFIG", "absent:config:")]).await);
     assert!(run(folder, "get", &[("KUBECONFIG", "absent")]).await.contains("BadKubeconfig"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_without_tls_gets_no_token() {
+    let (folder, (server, heard)) = (tempfile::tempdir().unwrap(), recorder().await);
+    write_kubeconfig(folder.path(), &json!({"server": format!("http://{server}")}), &json!({"token": "canary"}));
+    let stderr = run(folder.path(), "get --kubeconfig config", &[]).await;
+    let heard = heard.lock().unwrap();
+    assert!(!heard.is_empty() && heard.iter().all(|it| !it.contains("canary")), "{heard:?} {stderr}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -187,11 +203,12 @@ async fn an_expired_oidc_token_is_refreshed_once_and_saved() {
     tokio::spawn(axum::serve(listener, provider).into_future());
     let (folder, (server, heard)) = (tempfile::tempdir().unwrap(), recorder().await);
     let (folder, variables) = (folder.path(), [("KUBECONFIG", "config")]);
+    let cluster = secure_cluster(&server).await;
     let write = |refresh_token: &str| {
         let config =
             json!({"idp-issuer-url": issuer, "client-id": "c", "id-token": expired, "refresh-token": refresh_token});
         let user = json!({"auth-provider": {"name": "oidc", "config": config}});
-        write_kubeconfig(folder, &json!({"server": format!("http://{server}")}), &user);
+        write_kubeconfig(folder, &cluster, &user);
         std::fs::read_to_string(folder.join("config")).unwrap()
     };
     let before = write("first-canary");

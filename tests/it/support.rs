@@ -26,6 +26,7 @@ mod polling;
 mod recorder;
 mod release;
 mod skip;
+pub(crate) mod tls;
 
 pub(crate) use cli::{SECURE, TestCli, outcome};
 pub(crate) use cluster::TestCluster;

@@ -70,6 +70,8 @@ pub struct LoadedConfig {
     pub context: Option<String>,
     /// The context and the server, for messages.
     pub description: String,
+    /// The token that the kubeconfig has for its own `http://` server. `config` lacks it.
+    pub unsent_token: Option<secrecy::SecretString>,
 }
 
 /// Finds the cluster in the kubeconfig at `path`, in those of `KUBECONFIG` or in the user's. Without any, it is that of the
@@ -232,6 +234,12 @@ impl Selection {
             let cluster = ExecAuthCluster::try_from(&self.cluster);
             exec.cluster = Some(cluster.map_err(|error| Report::of(Code::BadKubeconfig.as_str(), &error))?);
         }
+        let mut unsent_token = None;
+        // As in kubectl, credentials need TLS.
+        if config.cluster_url.scheme_str() != Some("https") {
+            unsent_token = self.user.token.take().filter(|_| overrides.server.is_none());
+            remove_tokens(&mut self.user);
+        }
         config.auth_info = self.user;
         if let Some(namespace) = self.namespace {
             config.default_namespace = namespace;
@@ -246,17 +254,12 @@ impl Selection {
             Origin::Pod => ("in-cluster", None),
         };
         let description = format!("{name:?} at {}", config.cluster_url);
-        Ok(LoadedConfig { config, context, description })
+        Ok(LoadedConfig { config, context, description, unsent_token })
     }
 
     fn override_cluster(&mut self, overrides: &ConfigOverrides) {
         let cluster = &mut self.cluster;
         if let Some(server) = &overrides.server {
-            // kubectl sends no credentials over HTTP. Here a kubeconfig may, but only to its own server.
-            let is_https = server.value.parse().is_ok_and(|it: Uri| it.scheme_str() == Some("https"));
-            if !is_https && server.value.contains("://") && cluster.server.as_ref() != Some(&server.value) {
-                remove_tokens(&mut self.user);
-            }
             cluster.server = Some(server.value.clone());
             cluster.tls_server_name = None;
         }

@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use serde_json::{Value, json};
 
 use super::{proxy_to, recorder, run, write_kubeconfig};
+use crate::support::tls::with_tls;
 
 /// A user whose plugin returns `token-N` on its Nth run and fails after `successes` runs. Each run writes its request to the
 /// file `runs`.
@@ -35,7 +36,7 @@ fn runs(folder: &Path) -> Vec<Value> {
 async fn a_401_runs_the_plugin_again_and_repeats_the_request_once() {
     let folder = tempfile::tempdir().unwrap();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap().to_string();
+    let (address, _) = with_tls(&listener.local_addr().unwrap().to_string(), "api.example.com").await;
     let echo = axum::Router::new().fallback(async |request: Request| {
         let is_accepted = request.uri().path() == "/echo" && request.headers()["authorization"] == "Bearer token-2";
         (if is_accepted { StatusCode::OK } else { StatusCode::UNAUTHORIZED }, request.into_body())
@@ -43,7 +44,8 @@ async fn a_401_runs_the_plugin_again_and_repeats_the_request_once() {
     tokio::spawn(axum::serve(listener, echo).into_future());
 
     for proxy in [String::new(), proxy_to(&address).await] {
-        let cluster = json!({"server": format!("http://{address}"), "proxy-url": proxy});
+        let cluster =
+            json!({"server": format!("https://{address}"), "insecure-skip-tls-verify": true, "proxy-url": proxy});
         let mut user = user_with_plugin(folder.path(), 9);
         // Each client of a process would otherwise share one plugin.
         user["exec"]["args"][2] = json!(proxy);
@@ -65,10 +67,11 @@ async fn a_401_runs_the_plugin_again_and_repeats_the_request_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plugin_that_fails_first_or_later_shows_no_arguments_and_no_environment() {
     let folder = tempfile::tempdir().unwrap();
-    let (server, _) = recorder().await;
+    let (server, _) = with_tls(&recorder().await.0, "api.example.com").await;
     for proxy in [String::new(), proxy_to(&server).await] {
         for successes in [0, 1] {
-            let cluster = json!({"server": format!("http://{server}"), "proxy-url": proxy});
+            let cluster =
+                json!({"server": format!("https://{server}"), "insecure-skip-tls-verify": true, "proxy-url": proxy});
             write_kubeconfig(folder.path(), &cluster, &user_with_plugin(folder.path(), successes));
             let stderr = run(folder.path(), "get --kubeconfig config --log-level trace", &[]).await;
             assert!(stderr.contains("the credential plugin /bin/sh failed"), "{stderr}");

@@ -3,7 +3,7 @@
 use barbless_devcluster::DevCluster;
 use serde_json::json;
 
-use super::{assert_heard, record, recorder, run, write_kubeconfig};
+use super::{assert_heard, record, recorder, run, secure_cluster, write_kubeconfig};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn flags_win_over_variables_and_variables_over_the_kubeconfig() {
@@ -11,6 +11,7 @@ async fn flags_win_over_variables_and_variables_over_the_kubeconfig() {
     let cluster = DevCluster::start(barbless_devcluster::Config::default()).await.unwrap();
     let (production, at_production) = record(cluster.router()).await;
     let (staging, at_staging) = record(cluster.router()).await;
+    let (production, staging) = (secure_cluster(&production).await, secure_cluster(&staging).await);
     let config = json!({
         "current-context": "production",
         "contexts": [
@@ -18,13 +19,13 @@ async fn flags_win_over_variables_and_variables_over_the_kubeconfig() {
             {"name": "staging", "context": {"cluster": "staging", "user": "u", "namespace": "trial"}},
         ],
         "clusters": [
-            {"name": "production", "cluster": {"server": format!("http://{production}")}},
-            {"name": "staging", "cluster": {"server": format!("http://{staging}")}},
+            {"name": "production", "cluster": production},
+            {"name": "staging", "cluster": staging},
         ],
         "users": [{"name": "u", "user": {"token": "own"}}],
     });
     std::fs::write(folder.path().join("config"), config.to_string()).unwrap();
-    let staging_url = format!("http://{staging}");
+    let staging_url = staging["server"].as_str().unwrap();
     let as_bob = vec![("HELM_KUBEASUSER", "bob"), ("HELM_KUBEASGROUPS", "a,b")];
 
     for (flags, mut variables, is_staging, expected) in [
@@ -34,7 +35,7 @@ async fn flags_win_over_variables_and_variables_over_the_kubeconfig() {
         ("", vec![("HELM_NAMESPACE", "shop")], false, "/namespaces/shop/"),
         ("", vec![("BARBLESS_NAMESPACE", "shop")], false, "/namespaces/shop/"),
         (" -n flag", vec![("HELM_NAMESPACE", "shop")], false, "/namespaces/flag/"),
-        ("", vec![("HELM_KUBEAPISERVER", staging_url.as_str()), ("HELM_KUBETOKEN", "other")], true, "Bearer other"),
+        ("", vec![("HELM_KUBEAPISERVER", staging_url), ("HELM_KUBETOKEN", "other")], true, "Bearer other"),
         ("", as_bob.clone(), false, "Bearer own bob a b barbless/"),
         (" --as eve --as-group c", as_bob, false, "Bearer own eve c barbless/"),
     ] {
@@ -54,8 +55,13 @@ async fn flags_win_over_variables_and_variables_over_the_kubeconfig() {
 async fn a_server_and_a_token_need_no_kubeconfig() {
     let folder = tempfile::tempdir().unwrap();
     let (server, heard) = recorder().await;
-    let url = format!("http://{server}");
-    let stderr = run(folder.path(), "get", &[("HELM_KUBEAPISERVER", &url), ("HELM_KUBETOKEN", "expired")]).await;
+    let cluster = secure_cluster(&server).await;
+    let variables = [
+        ("HELM_KUBEAPISERVER", cluster["server"].as_str().unwrap()),
+        ("HELM_KUBEINSECURE_SKIP_TLS_VERIFY", "true"),
+        ("HELM_KUBETOKEN", "expired"),
+    ];
+    let stderr = run(folder.path(), "get", &variables).await;
     assert_heard(&heard, "Bearer expired", &stderr);
     assert!(stderr.contains("log in again"), "{stderr}");
 }

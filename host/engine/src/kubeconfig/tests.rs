@@ -168,6 +168,23 @@ fn another_server_gets_the_credentials_of_the_kubeconfig_only_over_tls() {
 }
 
 #[test]
+fn no_credentials_are_used_without_tls() {
+    let cluster = json!({"server": "http://localhost:1"});
+    for (mut user, token) in [
+        (json!({"token": "t"}), None),
+        (json!({"tokenFile": "token"}), None),
+        (json!({"username": "u", "password": "p"}), None),
+        (json!({"exec": {"command": "login"}}), None),
+        (json!({"auth-provider": {"name": "oidc", "config": {"id-token": "t"}}}), None),
+        (json!({}), variable("t")),
+    ] {
+        user["as"] = "ada".into();
+        let config = configure(&cluster, &user, &ConfigOverrides { token, ..ConfigOverrides::default() });
+        assert_eq!(json!(config.auth_info), json!({"as": "ada"}), "{user}");
+    }
+}
+
+#[test]
 fn an_override_of_the_verification_replaces_all_of_it() {
     let overrides = ConfigOverrides { insecure_skip_tls_verify: true, ..ConfigOverrides::default() };
     let config = configure(&json!({"certificate-authority": "absent"}), &json!({}), &overrides);

@@ -7,7 +7,7 @@ use axum::http::{Request, header, request};
 use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use barbless_inspect::query::Query;
-use secrecy::ExposeSecret as _;
+use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
 use tokio::net::TcpStream;
 
@@ -20,8 +20,8 @@ pub(super) struct DevClient {
 
 impl DevClient {
     /// `None` for any other kubeconfig.
-    pub(super) fn of(config: &kube::Config) -> Option<Self> {
-        let url = config.auth_info.token.as_ref()?.expose_secret().strip_prefix(DEV_TOKEN_PREFIX)?;
+    pub(super) fn of(token: &SecretString) -> Option<Self> {
+        let url = token.expose_secret().strip_prefix(DEV_TOKEN_PREFIX)?;
         let (address, token) = url.strip_prefix("http://")?.split_once("/#token=")?;
         let address = address.parse().ok().filter(|it: &SocketAddr| it.ip().is_loopback())?;
         Some(Self { address, token: token.to_owned() })

@@ -37,6 +37,8 @@ pub(crate) struct Session {
     pub(crate) description: String,
     /// Answers in place of an operator.
     local: Option<Arc<dyn Replica>>,
+    /// Likewise, from another process.
+    dev: Option<DevClient>,
 }
 
 impl Session {
@@ -45,13 +47,23 @@ impl Session {
         let args = Connection { kubeconfig: Some(kubeconfig), ..Connection::from_environment()? };
         let description = format!("\"barbless dev\" at {}", config.cluster_url);
         let cluster = replica.services().cluster.clone();
-        Ok(Self { args, config: Box::new(config), cluster, context: None, description, local: Some(replica) })
+        Ok(Self {
+            args,
+            config: Box::new(config),
+            cluster,
+            context: None,
+            description,
+            local: Some(replica),
+            dev: None,
+        })
     }
 
     pub(crate) async fn open(args: &Connection) -> Result<Self, Report> {
-        let ResolvedConnection { config, client, context, description } = Box::pin(args.resolve()).await?;
+        let ResolvedConnection { config, client, context, description, unsent_token } =
+            Box::pin(args.resolve()).await?;
         let cluster = Cluster::new(client);
-        Ok(Self { args: args.clone(), config: Box::new(config), cluster, context, description, local: None })
+        let dev = unsent_token.as_ref().and_then(DevClient::of);
+        Ok(Self { args: args.clone(), config: Box::new(config), cluster, context, description, local: None, dev })
     }
 
     /// `NAME`, `NAMESPACE/NAME`, or `NAMESPACE.NAME` as logs have it; or `module/NAME`.
@@ -106,7 +118,7 @@ impl Session {
     }
 
     fn reader<'a>(&'a self, flags: &'a str) -> Reader<'a> {
-        let is_dev = self.local.is_some() || DevClient::of(&self.config).is_some();
+        let is_dev = self.local.is_some() || self.dev.is_some();
         Reader {
             cluster: &self.cluster,
             operator_namespace: &self.args.operator_namespace,
@@ -170,7 +182,7 @@ impl Session {
                 }
                 read => read?,
             };
-            match (read, &self.local, DevClient::of(&self.config)) {
+            match (read, &self.local, &self.dev) {
                 (Some(document), ..) => Ok(document.into_json()),
                 (None, Some(replica), _) => {
                     Box::pin(leader::document(&**replica, query)).await.map(Redacted::into_json)
@@ -200,7 +212,7 @@ impl Session {
     /// Sends a request for an action to whoever reconciles the application.
     pub(crate) async fn action(&self, id: &ApplicationId, request: &ActionRequest) -> Result<Value, Report> {
         self.within(async {
-            match (&self.local, DevClient::of(&self.config)) {
+            match (&self.local, &self.dev) {
                 (Some(replica), _) => Box::pin(actions::serve(&**replica, id, &self.user_name().await?, request)).await,
                 (None, Some(dev)) => Box::pin(dev.post(&actions::path(id), &json!(request))).await,
                 (None, None) => Box::pin(client::post(self, id, &actions::path(id), &json!(request))).await,

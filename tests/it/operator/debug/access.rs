@@ -18,6 +18,7 @@ use hyper_util::rt::TokioIo;
 use rcgen::{CertificateParams, CertifiedIssuer, DnType, KeyPair};
 use serde_json::{Value, json};
 
+use crate::support::tls::with_tls;
 use crate::support::{SECURE, async_barbless_command, eventually, outcome, sandbox};
 
 const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases/barbless";
@@ -27,7 +28,7 @@ const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases/barb
 struct InspectApiFixture {
     cluster: Cluster,
     /// An API on which everybody is an administrator: only the operator looks at credentials.
-    api: SocketAddr,
+    api: String,
     leader: SocketAddr,
     bundle: String,
     lease: Arc<Mutex<Value>>,
@@ -136,7 +137,7 @@ impl InspectApiFixture {
             .route("/api/v1/namespaces/default/pods/https:pod:1/proxy/tunnel", proxy)
             .fallback_service(router);
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let api = listener.local_addr().unwrap();
+        let (api, _) = with_tls(&listener.local_addr().unwrap().to_string(), "api.example.com").await;
         tokio::spawn(async { axum::serve(listener, router).await });
         Self { cluster, api, leader, bundle, lease, _devcluster: devcluster }
     }
@@ -145,7 +146,7 @@ impl InspectApiFixture {
     async fn check(&self, user: &Value, line: &str, code: i32, part: &str) -> String {
         let kubeconfig = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "test", "users": [{"name": "test", "user": user}],
-            "clusters": [{"name": "test", "cluster": {"server": format!("http://{}", self.api), "insecure-skip-tls-verify": true}}],
+            "clusters": [{"name": "test", "cluster": {"server": format!("https://{}", self.api), "insecure-skip-tls-verify": true}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
         });
         let file = tempfile::NamedTempFile::new().unwrap();
