@@ -1,6 +1,6 @@
 //! Which settings are sensitive, and the placeholder that output has in place of a secret.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::json::DocumentBudget;
 use crate::limits::FILE_MEMORY_BYTES;
@@ -9,6 +9,21 @@ use crate::package::document::join;
 
 /// Shown in place of a secret.
 pub const REDACTED: &str = "(redacted)";
+
+/// The endings of names that say that a field is secret.
+const SECRET_NAMES: [&str; 11] = [
+    "password",
+    "passwd",
+    "passphrase",
+    "token",
+    "secret",
+    "secretkey",
+    "apikey",
+    "privatekey",
+    "accesskey",
+    "encryptionkey",
+    "credentials",
+];
 
 /// The label of a printed object that has placeholders.
 const REDACTED_LABEL: &str = "barbless.dev/redacted";
@@ -35,6 +50,45 @@ pub fn has_placeholder(value: &Value) -> bool {
         Value::String(text) => text.contains(REDACTED),
         _ => false,
     }
+}
+
+/// Whether an entry such as `{name: DB_PASSWORD, value: …}` has a secret.
+///
+/// A switch such as `ALLOW_EMPTY_PASSWORD` and a reference to another variable are no secrets.
+#[must_use]
+pub fn is_secret_variable(entry: &Map<String, Value>) -> bool {
+    let is_secret = match entry.get("value") {
+        Some(Value::String(text)) => {
+            let is_reference = text.starts_with("$(") && text.ends_with(')');
+            !is_reference && !["", "true", "false", "yes", "no"].contains(&text.to_lowercase().as_str())
+        }
+        value => value.is_some_and(Value::is_number),
+    };
+    let name = entry.get("name").and_then(Value::as_str).unwrap_or_default();
+    is_secret && is_secret_variable_name(name)
+}
+
+/// Whether the name of a field says that it is secret.
+#[must_use]
+pub fn is_secret_name(key: &str) -> bool {
+    let plain = plain_name(key);
+    let names_a_secret = plain.starts_with("existing") && plain.ends_with("secret");
+    plain == "pass" || (!names_a_secret && SECRET_NAMES.iter().any(|name| plain.ends_with(name)))
+}
+
+/// Like [`is_secret_name`], for a variable or the key of a Secret.
+pub(crate) fn is_secret_variable_name(name: &str) -> bool {
+    is_secret_name(name) || ["_PASS", "_PWD"].iter().any(|it| name.ends_with(it))
+}
+
+/// Whether a field has the secret itself. `pullSecret` and `existingSecretKey` say where one is.
+pub(crate) fn is_password_name(name: &str) -> bool {
+    let plain = plain_name(name);
+    is_secret_variable_name(name) && !["secret", "secretkey", "credentials"].iter().any(|it| plain.ends_with(it))
+}
+
+fn plain_name(name: &str) -> String {
+    name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase()
 }
 
 /// JSON pointers of the settings with `format: password`, `writeOnly: true` or `x-sensitive: true`.

@@ -58,5 +58,6 @@ pub use package::jq::Filters;
 pub use package::settings::latest_settings;
 pub use records::signing_name;
 pub use release::planning::Planned;
+pub use release::rollback::passwords::check_automatic_rollback;
 pub use templates::offline::OfflineRender;
 pub use templates::{TemplateSource, default_release_name};

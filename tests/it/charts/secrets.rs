@@ -1,5 +1,6 @@
 //! Where the secrets of a release go, and where they do not.
 
+use barbless_domain::release::rendering::secret_data;
 use serde_json::{Value, json};
 
 use super::standalone::run;
@@ -67,4 +68,52 @@ async fn a_migration_that_is_deleted_can_ask_for_its_log_to_be_shown() {
     fixture.upgrade("", 0).await;
     let shown = fixture.upgrade("--set a=1", 1).await;
     assert!(shown.contains("container c logged: bad row: ada@example.com"), "{shown}");
+}
+
+/// A Helm hook that fails at the event that `fails` names.
+const CHECK: (&str, &str) = (
+    "templates/check.yaml",
+    "{{ with .Values.fails }}{apiVersion: v1, kind: Pod, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}, \
+     metadata: {name: check, annotations: {helm.sh/hook: {{ . }}, devcluster.barbless.dev/run: fail} } }{{ end }}",
+);
+
+async fn password(fixture: &ReleaseFixture) -> String {
+    let secret = fixture.env.object("v1", "Secret", "login").await;
+    String::from_utf8(secret_data(&secret).remove("password").unwrap()).unwrap()
+}
+
+in_both_modes!(
+    a_rollback_needs_the_earlier_password_to_be_given_again,
+    a_rollback_on_failure_stops_at_a_written_password
+);
+
+async fn a_rollback_needs_the_earlier_password_to_be_given_again(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[LOGIN]).await;
+    fixture.upgrade("--set password=the-first-one,a=1", 0).await;
+    fixture.upgrade("--set password=the-second-one,a=2", 0).await;
+    let refusal = run(&fixture.env, "rollback web 1 --yes --wait", 1).await;
+    for part in ["RollbackUndoesRotation", "login/password", "to keep the current", "to return to the earlier"] {
+        assert!(refusal.contains(part), "{refusal}");
+    }
+    assert_eq!(password(&fixture).await, "the-second-one");
+
+    fixture.upgrade("--set password=the-first-one,a=2", 0).await;
+    run(&fixture.env, "rollback web 1 --yes --wait", 0).await;
+    assert_eq!(fixture.values().await, json!({"password": "the-first-one", "a": 1}));
+    fixture.upgrade("--reuse-values --set b=3", 0).await;
+    assert_eq!(fixture.values().await, json!({"password": "the-first-one", "a": 1, "b": 3}));
+}
+
+async fn a_rollback_on_failure_stops_at_a_written_password(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[LOGIN, CHECK]).await;
+    fixture.upgrade("--set password=the-first-one", 0).await;
+    let shown = fixture.upgrade("--set password=the-second-one,fails=pre-upgrade --rollback-on-failure", 1).await;
+    assert!(shown.contains("the release was rolled back"), "{shown}");
+    fixture.upgrade("", 0).await;
+    assert_eq!(password(&fixture).await, "the-first-one");
+
+    let shown = fixture.upgrade("--set password=the-second-one,fails=post-upgrade --rollback-on-failure", 1).await;
+    assert!(shown.contains("RollbackUndoesRotation") && shown.contains("to keep the current"), "{shown}");
+    assert_eq!(password(&fixture).await, "the-second-one");
+    fixture.upgrade("--set password=the-second-one", 0).await;
 }

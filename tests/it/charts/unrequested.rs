@@ -200,7 +200,7 @@ async fn a_rollback_does_not_restore_a_password_that_its_source_has_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_automatic_rollback_warns_of_the_replaced_password_that_it_restores() {
+async fn an_automatic_rollback_stops_at_a_password_that_the_failed_change_has_written() {
     let broken = "{apiVersion: v1, kind: Pod, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}, metadata: {name: check, \
                   annotations: {helm.sh/hook: post-upgrade, \
                   devcluster.barbless.dev/run: {{ if eq (toString .Values.password) \"current\" }}fail{{ else }}succeed{{ end }} }}}";
@@ -218,14 +218,13 @@ async fn an_automatic_rollback_warns_of_the_replaced_password_that_it_restores()
     env.wait_for_application("web", "observed", |it| it["status"]["update"]["healthy"]["revision"] == revision).await;
 
     env.send("PATCH", "api/v1", "secrets/vault", &json!({"data": {"p": "Y3VycmVudA=="}})).await.unwrap();
-    env.rolled_back("web").await;
-    // With `lookup`, the render that follows the rollback writes it.
+    let is_refused = |it: &Value| condition(it, "RequestsAccepted") == "False/RollbackUndoesRotation";
+    env.wait_for_application("web", "refusing the rollback", is_refused).await;
+    assert_eq!(password(env).await, "Y3VycmVudA==");
+
+    env.send("PATCH", "api/v1", "secrets/vault", &json!({"data": {"p": "cmV0aXJlZA=="}})).await.unwrap();
     password_becomes(env, &"cmV0aXJlZA==".into()).await;
-    eventually("the warning", async || {
-        let events = env.list("Event", "").await;
-        events.iter().any(|it| it["reason"] == "RollbackUndoesRotation").then_some(()).ok_or_else(String::new)
-    })
-    .await;
+    env.ready("web").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

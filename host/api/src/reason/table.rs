@@ -638,8 +638,8 @@ reasons! {
         RetriesExceeded(Failed, "A Helm hook has failed, and `helmHookRetries` or maintenance mode allows no further retry.")
             .fix("Correct the cause and run `barbless retry`, or roll back."),
         RollbackUndoesRotation(Failed,
-            "The rollback would restore generated values or secret settings that have since been replaced.")
-            .fix("Set the version and settings of that revision instead. In the same edit, remove an unfinished rotation from `rotate-secrets`."),
+            "The rollback would put back a password that has since been replaced.")
+            .fix("To keep the current password, set the version and the other settings of that revision instead, and remove an unfinished rotation from `rotate-secrets`. To return to the earlier one, give it first."),
         TakeOverForbidden(Failed, "The user may not read the records of the Helm release to adopt, or they are in a namespace that is not granted.")
             .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant. For another namespace, set `takeOverFrom`.")
             .except("6 in commands that change a release"),

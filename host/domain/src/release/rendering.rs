@@ -122,9 +122,10 @@ pub fn carry_over<'a>(entry: &str, manifests: &mut [Rendered], newer: impl IntoI
 #[must_use]
 pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
     let message = format!("revision {revision} has values that were rotated since: {}", entries.join(", "));
-    Code::RollbackUndoesRotation
-        .failure(message)
-        .hint("set the version and the settings of that revision instead, which keeps the current values")
+    Code::RollbackUndoesRotation.failure(message).hint(
+        "set the version and the settings of that revision instead, which keeps the current values; to return to the \
+             earlier values as well, write them into their Secrets afterwards",
+    )
 }
 
 /// Internal. The failure of an application whose name a deleted application of another package still holds.

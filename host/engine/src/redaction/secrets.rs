@@ -11,6 +11,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use barbless_domain::release::Directives;
+use barbless_domain::sensitive::{is_secret_name, is_secret_variable};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
@@ -32,20 +33,6 @@ pub(super) const LEARNT_BYTES_MIN: usize = 8;
 const CUT: &str = "… [cut]";
 /// Secrets that are looked for elsewhere.
 const LEARNT_MAX: usize = 5_000;
-/// Fields of documents that are no objects whose names say that they are secret.
-const SECRET_NAMES: [&str; 11] = [
-    "password",
-    "passwd",
-    "passphrase",
-    "token",
-    "secret",
-    "secretkey",
-    "apikey",
-    "privatekey",
-    "accesskey",
-    "encryptionkey",
-    "credentials",
-];
 
 const SALTED_DIGEST: [&str; 2] = ["salt", "digest"];
 
@@ -605,26 +592,6 @@ fn mask_quoted_variables(text: &mut String) {
             }
         }
     }
-}
-
-/// A switch such as `ALLOW_EMPTY_PASSWORD` and a reference to another variable are no secrets.
-fn is_secret_variable(entry: &Map<String, Value>) -> bool {
-    let is_secret = match entry.get("value") {
-        Some(Value::String(text)) => {
-            let is_reference = text.starts_with("$(") && text.ends_with(')');
-            !is_reference && !["", "true", "false", "yes", "no"].contains(&text.to_lowercase().as_str())
-        }
-        value => value.is_some_and(Value::is_number),
-    };
-    let name = entry.get("name").and_then(Value::as_str).unwrap_or_default();
-    is_secret && (is_secret_name(name) || ["_PASS", "_PWD"].iter().any(|it| name.ends_with(it)))
-}
-
-/// Whether the name of a field says that it is secret.
-fn is_secret_name(key: &str) -> bool {
-    let plain: String = key.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase();
-    let names_a_secret = plain.starts_with("existing") && plain.ends_with("secret");
-    plain == "pass" || (!names_a_secret && SECRET_NAMES.iter().any(|name| plain.ends_with(name)))
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::data_loss::may_own_claims;
 use barbless_domain::request::{FORCE_CONFLICTS, RESET_VALUES, UPGRADE};
 use barbless_engine::format::text_of;
+use barbless_engine::reconciler::check_automatic_rollback;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::Change;
 use barbless_inspect::query::Scope;
@@ -25,7 +26,7 @@ use super::release::Release;
 use super::rollback::local::StandaloneRollback;
 use super::rollback::operator::wait_until_ready;
 use super::wait::{Submitted, after_rollback};
-use super::{Request, ask, standalone, terminal, uninstall};
+use super::{Request, ask, ask_if_allowed, standalone, terminal, uninstall};
 use crate::cli::Uninstall;
 use crate::commands::debug::Session;
 use crate::output;
@@ -233,6 +234,12 @@ async fn restore(
     let applied = earlier.application.as_ref().filter(is_applied);
     if target.is_none() && applied.is_none() {
         return Ok(format!("{NO_TARGET}; the Application stays, and the operator retries by itself"));
+    }
+    if let Some(revision) = target.filter(|_| applied.is_some()) {
+        // The operator would refuse the rollback too, and then apply the earlier spec with its passwords.
+        let history = ask_if_allowed(session, session.cluster.release_history(&earlier.id)).await?.unwrap_or_default();
+        let check = async { Ok(Box::pin(check_automatic_rollback(&session.cluster, &history, revision)).await?) };
+        session.within(check).await?;
     }
     let extent = if applied.is_some() { UndoExtent::Spec } else { UndoExtent::Objects };
     let spec = &applied.unwrap_or(live)["spec"];

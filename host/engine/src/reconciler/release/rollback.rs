@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_cluster::crd::SettingsReferenceKind;
 use barbless_domain::application::hold::{self, RevisionInputs};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::catalogue::signature::is_unverified;
@@ -21,7 +20,7 @@ use barbless_domain::release::secret_edits::SecretEdits;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{
     Hold, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history,
-    maintenance, rendering, retired,
+    maintenance, rendering,
 };
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_domain::values::Patches;
@@ -37,6 +36,7 @@ use crate::reconciler::package::hold::restored;
 use crate::reconciler::records;
 use crate::reconciler::records::edited_secrets;
 
+pub(crate) mod passwords;
 pub(crate) mod preview;
 pub(crate) mod settle;
 
@@ -61,7 +61,7 @@ pub(crate) async fn roll_back(release: &Release, intent: &Intent, revision: u32,
         Ok(history) => history,
         Err(failure) => return Answer::Failed(failure),
     };
-    match is_needed(release, intent, &history, revision) {
+    match Box::pin(is_needed(release, intent, &history, revision)).await {
         Ok(true) => {
             if let Some(version) = revision_hooks::package_to_load(release, intent, &history) {
                 return Answer::NeedsPackage(version);
@@ -69,7 +69,7 @@ pub(crate) async fn roll_back(release: &Release, intent: &Intent, revision: u32,
             Box::pin(apply_rollback(release, intent, &history, revision, token)).await.unwrap_or_else(|it| it)
         }
         Ok(false) => Box::pin(done(release, intent, &history)).await,
-        Err(failure) => Answer::Refused(failure),
+        Err(answer) => answer,
     }
 }
 
@@ -105,7 +105,7 @@ pub(crate) async fn admit(
     token: &CancellationToken,
 ) -> Result<Answer, Answer> {
     let history = records::history(&release.env, intent).await?;
-    if !is_needed(release, intent, &history, revision).map_err(Answer::Refused)? {
+    if !Box::pin(is_needed(release, intent, &history, revision)).await? {
         return Ok(Answer::Done);
     }
     let PreparedRollback { proposal, target, last, retries, .. } =
@@ -132,19 +132,26 @@ async fn pass_gate(
     Ok(admitted)
 }
 
-/// False if the last revision is this rollback already. The error is the reason to refuse it.
-fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u32) -> Result<bool, Failure> {
+/// False if the last revision is this rollback already. The error is the reason to refuse it, or a read that has failed.
+async fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u32) -> Result<bool, Answer> {
     let target = history.iter().find(|it| it.revision == revision);
     let edits = edited_secrets::known(&release.env, history);
-    let rotated = target
-        .map(|target| restored_objects(intent, history, target, inherited_identity(history), &edits).retired)
+    let (rotated, kept) = target
+        .map(|target| restored_objects(intent, history, target, inherited_identity(history), &edits))
+        .map(|it| (it.retired, it.kept))
         .unwrap_or_default();
     let rotated = Vec::from_iter(rotated.iter().map(String::as_str));
     let stored = Vec::from_iter(history.iter().map(Record::stored));
-    let with_pending = |refusal| generated::pending_rotations(intent, history).advise(refusal);
-    match revisions::check_rollback(&stored, revision, &rotated).map_err(with_pending)? {
+    let refuse = |refusal| Answer::Refused(generated::pending_rotations(intent, history).advise(refusal));
+    match revisions::check_rollback(&stored, revision, &rotated).map_err(refuse)? {
         RollbackVerdict::Proceed => {
-            check_settings_sources(intent, history, revision).map(|()| true).map_err(with_pending)
+            // Only an Application has settings of today.
+            let is_requested = intent.mode == ReconcileMode::Continuous && !intent.is_rollback_automatic(revision);
+            let requested = is_requested.then(|| intent.input.requested().settings());
+            match passwords::check(&release.env.cluster, history, revision, kept, requested).await {
+                Err(Answer::Refused(refusal)) => Err(refuse(refusal)),
+                checked => checked.map(|()| true),
+            }
         }
         // No earlier process can have carried out the request of a command.
         RollbackVerdict::AlreadyDone if intent.mode == ReconcileMode::Once => Ok(true),
@@ -154,26 +161,10 @@ fn is_needed(release: &Release, intent: &Intent, history: &[Record], revision: u
             let has_to_hold = target.is_some_and(|it| hold_of(intent, history, it).is_some());
             Ok(has_to_hold && last.is_some_and(|it| !hold::is_in_force(&it, intent)))
         }
-        RollbackVerdict::NotAuthentic => Err(records::not_authentic(&release.env, &format!("v{revision}"))),
+        RollbackVerdict::NotAuthentic => {
+            Err(Answer::Refused(records::not_authentic(&release.env, &format!("v{revision}"))))
+        }
     }
-}
-
-/// Refuses to restore a password that `settingsFrom` has replaced. An automatic rollback undoes the very change that did.
-fn check_settings_sources(intent: &Intent, history: &[Record], revision: u32) -> Result<(), Failure> {
-    let records = history.iter().find(|it| it.revision == revision).zip(stored::deployed(history));
-    let Some((target, deployed)) = records.filter(|_| !intent.is_rollback_automatic(revision)) else { return Ok(()) };
-    check_retired(intent, target, deployed)
-}
-
-/// Fails if a rollback from `current` to `target` writes a password that `settingsFrom` has replaced.
-fn check_retired(intent: &Intent, target: &Record, current: &Record) -> Result<(), Failure> {
-    if !intent.input.spec.settings_from.iter().any(|it| it.kind == SettingsReferenceKind::Secret) {
-        return Ok(());
-    }
-    let secret_settings = current.identity().map(|it| it.secret_settings).unwrap_or_default();
-    let [target, current] =
-        [target, current].map(|it| retired::Contents { settings: &it.settings, objects: &it.objects });
-    retired::check(&secret_settings, target, current, intent.input.settings())
 }
 
 /// The objects that a rollback applies. Their values are named as `SECRET/KEY`.
@@ -442,10 +433,6 @@ async fn apply_rollback(
 
     deploy(release, intent, &admitted, content, token).await?;
     notes.into_iter().for_each(|it| release.env.caution(it));
-    if let Err(Failure { reason, message, .. }) = check_retired(intent, target, last) {
-        let message = format!("revision {revision} is restored, although {message}");
-        release.env.warn_user(Failure::new(&reason, message)).await;
-    }
     if !holds {
         return Ok(Answer::Done);
     }

@@ -38,7 +38,7 @@ pub(crate) async fn foresee(
     revision: u32,
 ) -> Result<RollbackPreview, Answer> {
     let env = &release.env;
-    let is_needed = is_needed(release, intent, history, revision)?;
+    let is_needed = Box::pin(is_needed(release, intent, history, revision)).await?;
     let PreparedRollback { proposal, last, maintenance_rules, mut notes, .. } =
         Box::pin(prepare_rollback(release, intent, history, revision, super::Purpose::Revision)).await?;
     let plan = Arc::clone(&proposal.plan);

@@ -351,6 +351,8 @@ pub(super) struct Desired {
     pub(super) kept_crd: Option<u8>,
     /// Differs in each change, so that the objects show when the change is applied.
     pub(super) word: usize,
+    /// How often the setting `apiKey` was replaced. No rollback leads back past that.
+    pub(super) key_changes: usize,
     /// The name of the inline hook that generates the password.
     pub(super) password_script: Option<&'static str>,
     /// Whether a setting overrides that password.
@@ -407,7 +409,7 @@ impl Desired {
     }
 
     fn api_key(&self) -> String {
-        format!("{CANARY}-{}", self.word)
+        format!("{CANARY}-{}", self.key_changes)
     }
 
     pub(super) fn values(&self) -> Value {

@@ -18,7 +18,8 @@ pub(super) enum Step {
     Channel,
     /// Attaches the script that generates the password under this name, or removes it.
     Password(Option<&'static str>),
-    /// Puts a setting over the password, restarts the operator if there is one, and removes the setting.
+    /// Puts a setting over the password, restarts the operator if there is one, and removes the setting. It also replaces the
+    /// API key, and tries to roll that back.
     OverridePassword,
     /// Goes from version 2 to the version whose schema refuses one of its passwords, and back.
     RefusePassword,

@@ -27,8 +27,14 @@ impl History<'_> {
     }
 
     pub(super) async fn override_password(&mut self) -> Result<(), Violation> {
-        let next = Desired { has_given_login: true, ..self.next() };
+        let earlier = self.env.snapshot().await.last_revision().unwrap();
+        let next = Desired { has_given_login: true, key_changes: self.desired.key_changes + 1, ..self.next() };
         self.change(next, Route::Command).await?;
+        let rollback = self.env.run(self.env.command("rollback", &format!("{earlier} --wait --yes"))).await;
+        if !rollback.stderr.contains("RollbackUndoesRotation") {
+            return Err(Violation::new("passwords", format!("a rollback undid the new key:\n{}", rollback.output())));
+        }
+        self.env.check_writes(&[], None)?;
         if self.owner == Owner::Operator {
             self.env.stop_operator().await;
             self.env.start_operator().await;
