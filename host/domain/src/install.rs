@@ -18,6 +18,7 @@ pub mod approvals;
 pub mod label_tracking;
 pub mod recovery;
 pub mod rollback_status;
+pub mod settings_secret;
 #[cfg(test)]
 mod tests;
 

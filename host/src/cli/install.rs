@@ -41,7 +41,7 @@ pub struct Install {
     /// Print the PackageRepository, the approval and the Application instead of creating them.
     #[arg(short, long, value_enum, conflicts_with_all = ["dry_run", "no_operator"])]
     pub output: Option<Manifests>,
-    /// With -o, write the Secret with the secret values of an adopted release to this file.
+    /// With -o, write the Secrets with the secret values to this file.
     #[arg(long, value_name = "FILE", requires = "output")]
     pub(crate) secret_out: Option<PathBuf>,
     /// Wait until the objects are ready. Default: wait only for Helm hooks, or as the Application says.

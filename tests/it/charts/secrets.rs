@@ -117,3 +117,69 @@ async fn a_rollback_on_failure_stops_at_a_written_password(mode: Mode) {
     assert_eq!(password(&fixture).await, "the-second-one");
     fixture.upgrade("--set password=the-second-one", 0).await;
 }
+
+/// The names of the Secrets that commands have stored settings in.
+async fn settings_secrets(fixture: &ReleaseFixture) -> Vec<Value> {
+    let secrets = fixture.env.list("Secret", "barbless.dev/settings-of").await;
+    secrets.iter().map(|it| it["metadata"]["name"].clone()).collect()
+}
+
+/// Checks that the Application has no password, and that its source is the only Secret with settings. Returns the name of that.
+async fn only_source(fixture: &ReleaseFixture) -> Value {
+    let application = fixture.env.object("deckhouse.io/v1alpha1", "Application", "web").await;
+    assert!(!application.to_string().contains("canary"), "{application}");
+    let name = application["spec"]["settingsFrom"][0]["name"].clone();
+    assert_eq!(settings_secrets(fixture).await, std::slice::from_ref(&name));
+    name
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn secret_values_are_stored_in_a_secret_from_the_installation_to_the_uninstall() {
+    let schema = ("values.schema.json", r#"{"properties": {"pin": {"type": "string", "writeOnly": true}}}"#);
+    let fixture = ReleaseFixture::with_inspect_api(Mode::Operator, &[LOGIN, schema]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set password=canary-first,pin=canary-pin,a=1 --dry-run", 0).await;
+    assert_eq!(settings_secrets(&fixture).await, [Value::Null; 0]);
+    fixture.upgrade("--set password=canary-first,pin=canary-pin,a=1", 0).await;
+    let first = only_source(&fixture).await;
+    fixture.plan("", 0).await;
+
+    fixture.upgrade("--reuse-values --set a=2", 0).await;
+    assert_eq!(only_source(&fixture).await, first);
+    fixture.upgrade("--reuse-values --set password=canary-second", 0).await;
+    assert_ne!(only_source(&fixture).await, first);
+    assert_eq!(fixture.values().await, json!({"password": "canary-second", "pin": "canary-pin", "a": 2}));
+    assert!(run(env, "get values web --show-secrets", 0).await.contains("canary-second"));
+
+    run(env, &format!("uninstall web --yes --operator-namespace {}", env.api.namespace()), 0).await;
+    assert_eq!(settings_secrets(&fixture).await, [Value::Null; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_moves_the_password_out_of_an_application() {
+    let fixture = ReleaseFixture::start(Mode::Operator, &[LOGIN]).await;
+    fixture.env.install("web", "web", json!({"password": "canary-inline", "a": 1})).await;
+    fixture.env.ready("web").await;
+    fixture.upgrade("", 0).await;
+    only_source(&fixture).await;
+    assert_eq!(password(&fixture).await, "canary-inline");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_manifests_for_git_have_their_secret_values_in_a_file_of_their_own() {
+    let fixture = ReleaseFixture::start(Mode::Operator, &[LOGIN]).await;
+    let env = &fixture.env;
+    let install = "install web packages/web --repository local --set password=canary-given -o json";
+    let refusal = run(env, install, 2).await;
+    assert!(refusal.contains("--secret-out") && !refusal.contains("canary"), "{refusal}");
+
+    let printed = run(env, &format!("{install} --secret-out secret.yaml"), 0).await;
+    assert!(!printed.contains("canary"), "{printed}");
+    let list: Value = serde_json::Deserializer::from_str(&printed).into_iter().next().unwrap().unwrap();
+    let secret = serde_saphyr::from_slice(&std::fs::read(env.path("secret.yaml")).unwrap()).unwrap();
+    for object in [&secret, list["items"].as_array().unwrap().last().unwrap()] {
+        env.cluster.apply_object("git", "", object).await.unwrap();
+    }
+    env.ready("web").await;
+    assert_eq!(password(&fixture).await, "canary-given");
+}

@@ -19,6 +19,7 @@ use serde_json::{Map, Value, json};
 
 use super::release::{Reconciler, Release, parse, skeleton};
 use super::repository::MANAGER;
+use super::secret_settings::{self, SettingsSecret};
 use super::{Request, RequestPurpose, values};
 use crate::cli::whole_seconds;
 use crate::output;
@@ -30,6 +31,8 @@ pub(super) struct Draft {
     pub(super) object: Value,
     /// The annotations that the flags add.
     pub(super) annotations: BTreeMap<String, String>,
+    /// Without an operator, the settings are only in the release record, and need none.
+    pub(super) secret: Option<SettingsSecret>,
 }
 
 /// Warns if the release gets other attachments than it has, which the changes of its objects need not show.
@@ -132,11 +135,19 @@ impl Draft {
         if !all_annotations.is_empty() {
             object["metadata"]["annotations"] = all_annotations.into();
         }
-        let draft = Self { object, annotations };
+        let mut draft = Self { object, annotations, secret: None };
+        if reconciler == Reconciler::Operator {
+            secret_settings::separate(&mut draft, request, release)?;
+        }
         match draft.seen()?.input().refused.into_iter().find(|it| draft.annotations.contains_key(&it.place)) {
             Some(refused) => Err(Report::from(refused.failure).at(refused.place).exit(Exit::Usage)),
             None => Ok(draft),
         }
+    }
+
+    /// The Secret that has to be written with it.
+    pub(super) fn new_secret(&self) -> Option<&Value> {
+        self.secret.as_ref().filter(|it| it.is_new).map(|it| &it.object)
     }
 
     pub(super) fn annotate(&mut self, name: &str, value: String) {

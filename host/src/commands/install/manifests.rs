@@ -17,7 +17,7 @@ use super::application::Draft;
 use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release};
 use super::repository::Repository;
-use super::{Request, ask_if_allowed, check_flags, operator};
+use super::{Request, ask_if_allowed, check_flags, operator, secret_settings};
 use crate::cli::Manifests;
 use crate::commands::debug::Session;
 use crate::connection::namespace_from_environment;
@@ -42,6 +42,8 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     };
     let repository = Box::pin(Repository::for_git(session.as_ref(), request, &release)).await?;
     let mut draft = Draft::new(request, &release, Reconciler::Operator)?;
+    secret_settings::require_file(request, &draft)?;
+    let mut secrets = Vec::from_iter(draft.secret.as_ref().map(|it| it.object.clone()));
     repository.name_in(&mut draft);
     annotate_for_git(&mut draft);
     let preview = match &session {
@@ -49,7 +51,7 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
         None => Box::pin(preview_offline(request, &draft)).await?,
     };
     if let Some(session) = &session {
-        Box::pin(preview.adopted.move_into(&mut draft, session, request, &preview.secrets)).await?;
+        secrets.extend(Box::pin(preview.adopted.move_into(&mut draft, session, request, &preview.secrets)).await?);
         let is_in_git = release.application.as_ref().is_some_and(|it| GitOwner::of(&it["metadata"]).is_some());
         if !is_in_git
             && let Err(risk) = check_label_tracking(
@@ -84,6 +86,7 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
         Some(draft.object),
     ];
     let objects: Vec<Value> = objects.into_iter().flatten().collect();
+    secret_settings::write_out(request, &secrets)?;
     if let Some(note) = repository.left_to_do() {
         output::tell(&note);
     }

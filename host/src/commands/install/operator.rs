@@ -4,6 +4,7 @@ use barbless_domain::application::RollbackOnFailure;
 use barbless_domain::install::ApplicationWrite;
 use barbless_domain::install::answer::status_of;
 use barbless_domain::install::recovery::Recovery;
+use barbless_domain::outage::is_silence;
 use barbless_domain::reason::Code;
 use barbless_domain::request::TAKE_OVER;
 use barbless_engine::format::list;
@@ -18,7 +19,7 @@ use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release, create_namespace};
 use super::repository::Repository;
 use super::wait::Submitted;
-use super::{Request, ask, confirmation, manifests, recovery, terminal};
+use super::{Request, ask, confirmation, manifests, recovery, secret_settings, terminal};
 use crate::commands::debug::Session;
 use crate::output;
 
@@ -128,7 +129,7 @@ impl<'a> Backend for OperatorApply<'a> {
     type Plan = Submission<'a>;
 
     async fn review(&self) -> Result<Submission<'a>, Report> {
-        let Self { query: PlanQuery { session, request, .. }, release, repository } = *self;
+        let Self { query: PlanQuery { session, request, draft, .. }, release, repository } = *self;
         let preview = Box::pin(first_plan(&self.query, release)).await?;
         if let Some(preview) = &preview {
             confirmation::check_saved(session, request, release, preview).await?;
@@ -139,10 +140,8 @@ impl<'a> Backend for OperatorApply<'a> {
         let verb = if release.application.is_some() { "update" } else { "create" };
         let application = format!("{verb} Application {}/{}", release.id.namespace(), release.id.name());
         let unknown = release.require_known().err().map(|_| MAY_RESUME.to_owned());
-        terminal::section(
-            "for the operator",
-            repository.describe(request).into_iter().chain(approvals.describe()).chain([application]).chain(unknown),
-        )?;
+        let sources = repository.describe(request).into_iter().chain(secret_settings::describe(draft, release));
+        terminal::section("for the operator", sources.chain(approvals.describe()).chain([application]).chain(unknown))?;
         terminal::section("WARNING", release.git_warning(ApplicationWrite::Upgrade))?;
         let recovery = Box::pin(recovery::announce(session, request, release, preview.as_ref())).await?;
         let on_failure = match recovery {
@@ -167,9 +166,22 @@ impl<'a> Backend for OperatorApply<'a> {
     }
 
     async fn carry_out(&self, plan: Submission<'a>) -> Result<(), Report> {
+        let Self { query: PlanQuery { session, request, draft, .. }, release, .. } = *self;
+        create_namespace(session, request.args, release, plan.preview.as_ref()).await?;
+        secret_settings::create(session, release, draft).await?;
+        let result = Box::pin(self.submit_and_wait(plan)).await;
+        // A write without a response can still take effect, and a rollback on failure needs the earlier Secret until here.
+        if !result.as_ref().is_err_and(|it| is_silence(&it.code)) {
+            Box::pin(secret_settings::delete_replaced(session, release, draft)).await;
+        }
+        result
+    }
+}
+
+impl OperatorApply<'_> {
+    async fn submit_and_wait(&self, plan: Submission<'_>) -> Result<(), Report> {
         let Self { query: PlanQuery { session, request, draft, .. }, release, repository } = *self;
         let preview = plan.preview.as_ref();
-        create_namespace(session, request.args, release, preview).await?;
         Box::pin(repository.write(session, request)).await?;
         let written = Box::pin(submit::write(session, request, release, draft.clone(), &plan)).await?;
         let submitted = Submitted {

@@ -61,7 +61,7 @@ impl PlanQuery<'_> {
             repository_spec: repository.map(Repository::draft_spec).transpose()?.flatten().cloned(),
             tracking_label: None,
             package_digest: repository.is_none().then(|| request.package_digest.clone()),
-            sources: Vec::new(),
+            sources: Vec::from_iter(draft.new_secret().cloned()),
             assume_approval: true,
             // Nobody is asked in `plan`.
             warn_of_data_loss: request.purpose == RequestPurpose::Plan,

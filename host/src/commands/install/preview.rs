@@ -168,7 +168,8 @@ pub(super) async fn predict(
         Reconciler::Operator => Role::OperatorPreview(role),
         Reconciler::ThisProcess => Role::Standalone(role),
     };
-    let instance = Instance::launch(role, seen.id.clone(), Arc::new(Folder::new(&chart.path)), setup.grants);
+    let instance = Instance::launch(role, seen.id.clone(), Arc::new(Folder::new(&chart.path)), setup.grants)
+        .with_draft_sources(Vec::from_iter(draft.secret.as_ref().map(|it| it.object.clone())));
     let sandbox = plan::sandbox(&instance.grants, settings.limits.clone())?;
     let prediction =
         Box::pin(plan::predict(&cluster, sandbox, instance, seen.input(), setup.platform, &settings)).await?;

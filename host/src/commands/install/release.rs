@@ -15,7 +15,7 @@ use barbless_inspect::query::{Options, Query, Scope, View};
 use serde_json::{Value, json};
 
 use super::preview::Preview;
-use super::{ask, ask_if_allowed};
+use super::{ask, ask_if_allowed, secret_settings};
 use crate::cli::Install;
 use crate::commands::debug::Session;
 pub(super) use crate::commands::names::{identity, parse, skeleton};
@@ -42,6 +42,8 @@ pub(super) struct Release {
     pub(super) name: String,
     pub(super) id: ApplicationId,
     pub(super) application: Option<Value>,
+    /// The Secret with the secret settings of the Application, if it can be read.
+    pub(super) settings_secret: Option<Value>,
     /// All Applications of its namespace.
     pub(super) neighbours: Vec<Value>,
     /// The revisions of Barbless. Empty if the user may not read them.
@@ -63,6 +65,7 @@ impl Release {
             name,
             id,
             application: None,
+            settings_secret: None,
             neighbours: Vec::new(),
             history: Vec::new(),
             records: Arc::default(),
@@ -106,6 +109,7 @@ impl Release {
                 application["metadata"]["managedFields"] = whole["metadata"]["managedFields"].take();
             }
         }
+        release.settings_secret = secret_settings::find(session, &release).await?;
         let cluster = cluster.with_record_snapshot(&release.records);
         match ask(session, cluster.release_history(&release.id)).await {
             Err(report) if report.code == Code::Forbidden => release.unreadable = Some(report),

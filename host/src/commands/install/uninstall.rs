@@ -176,6 +176,7 @@ impl Backend for OperatorUninstall<'_> {
             Err(_) if Submitted::new(&release.id, live).read(session).await.is_ok_and(|it| it.is_null()) => {}
             Err(report) => return Err(report),
         }
+        Box::pin(super::secret_settings::delete_all(session, release)).await;
         report_result(session, release, &deletion.plan).await
     }
 }

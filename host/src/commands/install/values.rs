@@ -3,16 +3,16 @@
 use barbless_cluster::Record;
 use barbless_domain::install::Progress;
 use barbless_domain::install::rollback_status::reports_rollback;
+use barbless_domain::install::settings_secret::has_other_sources;
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::settings_over;
 use barbless_domain::release::integers::{self, Integers};
-use barbless_engine::format::list;
 use barbless_engine::report::{Report, printable};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
-use super::Request;
 use super::release::{Reconciler, Release};
+use super::{Request, secret_settings};
 use crate::output;
 use crate::value_flags::GivenValues;
 
@@ -120,7 +120,7 @@ fn current(release: &Release, reconciler: Reconciler) -> Result<Settings, Report
             None if release.unreadable.is_some() && reports_rollback(live) => {
                 Err(not_reusable("you may not read its release records"))
             }
-            None => Ok(of_spec(live)),
+            None => of_spec(release, live),
         };
     }
     let Some(record) = release.current() else { return Ok(Settings::default()) };
@@ -137,23 +137,22 @@ fn current(release: &Release, reconciler: Reconciler) -> Result<Settings, Report
     Ok(Settings { values, integers: identity.map(|it| it.integer_settings).unwrap_or_default() })
 }
 
-fn of_spec(live: &Value) -> Settings {
+fn of_spec(release: &Release, live: &Value) -> Result<Settings, Report> {
     if Progress::of(live) != Progress::Applied {
         output::tell("warning: the values of the Application are reused, although the operator has not applied them");
     }
     let integers = Integers::deserialize(&live["spec"]["integerSettings"]).unwrap_or_default();
-    Settings { values: map_of(&live["spec"]["settings"]), integers }
+    Ok(Settings { values: map_of(&secret_settings::of_application(release, live)?), integers })
 }
 
 /// The values that a rollback has restored. The spec still has those that it has replaced.
 fn restored(release: &Release, live: &Value, rollback: &Record) -> Result<Settings, Report> {
-    let spec = &live["spec"];
-    if !list(&spec["settingsFrom"]).is_empty() {
+    if has_other_sources(&live["spec"]) {
         let mut with_spec = map_of(&rollback.settings);
-        barbless_template::merge(&mut with_spec, map_of(&spec["settings"]));
+        barbless_template::merge(&mut with_spec, map_of(&secret_settings::of_application(release, live)?));
         let has_gone_back = Progress::of(live) == Progress::Applied && with_spec == map_of(&rollback.settings);
         return if has_gone_back {
-            Ok(of_spec(live))
+            of_spec(release, live)
         } else {
             Err(not_reusable("they include those of spec.settingsFrom"))
         };

@@ -125,7 +125,8 @@ async fn require_fields(session: &Session, request: &Request<'_>, draft: &Draft,
     };
     let release_fields = draft.object["spec"]["release"].as_object().into_iter().flatten();
     let release_fields = release_fields.map(|(key, _)| format!("release.{key}"));
-    let fields = ["dependsOn"].into_iter().chain(attachment::FIELDS).map(str::to_owned).chain(release_fields);
+    let fields =
+        ["dependsOn", "settingsFrom"].into_iter().chain(attachment::FIELDS).map(str::to_owned).chain(release_fields);
     let mut dropped = Vec::from_iter(fields.filter(|it| is_dropped(it)));
     if is_dropped("integerSettings") && !Box::pin(renders_same_with_floats(session, request, draft)).await {
         dropped.push("integerSettings".to_owned());
