@@ -101,8 +101,10 @@ impl Run<'_> {
     /// Makes the next build compile this crate again.
     fn clean(&self, toolchain: &Toolchain, target: Target, name: &str) -> Result<(), BuildError> {
         match self.run(self.command(toolchain, target, &["clean", "--package", name])) {
-            // It makes no module, and fails for a crate that the build does not use. Other failures repeat in the build.
-            Ok(_) | Err(BuildError::NoModule { .. } | BuildError::Compile { .. }) => Ok(()),
+            // It makes no module.
+            Ok(_) | Err(BuildError::NoModule { .. }) => Ok(()),
+            // The build does not use this crate. After any other failure, it could take the old code for current.
+            Err(BuildError::Compile { output, .. }) if output.contains("did not match any packages") => Ok(()),
             Err(error) => Err(error),
         }
     }

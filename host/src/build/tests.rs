@@ -302,6 +302,19 @@ fn an_equal_crate_from_another_folder_is_compiled_again_in_a_shared_target() {
 }
 
 #[test]
+fn a_failure_to_clean_stops_the_build_unless_it_does_not_use_the_crate() {
+    for (error, is_built) in [("failed to remove file", false), ("specification x did not match any packages", true)] {
+        let target = tempfile::tempdir().expect("a folder");
+        fs::create_dir(target.path().join("wasm32-unknown-unknown")).expect("a folder");
+        let fixture = Fixture::new(&format!("if [ $1 = clean ]; then echo {error} >&2; exit 101; fi{GOOD_CARGO}"));
+        fixture.write("bin/module.wasm", module());
+        let result = fixture.build(|options| options.target_dir = Some(target.path().into()));
+        assert_eq!(result.err().and_then(|it| it.detail()).is_some_and(|it| it.contains(error)), !is_built, "{error}");
+        assert_eq!(fixture.path("package/hooks/x-hooks.wasm").exists(), is_built, "{error}");
+    }
+}
+
+#[test]
 fn a_crate_that_does_not_compile_shows_what_the_compiler_said() {
     let fixture = Fixture::new("echo 'error: expected one of' >&2; exit 101");
     match fixture.build(|_| {}).expect_err("it does not compile") {
