@@ -98,6 +98,8 @@ pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(50);
 pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Longest pause that an API server may ask for: a part of [`REQUEST_WAIT`].
 pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_secs(15);
+/// How long a throttled request is repeated. The last pause still ends within [`REQUEST_WAIT`].
+pub(crate) const THROTTLING_WAIT: Duration = Duration::from_secs(40);
 /// How often a list is begun anew because the API server no longer knows what its next page would have been.
 pub(crate) const LISTS_ANEW: usize = 5;
 /// How long what has become of a write is looked for in the history of its object. It is a moment old.

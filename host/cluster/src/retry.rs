@@ -16,11 +16,12 @@ use std::time::Duration;
 
 use http::{Request, Response, header};
 use kube::client::Body;
+use tokio::time::Instant;
 use tower::retry::backoff::{Backoff as _, ExponentialBackoffMaker, MakeBackoff as _};
 use tower::util::rng::HasherRng;
 
 use crate::Transport;
-use crate::limits::{ASKED_AGAIN, RETRY_AFTER_MAX, RETRY_PAUSE, RETRY_PAUSE_MAX};
+use crate::limits::{ASKED_AGAIN, RETRY_AFTER_MAX, RETRY_PAUSE, RETRY_PAUSE_MAX, THROTTLING_WAIT};
 use crate::warnings::ApiWarnings;
 
 /// Part of a request: set once an attempt of it may have been carried out without an answer.
@@ -40,6 +41,8 @@ enum Meaning {
     Answer,
     /// Nothing was done; one may ask again.
     Refused,
+    /// The same, but the server works and only wants the request later.
+    Throttled,
     /// Nobody knows what was done.
     Unknown,
 }
@@ -47,7 +50,7 @@ enum Meaning {
 impl Meaning {
     fn of(answer: &Response<Body>) -> Self {
         match answer.status().as_u16() {
-            429 => Self::Refused,
+            429 => Self::Throttled,
             // The API server says when to come again. A proxy that lost it after it took the request does not.
             503 if answer.headers().contains_key(header::RETRY_AFTER) => Self::Refused,
             500 | 502 | 503 | 504 => Self::Unknown,
@@ -80,6 +83,7 @@ async fn ask(client: Transport, request: Request<Body>) -> Result<Response<Body>
     let maker = ExponentialBackoffMaker::new(RETRY_PAUSE, RETRY_PAUSE_MAX, 0.5, HasherRng::new());
     let mut backoff = maker.map_err(|error| kube::Error::Service(error.into()))?.make_backoff();
     let mut left = ASKED_AGAIN;
+    let begun = Instant::now();
     loop {
         let answer = once(&client, Request::from_parts(parts.clone(), Body::from(body.to_vec()))).await;
         if let (Ok(response), Some(warnings)) = (&answer, parts.extensions.get::<ApiWarnings>()) {
@@ -91,17 +95,18 @@ async fn ask(client: Transport, request: Request<Body>) -> Result<Response<Body>
         {
             doubt.0.store(true, Ordering::Relaxed);
         }
-        // A PodDisruptionBudget refuses with 429, and can do so for hours.
-        let is_final = meaning == Meaning::Answer || (meaning == Meaning::Refused && is_eviction(&parts));
-        if is_final || left == 0 {
-            return answer;
+        match meaning {
+            // A PodDisruptionBudget refuses with 429, and can do so for hours.
+            Meaning::Throttled | Meaning::Refused if is_eviction(&parts) => return answer,
+            Meaning::Throttled if begun.elapsed() < THROTTLING_WAIT => {}
+            Meaning::Refused | Meaning::Unknown if left > 0 => left -= 1,
+            Meaning::Answer | Meaning::Throttled | Meaning::Refused | Meaning::Unknown => return answer,
         }
-        left -= 1;
         let told = answer.as_ref().ok().and_then(retry_after);
         tracing::debug!(method = %parts.method, path = parts.uri.path(), ?meaning, "retrying the API request");
         let pause = backoff.next_backoff();
         match told {
-            Some(told) => tokio::time::sleep(told).await,
+            Some(told) => tokio::time::sleep(told.max(RETRY_PAUSE)).await,
             None => pause.await,
         }
     }
@@ -126,6 +131,7 @@ mod tests {
     #[test]
     fn the_bounds_of_the_pauses_are_in_order() {
         assert!(ExponentialBackoffMaker::new(RETRY_PAUSE, RETRY_PAUSE_MAX, 0.5, HasherRng::new()).is_ok());
+        assert!(THROTTLING_WAIT + RETRY_AFTER_MAX < crate::limits::REQUEST_WAIT);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! `rollback` and `--rollback-on-failure`, with and without an operator.
 
+use barbless_devcluster::{Fault, Scope};
 use barbless_domain::request::{UNDO_UPGRADE, UPGRADE};
 use serde_json::{Value, json};
 
@@ -86,6 +87,16 @@ async fn without_an_operator_a_rollback_asks_and_deletes_data_only_if_that_is_co
     run(env, "rollback web 1 --yes --allow-data-loss --wait", 0).await;
     assert_eq!(fixture.values().await, json!({"word": "first"}));
     assert_eq!(claim().await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn throttling_delays_an_upgrade_and_does_not_undo_it() {
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[]).await;
+    fixture.upgrade("--set word=first", 0).await;
+    // The first write begins the revision.
+    fixture.env.api.inject(Fault { passed: 1, ..Fault::refuse(Scope::Writes, 429, 8) });
+    fixture.upgrade("--set word=second --rollback-on-failure", 0).await;
+    assert_eq!((fixture.values().await, fixture.deployed_revision().await), (json!({"word": "second"}), 2));
 }
 
 #[tokio::test(flavor = "multi_thread")]

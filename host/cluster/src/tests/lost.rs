@@ -52,6 +52,15 @@ async fn a_busy_server_is_asked_again() {
     assert_eq!(cluster.get(&at("c500")).await.expect_err("a refusal").code(), Some(500));
 }
 
+#[tokio::test(start_paused = true)]
+async fn throttling_is_waited_out_for_a_time_and_not_for_a_number_of_attempts() {
+    let (devcluster, cluster) = start(false).await;
+    devcluster.inject(refused(429, 30));
+    assert_eq!(perform(&cluster, Action::Create { object: json!({}) }, "c").await, OperationResult::Done);
+    devcluster.inject(Fault::refuse(Scope::All, 429, u64::MAX));
+    assert_eq!(cluster.get(&at("c")).await.expect_err("a refusal").reason(), "TooManyRequests");
+}
+
 #[tokio::test]
 async fn an_operation_whose_answer_is_lost_is_done_once() {
     let (devcluster, cluster) = start(false).await;

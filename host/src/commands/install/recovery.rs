@@ -9,7 +9,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::install::recovery::{
     PriorState, Recovery, has_applied_spec, last_success, rollback_target, undo_request,
 };
-use barbless_domain::outage::{is_inconclusive, is_silence};
+use barbless_domain::outage::{is_inconclusive, is_unserved};
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::data_loss::may_own_claims;
@@ -186,7 +186,7 @@ pub(super) async fn through_operator(
         Recovery::Uninstall(_) => STATE_UNKNOWN.to_owned(),
         Recovery::RollBack => format!("{STATE_UNKNOWN}. The operator can still roll it back"),
     };
-    if is_silence(&failure.code) {
+    if is_unserved(&failure.code) {
         return with_outcome(failure, Ok(unknown));
     }
     let undo = async {

@@ -7,7 +7,7 @@ use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::install::answer::{CommandAnswer, is_deletion_approved, passes_by_itself, request_of, status_of};
-use barbless_domain::outage::is_silence;
+use barbless_domain::outage::is_unserved;
 use barbless_domain::reason::Code;
 use barbless_domain::request::ROLLBACK_TO;
 use barbless_engine::format::text_of;
@@ -81,7 +81,9 @@ impl<'a> Submitted<'a> {
             return Ok(());
         }
         Err(match status_of(live).change.and_then(|it| it.reason) {
-            Some(reason) if is_silence(&reason) => late(Code::ApiTimedOut, "the operator got no response"),
+            Some(reason) if is_unserved(&reason) => {
+                late(Code::ApiTimedOut, "the API server did not serve the operator")
+            }
             _ => late(Code::TimedOut, "it did not finish"),
         })
     }
