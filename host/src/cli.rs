@@ -511,7 +511,7 @@ pub struct Plan {
     /// Omit Helm hooks. The package's own hooks still run, because the values depend on them.
     #[arg(long)]
     pub no_hooks: bool,
-    /// What to do with the CRDs in `crds/`. Default: create, or as the Application says.
+    /// What to do with the CRDs in `crds/`. Default: upgrade, or as the Application says.
     #[arg(long, value_enum, value_name = "POLICY")]
     pub crds: Option<Crds>,
     #[doc(hidden)]

@@ -5,6 +5,7 @@ mod changes;
 mod commands;
 mod confirmation;
 mod controllers;
+mod crds;
 mod edited_passwords;
 mod exact_plans;
 mod for_git;

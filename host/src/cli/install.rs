@@ -62,7 +62,7 @@ pub struct Install {
     /// How long to wait. Default: 5m.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub timeout: Option<Duration>,
-    /// What to do with the CRDs in `crds/`. Default: create, or as the Application says.
+    /// What to do with the CRDs in `crds/`. Default: upgrade, or as the Application says.
     #[arg(long, value_enum, value_name = "POLICY")]
     pub crds: Option<Crds>,
     /// The same as --crds skip.

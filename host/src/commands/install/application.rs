@@ -84,11 +84,8 @@ impl Draft {
                     .at(release.to_string())
                     .hint("adopt it with --take-ownership, or use another name"));
             }
-            // Helm's defaults.
-            None => {
-                let settings = &mut object["spec"]["release"];
-                (settings["wait"], settings["crds"]) = (false.into(), "Create".into());
-            }
+            // Helm's default.
+            None => object["spec"]["release"]["wait"] = false.into(),
         }
         let spec = &mut object["spec"];
         (spec["packageName"], spec["packageVersion"]) =

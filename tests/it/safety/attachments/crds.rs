@@ -55,9 +55,11 @@ async fn a_crd_is_edited_behind_the_data_check_and_dropping_it_deletes_nothing()
     env.send("POST", &api, "kites", &kite).await.unwrap();
 
     let upgrade = "upgrade web web --no-operator --yes";
-    let shown = run(&env, &format!("{upgrade} --attach narrow.yaml --crds replace"), 1).await;
+    let shown = run(&env, &format!("{upgrade} --attach narrow.yaml"), 1).await;
     assert!(shown.contains("DATA IS DELETED"), "{shown}");
-    assert!(run(&env, &format!("{upgrade} --attach narrow.yaml"), 0).await.contains("the CRD policy Create"));
+    assert!(
+        run(&env, &format!("{upgrade} --attach narrow.yaml --crds create"), 0).await.contains("the CRD policy Create")
+    );
     run(&env, &format!("{upgrade} --attach drop.js --crds replace"), 0).await;
     assert_eq!(env.send("GET", &api, "kites/a", &json!({})).await.unwrap()["colour"], "red");
 }

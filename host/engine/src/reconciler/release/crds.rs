@@ -68,7 +68,7 @@ pub(crate) async fn create_watched(release: &Release, intent: &Intent) -> Result
     Box::pin(apply(release, intent, &*release.packages.current()?, definitions, options)).await
 }
 
-async fn read(release: &Release, package: &LoadedPackage) -> Result<Vec<Rendered>, Failure> {
+pub(super) async fn read(release: &Release, package: &LoadedPackage) -> Result<Vec<Rendered>, Failure> {
     let files = Arc::clone(&package.package);
     let (definitions, warnings) = tokio::task::spawn_blocking(move || read_crds(&files))
         .await

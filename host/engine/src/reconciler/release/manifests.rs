@@ -11,7 +11,7 @@ use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::queue::Time;
 use barbless_domain::reason::Code;
 use barbless_domain::release::rendering::RenderContext;
-use barbless_domain::release::spec::PlanOptions;
+use barbless_domain::release::spec::{CrdPolicy, PlanOptions};
 use barbless_domain::release::{self, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus};
 use barbless_domain::resources;
 use barbless_domain::values::{Computed, digest};
@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use super::generated::SecretKeys;
 use super::resumption;
-use super::{Release, after_render};
+use super::{Release, after_render, crds};
 use crate::reconciler::environment::auto_grant::Purpose;
 use crate::reconciler::environment::offline::OfflineRelease;
 use crate::reconciler::environment::seed::Seed;
@@ -58,6 +58,12 @@ pub(super) struct Manifests {
 impl Manifests {
     fn digest(&self) -> Option<&String> {
         self.context.as_ref()?.output.as_ref()
+    }
+
+    fn update_digest(&mut self) {
+        if let Some(context) = &mut self.context {
+            context.output = Some(release::digest(self.objects.iter().chain(&self.definitions).map(|it| &it.object)));
+        }
     }
 }
 
@@ -98,7 +104,8 @@ impl ReleaseRenderer<'_> {
     }
 
     async fn deployed_or_next(&self, state: &ReleaseState) -> Result<Manifests, Failure> {
-        if !self.package.package.has_chart && after_render::steps(self.package, self.intent).is_empty() {
+        let has_objects = self.package.package.has_chart || self.has_only_crds();
+        if !has_objects && after_render::steps(self.package, self.intent).is_empty() {
             return Ok(Manifests { generated: state.values.clone(), ..Manifests::default() });
         }
         let documents = self.documents();
@@ -136,6 +143,15 @@ impl ReleaseRenderer<'_> {
             Err(_) if is_from_record => Ok(upgrade),
             unchanged => Ok(unchanged?.unwrap_or(upgrade)),
         }
+    }
+
+    /// Whether the objects of the release are those of `crds/` alone. A module applies its CRDs before its first hook.
+    fn has_only_crds(&self) -> bool {
+        let package = &self.package.package;
+        !package.has_chart
+            && package.source.iter().any(|(path, _)| path.starts_with("crds/"))
+            && !self.release.env.id.is_module()
+            && self.intent.input.release().crds != Some(CrdPolicy::Skip)
     }
 
     /// The documents of the last render that was deployed. With them, a plan or a new operator decides as the operator that
@@ -227,12 +243,35 @@ impl ReleaseRenderer<'_> {
     ) -> Result<Option<Manifests>, Failure> {
         let mut state = state.clone();
         state.lookup_mask = serde_json::from_value(deployed.lookup_mask.clone()).unwrap_or_default();
-        let Ok(repeated) = self.render(documents, &deployed, &state).await? else { return Ok(None) };
-        let is_same = match &deployed.output {
-            Some(digest) => repeated.digest() == Some(digest),
-            None => self.plan_digest(&repeated, record).await? == record.digest,
-        };
-        Ok(is_same.then_some(repeated))
+        let Ok(mut repeated) = self.render(documents, &deployed, &state).await? else { return Ok(None) };
+        if self.is_repetition(&repeated, record, &deployed).await? {
+            return Ok(Some(repeated));
+        }
+        if !self.has_only_crds() || !self.is_of_this_package(record) {
+            return Ok(None);
+        }
+        // Up to 0.1.5, the revisions of such a package had no CRDs. They wait for the next upgrade.
+        repeated.definitions.clear();
+        repeated.update_digest();
+        Ok(self.is_repetition(&repeated, record, &deployed).await?.then_some(repeated))
+    }
+
+    async fn is_repetition(
+        &self,
+        made: &Manifests,
+        record: &Record,
+        deployed: &RenderContext,
+    ) -> Result<bool, Failure> {
+        Ok(match &deployed.output {
+            Some(digest) => made.digest() == Some(digest),
+            None => self.plan_digest(made, record).await? == record.digest,
+        })
+    }
+
+    fn is_of_this_package(&self, record: &Record) -> bool {
+        let package = &self.package.package;
+        let change = record.identity().and_then(|it| it.change);
+        record.package.1 == package.manifest.version.to_string() && change.is_none_or(|it| it.package == package.digest)
     }
 
     async fn plan_digest(&self, manifests: &Manifests, record: &Record) -> Result<String, Failure> {
@@ -281,9 +320,15 @@ impl ReleaseRenderer<'_> {
     ) -> Result<Result<Manifests, Failure>, Failure> {
         let rendered = match self.package.package.has_chart {
             true => Box::pin(self.render_templates(documents, at, state, seed)).await?,
-            false => {
-                Ok(Manifests { generated: state.values.clone(), context: Some(at.clone()), ..Manifests::default() })
-            }
+            false => Ok(Manifests {
+                definitions: match self.has_only_crds() {
+                    true => crds::read(self.release, self.package).await?,
+                    false => Vec::new(),
+                },
+                generated: state.values.clone(),
+                context: Some(at.clone()),
+                ..Manifests::default()
+            }),
         };
         let Ok(mut made) = rendered else { return Ok(rendered) };
         let steps = after_render::steps(self.package, self.intent);
@@ -308,9 +353,7 @@ impl ReleaseRenderer<'_> {
             }
         }
         mark_generated(&self.release.packages, &made.objects);
-        if let Some(context) = &mut made.context {
-            context.output = Some(release::digest(made.objects.iter().chain(&made.definitions).map(|it| &it.object)));
-        }
+        made.update_digest();
         Ok(Ok(made))
     }
 
