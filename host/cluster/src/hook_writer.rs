@@ -10,19 +10,20 @@ use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::grant::policy::hook_manager;
 use barbless_domain::hook::own_writes::ObjectVersion;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::operation::appliers::dropped_fields;
+use barbless_domain::operation::managers::HookManagers;
 use barbless_domain::operation::precheck::{EarlierOperations, by_object};
-use barbless_domain::operation::{Action, Operation, OperationResult};
+use barbless_domain::operation::{Action, Operation, OperationResult, Subresource};
 use barbless_domain::release::access::ReleaseAccess;
 use barbless_domain::release::rename::Obstacle;
+use serde_json::{Value, json};
 
 use crate::former_marks::{is_written_by_hooks, rename_marks};
 use crate::perform::{ObjectPrecheck, Performed};
 use crate::release::DataLossFinder;
-use crate::request::label;
+use crate::request::{Target, label};
 use crate::{Cluster, Error, ForeseenOperation, Jq, WriteCheck};
 
-/// Internal. Applies the operations of one application's hooks. It cannot be built without a check.
+/// Internal. Applies the operations of one hook. It cannot be built without a check.
 #[derive(Debug)]
 pub struct HookWriter {
     cluster: Cluster,
@@ -36,8 +37,6 @@ pub struct HookWrite {
     pub result: OperationResult,
     /// The version that it has made, if any.
     pub version: Option<ObjectVersion>,
-    /// See [`dropped_fields`].
-    pub dropped_fields: Vec<String>,
 }
 
 impl HookWriter {
@@ -47,9 +46,14 @@ impl HookWriter {
         cluster: &Cluster,
         application: &ApplicationId,
         access: ReleaseAccess,
+        managers: HookManagers,
         check: Arc<dyn WriteCheck>,
     ) -> Self {
-        let cluster = Cluster { release_access: access, ..cluster.with_write_check(check) };
+        let cluster = Cluster {
+            release_access: access,
+            hook_managers: Some(Arc::new(managers)),
+            ..cluster.with_write_check(check)
+        };
         Self { cluster, application: application.clone() }
     }
 
@@ -123,14 +127,43 @@ impl HookWriter {
         let manager = hook_manager(application);
         let Performed { result, before, after } =
             self.cluster.perform_seen(application, &manager, &operation, jq).await;
-        let dropped_fields = match (&before, &after) {
-            (Some(before), Some(after)) if operation.action.is_apply() => {
-                dropped_fields(&operation.field_manager(&manager), &operation, before, after)
-            }
-            _ => Vec::new(),
+        let taken_over = match (&before, &after) {
+            (Some(before), Some(after)) => Box::pin(self.take_over(application, &operation, before, after, jq)).await,
+            _ => None,
         };
         let version = after.as_ref().map(ObjectVersion::of).or_else(|| before.as_ref().map(ObjectVersion::of_deleted));
-        Ok(HookWrite { version: version.filter(|_| result == OperationResult::Done), result, dropped_fields })
+        let version =
+            taken_over.as_ref().map(ObjectVersion::of).or(version.filter(|_| result == OperationResult::Done));
+        Ok(HookWrite { result, version })
+    }
+
+    /// Moves the fields of an apply that was made as a predecessor to the manager of the hook: the hook applies them too, and the
+    /// predecessor then applies nothing. Unlike a patch of `managedFields`, that needs no further permission. Returns the object if
+    /// both have succeeded. Otherwise the next apply finds the predecessor again.
+    async fn take_over(
+        &self,
+        application: &ApplicationId,
+        operation: &Operation,
+        before: &Value,
+        after: &Value,
+        jq: &dyn Jq,
+    ) -> Option<Value> {
+        let (managers, shared) = (self.cluster.hook_managers.as_ref()?, hook_manager(application));
+        let predecessor = managers.predecessor(&shared, operation, before)?;
+        let mut object = operation.action.object()?.clone();
+        object["metadata"]["resourceVersion"] = after["metadata"]["resourceVersion"].clone();
+        let own = Operation { action: managers.own_apply(object), ..operation.clone() };
+        let applied = self.cluster.perform_seen(application, &shared, &own, jq).await.after?;
+
+        let mut nothing = json!({"apiVersion": applied["apiVersion"], "kind": applied["kind"]});
+        for field in ["name", "uid", "resourceVersion"] {
+            nothing["metadata"][field] = applied["metadata"][field].clone();
+        }
+        let object = ObjectRef::of(&applied).ok()?;
+        let resource = self.cluster.resolve(&object.gvk).await.ok()?;
+        let (target, part) =
+            (Target { resource: &resource, object: &object }, operation.subresource.map(Subresource::as_str));
+        self.cluster.apply_in(&target, part, predecessor, false, &nothing).await.ok()
     }
 
     /// See [`Cluster::foresee_operation`].

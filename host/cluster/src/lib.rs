@@ -149,6 +149,8 @@ pub struct Cluster {
     write_check: Option<Arc<dyn WriteCheck>>,
     /// See [`HookWriter::new`].
     release_access: barbless_domain::release::access::ReleaseAccess,
+    /// See [`HookWriter::new`].
+    hook_managers: Option<Arc<barbless_domain::operation::managers::HookManagers>>,
     /// See [`Self::with_predicted_writes`].
     predicted: Option<PredictedWrites>,
     /// See [`Self::take_warnings`].
@@ -205,6 +207,7 @@ impl Cluster {
             attempt: None,
             record_key: record::CurrentKey::default(),
             write_check: None,
+            hook_managers: None,
             release_access: barbless_domain::release::access::ReleaseAccess::Own,
             predicted: None,
             warnings: warnings::ApiWarnings::default(),

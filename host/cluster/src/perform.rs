@@ -13,7 +13,7 @@ use barbless_domain::grant::{Denial, Scope};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::limits::OBJECT_MEMORY_BYTES;
 use barbless_domain::operation::precheck::EarlierOperations;
-use barbless_domain::operation::{Action, Operation, OperationResult, Propagation, Subresource};
+use barbless_domain::operation::{Action, Operation, OperationResult, Propagation, Subresource, managers};
 use barbless_domain::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::{Map, Value};
@@ -427,13 +427,7 @@ impl Work<'_> {
     }
 
     async fn apply(&self, live: Option<Value>, object: &Value, original: &mut Option<Value>) -> Outcome {
-        let subresource = self.operation.subresource.map(Subresource::as_str);
-        let manager = self.operation.field_manager(self.manager);
-        match self
-            .cluster
-            .apply_in(&self.target(), subresource, &manager, self.operation.action.is_forced(), object)
-            .await
-        {
+        match self.send_apply(self.cluster, live.as_ref(), object).await {
             Ok(applied) => Ok(compared(live, applied)),
             // It went away between look and apply: once more, as a creation.
             Err(error) if live.is_some() && error.is_not_found() && !error.is_missing_namespace() => {
@@ -445,6 +439,29 @@ impl Work<'_> {
                 }
                 Err(error.into())
             }
+        }
+    }
+
+    /// Applies under the manager of the hook, and takes the fields that only other hooks of the application have. The object names
+    /// the version of `live`, so nothing else is taken with them.
+    async fn send_apply(&self, cluster: &Cluster, live: Option<&Value>, object: &Value) -> Result<Value, Error> {
+        let (target, subresource) = (self.target(), self.operation.subresource.map(Subresource::as_str));
+        let manager = match &self.cluster.hook_managers {
+            Some(managers) => managers.manager(self.manager, self.operation, live),
+            None => self.operation.field_manager(self.manager),
+        };
+        let is_among_hooks = |error: &Error| {
+            let is_default = |manager: &str| managers::is_default(self.manager, manager);
+            let conflict = error.field_conflict(&self.operation.target);
+            is_default(&manager) && conflict.is_some_and(|it| it.fields.iter().all(|field| is_default(&field.manager)))
+        };
+        match cluster.apply_in(&target, subresource, &manager, self.operation.action.is_forced(), object).await {
+            // Another hook has created it meanwhile.
+            Err(error) if is_among_hooks(&error) && live.is_none() => Err(concurrent_change(&self.operation.target)),
+            Err(error) if is_among_hooks(&error) => {
+                Box::pin(cluster.apply_in(&target, subresource, &manager, true, object)).await
+            }
+            applied => applied,
         }
     }
 
@@ -518,7 +535,11 @@ fn compared(before: Option<Value>, after: Value) -> Performed {
 }
 
 fn lost_race(target: &ObjectRef) -> Refusal {
-    Refusal::Request(Error::Api(Box::new(crate::error::ApiError {
+    Refusal::Request(concurrent_change(target))
+}
+
+fn concurrent_change(target: &ObjectRef) -> Error {
+    Error::Api(Box::new(crate::error::ApiError {
         action: "change",
         object: target.to_string(),
         code: 409,
@@ -526,7 +547,7 @@ fn lost_race(target: &ObjectRef) -> Refusal {
         message: "the object was created or deleted concurrently".to_owned(),
         causes: Vec::new(),
         in_doubt: false,
-    })))
+    }))
 }
 
 /// Makes a request depend on the version and identity of the live object.

@@ -9,11 +9,10 @@ use crate::identity::ObjectRef;
 use crate::limits::TIMEOUT_NAMES;
 use crate::reason::Code;
 
-#[doc(hidden)]
-pub mod appliers;
 mod conditional;
 mod eviction;
 mod failure;
+pub mod managers;
 #[doc(hidden)]
 pub mod precheck;
 

@@ -103,17 +103,36 @@ async fn the_status_names_a_hook_that_triggers_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_apply_that_erases_the_field_of_another_hook_causes_a_warning() {
+async fn hooks_keep_each_other_s_fields_and_the_later_one_gets_a_field_that_both_set() {
     let script = r#"for (const [key, order] of [["first", 1], ["second", 2]]) hook(key, { beforeHelm: order }, (ctx) => {
-      ctx.patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "shared" }, data: { [key]: "set" } });
+      ctx.patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "shared" }, data: { [key]: "set", last: key } });
     });"#;
     let (env, _operator) = installed("", script).await;
-    let message = warning(&env, "HookErasesFields", "hook 'second' has removed .data.first").await;
-    assert!(message.contains("shared"), "{message}");
+    assert_eq!(env.config_map("shared").await["data"], json!({"first": "set", "second": "set", "last": "second"}));
+}
 
-    // When the hooks run again, the first erases the field of the second.
-    env.change("web", json!({"settings": {"a": 1}})).await;
-    warning(&env, "HookErasesFields", "hook 'first' has removed .data.second").await;
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hook_takes_over_its_fields_from_the_manager_that_all_hooks_once_shared() {
+    let script = r#"hook("serve", { kubernetes: [orders] }, (ctx) => {
+      for (const { data } of ctx.snapshot("orders")) {
+        ctx.patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "copy" }, data });
+      }
+    });"#;
+    let (env, _operator) = installed("", script).await;
+    let earlier = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "copy"},
+        "data": {"state": "old", "stale": "old", "later": "old"}});
+    env.cluster.apply_object("barbless-hooks-web", env.api.namespace(), &earlier).await.unwrap();
+
+    order(&env, "a", json!({"state": "new", "later": "old"})).await;
+    becomes(&env, "copy", "new").await;
+    assert_eq!(env.config_map("copy").await["data"], json!({"state": "new", "later": "old"}));
+    env.send("PATCH", "api/v1", "configmaps/a", &json!({"data": {"state": "newer", "later": null}})).await.unwrap();
+    becomes(&env, "copy", "newer").await;
+    let copy = env.send("GET", "api/v1", "configmaps/copy", &json!({})).await.unwrap();
+    assert_eq!(copy["data"], json!({"state": "newer"}));
+    let managers =
+        Vec::from_iter(copy["metadata"]["managedFields"].as_array().unwrap().iter().map(|it| &it["manager"]));
+    assert_eq!(managers, ["barbless-hooks-web/hook:serve"]);
 }
 
 /// Version 2 has another hook, so it starts without the value that keeps the ConfigMap `feature`.

@@ -395,8 +395,6 @@ reasons! {
             .fix("Correct those objects. Each is retried with its own backoff, and at once when it changes."),
         CleanupSkipped(Failed, "An uninstall has left an object of a controller without its cleanup, or with its finalizer.")
             .fix("Remove by hand what the controller has made for it, and the finalizer if it is still there."),
-        HookErasesFields(Failed, "The `apply` of a hook has removed fields that another hook has applied.")
-            .fix("Give each hook its own `fieldManager`, or use `mergePatch`. By default, all hooks of a release share one."),
         HookNotYet(Failed, "A hook waits for something, and runs again after its delay."),
         HookOperationRefused(Failed, "An operation of the hook failed, and the later ones were skipped.")
             .fix("See the run record for the API server's error."),

@@ -182,8 +182,7 @@ impl<'a> Work<'a> {
         }
         let mut dry_run = Cluster::new(crate::harmless(self.cluster.client().clone()));
         dry_run.predicted.clone_from(&self.cluster.predicted);
-        let manager = self.operation.field_manager(self.manager);
-        match dry_run.apply_in(&self.target(), None, &manager, self.operation.action.is_forced(), object).await {
+        match self.send_apply(&dry_run, live, object).await {
             Ok(merged) => self.check_write(live, &merged).await,
             Err(error) if error.is_not_found() => Err(lost_race(&self.operation.target)),
             Err(error) => Err(error.into()),

@@ -11,7 +11,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::hook::HookDeclaration;
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::appliers::Appliers;
+use barbless_domain::operation::managers::HookManagers;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
@@ -96,11 +96,16 @@ pub(crate) struct PackageData {
     pub(crate) failed_revision: Option<RevisionFailure>,
     /// The objects that lifecycle hooks have written since the last successful apply.
     pub(crate) written_by_hooks: BTreeSet<ObjectRef>,
-    pub(crate) appliers: Appliers,
     pub(crate) failed_synchronizations: FailedSynchronizations,
 }
 
 impl Packages {
+    /// The field manager of a hook, among those of the package in force and its attachments.
+    pub(crate) fn hook_managers(&self, hook: &str) -> HookManagers {
+        let current = self.current().ok();
+        HookManagers::new(hook, current.iter().flat_map(LoadedPackage::all_hooks).map(|(_, it)| it.name()))
+    }
+
     /// Forgets the synchronization runs of earlier bindings.
     pub(crate) fn begin_synchronizations(&self, intent: &Intent) {
         let package = self.current();

@@ -43,6 +43,7 @@ impl<'a> DataLossFinder<'a> {
             _ => {
                 let mut dry_run = Cluster::new(harmless(self.cluster.client().clone()));
                 dry_run.predicted.clone_from(&self.cluster.predicted);
+                dry_run.hook_managers.clone_from(&self.cluster.hook_managers);
                 let manager = hook_manager(self.application);
                 let tried = dry_run.perform_seen(self.application, &manager, operation, jq).await;
                 match (tried.result, tried.after) {

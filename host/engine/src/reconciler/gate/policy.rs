@@ -9,6 +9,7 @@ use barbless_domain::grant::Grant;
 use barbless_domain::grant::policy::pod_security::unknown_rules;
 use barbless_domain::grant::policy::{Exemptions, Need, Origin, Review, Violation};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::operation::managers::HookManagers;
 use barbless_domain::operation::precheck::EarlierOperations;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Plan;
@@ -70,12 +71,17 @@ pub(crate) async fn violations_of(
     violations(env, grant, Review::of_manifests(objects, existing)).await
 }
 
-/// The writer for the operations of a package's hooks.
-pub(crate) fn hook_writer(gate: &Arc<Gate>, PlanOrigin { grant, version, .. }: PlanOrigin) -> HookWriter {
+/// The writer for the operations of a hook.
+pub(crate) fn hook_writer(
+    gate: &Arc<Gate>,
+    PlanOrigin { grant, version, .. }: PlanOrigin,
+    managers: HookManagers,
+) -> HookWriter {
     HookWriter::new(
         &gate.env.cluster,
         &gate.env.id,
         gate.env.release_access(),
+        managers,
         Arc::new(OperationCheck { gate: Arc::clone(gate), grant, version }),
     )
 }

@@ -133,7 +133,7 @@ impl PreviewCheck {
         for operation in wanted {
             granted.extend(check(&runner.env, package, operation).await.ok());
         }
-        let writer = policy::hook_writer(&runner.gate, package.origin());
+        let writer = policy::hook_writer(&runner.gate, package.origin(), runner.packages.hook_managers(hook));
         let deleted = writer.endangered_by(&granted, &JqPatches::new(&runner.packages)).await;
         self.writes.extend(deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }));
         let refusal = decide(&runner.env, hook, self.rule, deleted).await.err();

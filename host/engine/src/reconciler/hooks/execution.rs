@@ -75,18 +75,11 @@ pub(super) struct OperationExecutor<'a> {
 }
 
 impl OperationExecutor<'_> {
-    /// Keeps what shows whether the hook triggers itself, or erases the fields of another.
-    async fn note(&self, operation: &Operation, write: HookWrite) -> OperationResult {
+    /// Keeps what shows whether the hook triggers itself.
+    fn note(&self, write: HookWrite) -> OperationResult {
         let Self { runner, hook, .. } = *self;
         if let Some(version) = write.version {
             runner.bindings.with_own_writes(hook, |it| it.note_write(version));
-        }
-        let is_applied = matches!(write.result, OperationResult::Done | OperationResult::Unchanged);
-        if is_applied && operation.action.is_apply() {
-            let warning = runner.packages.data().appliers.note(hook, operation, &write.dropped_fields);
-            if let Some(warning) = warning {
-                runner.env.warn_user(warning).await;
-            }
         }
         write.result
     }
@@ -100,7 +93,7 @@ impl Perform for OperationExecutor<'_> {
     fn perform<'a>(&'a self, operation: &'a Operation) -> BoxFuture<'a, OperationResult> {
         Box::pin(async move {
             let result = match self.writer.apply(operation, &self.jq, &self.admitted).await {
-                Ok(write) => self.note(operation, write).await,
+                Ok(write) => self.note(write),
                 Err(Failure { reason, message, .. }) => OperationResult::Failed { reason, message },
             };
             if let (Some(cluster), OperationResult::Done) = (self.waits_on, &result) {

@@ -224,7 +224,7 @@ async fn predict_all(
     let jq = JqPatches::new(&runner.packages);
     let mut operations = Vec::new();
     for operation in wanted {
-        let (operation, result) = fate(runner, package, operation, &jq).await;
+        let (operation, result) = fate(runner, package, hook, operation, &jq).await;
         let states = match &result {
             PredictedResult::Foreseen(it) => [it.before.as_ref(), it.after.as_ref()],
             PredictedResult::Denied(_) => [None, None],
@@ -243,6 +243,7 @@ fn output_limit(runner: &HookRunner, package: &LoadedPackage, hook: &str) -> Res
 async fn fate(
     runner: &HookRunner,
     package: &LoadedPackage,
+    hook: &str,
     operation: &Operation,
     jq: &JqPatches<'_>,
 ) -> (Operation, PredictedResult) {
@@ -252,7 +253,11 @@ async fn fate(
     };
     // An invalid program fails a real run even if its object is missing.
     let foreseen = match jq.check(&checked).await {
-        Ok(()) => policy::hook_writer(&runner.gate, package.origin()).foresee(&checked, jq).await,
+        Ok(()) => {
+            policy::hook_writer(&runner.gate, package.origin(), runner.packages.hook_managers(hook))
+                .foresee(&checked, jq)
+                .await
+        }
         Err(Failure { reason, message, .. }) => {
             ForeseenOperation { result: OperationResult::Failed { reason, message }, before: None, after: None }
         }

@@ -124,7 +124,7 @@ impl<'a> Settlement<'a> {
         if !operations.is_empty() {
             self.validate_programs(&jq, until).await?;
         }
-        let writer = policy::hook_writer(&runner.gate, package.origin());
+        let writer = policy::hook_writer(&runner.gate, package.origin(), runner.packages.hook_managers(hook));
         let admitted = self.in_time(until, data_loss::admit(runner, &writer, hook, rules, &operations)).await?;
         let admitted = admitted.map_err(|answer| match answer {
             Answer::NeedsApproval(pending) => self.refused(Refusal::NeedsApproval(pending)),
