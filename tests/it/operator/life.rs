@@ -54,7 +54,8 @@ async fn a_version_that_is_not_there_leaves_the_old_one_at_work() {
     env.ready("web").await;
     env.change("web", json!({"packageVersion": "9.0.0", "settings": {"word": "never"}})).await;
     assert!(env.stalled("web", "DownloadFailed").await.contains("9.0.0"));
-    let web = env.wait_for_application("web", "serving", |it| condition(it, "Ready") == "True/Ready").await;
+    let web = env.wait_for_application("web", "serving", |it| condition(it, "Scaled") == "True/Scaled").await;
+    assert_eq!(condition(&web, "Ready"), "False/DownloadFailed");
     assert_eq!(web["status"]["lastAppliedConfiguration"]["word"], "hello");
     first.stop().await;
     let _second = env.operator(&[]).await;
@@ -209,7 +210,8 @@ async fn what_was_asked_while_no_operator_ran_is_judged_by_what_was_applied() {
     env.cluster.annotate_application(&env.id("back"), barbless_domain::request::ROLLBACK_TO, Some("1")).await.unwrap();
     let _second = env.operator(&[]).await;
     assert!(env.stalled("moved", "SettingsInvalid").await.contains("zone"));
-    env.wait_for_application("moved", "serving", |it| condition(it, "Ready") == "True/Ready").await;
+    let moved = env.wait_for_application("moved", "serving", |it| condition(it, "Scaled") == "True/Scaled").await;
+    assert_eq!(condition(&moved, "Ready"), "False/SettingsInvalid");
     env.wait_for_application("moved", "as applied", |it| it["status"]["lastAppliedConfiguration"]["zone"] == "a").await;
     env.shows("back", "word", json!("hello")).await;
     env.rolled_back("back").await;

@@ -64,10 +64,7 @@ async fn a_wider_version_waits_while_the_installed_one_runs_also_after_a_restart
     let web = awaits(&env, "2.0.0").await;
     let message = web["status"]["summary"]["message"].as_str().unwrap();
     assert!(message.ends_with(&format!(": + read Secrets in {}", env.api.namespace())), "{message}");
-    assert_eq!(
-        [condition(&web, "Ready"), condition(&web, "UpdateInstalled")],
-        ["True/Ready", "False/AwaitingApproval"]
-    );
+    assert_eq!([condition(&web, "Ready"), condition(&web, "UpdateInstalled")], ["False/AwaitingApproval"; 2]);
     operator.stop().await;
     let [started, ..] = env.marks("web").await;
     let _operator = env.operator(&[]).await;

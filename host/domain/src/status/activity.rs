@@ -92,18 +92,14 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
 
 impl Status {
     /// The conditions as the object has them: those of Deckhouse, and `Reconciling` or `Stalled` while one of them holds.
-    /// `Ready` is always among them, and never true of a generation that is still on its way or was rolled back.
+    /// `Ready` is always among them, and never true beside one of those two.
     #[must_use]
     pub fn published_conditions(&self) -> Vec<StatusCondition> {
         let mut conditions = self.conditions.clone();
-        let (kind, reason, is_unready) = match &self.activity {
+        let (kind, reason) = match &self.activity {
             Activity::Current => return conditions,
-            Activity::Reconciling(reason) => ("Reconciling", reason, true),
-            Activity::Stalled(reason) => (
-                "Stalled",
-                reason,
-                [Code::RolledBack, Code::UpgradeRolledBack, Code::Paused].iter().any(|it| reason == *it),
-            ),
+            Activity::Reconciling(reason) => ("Reconciling", reason),
+            Activity::Stalled(reason) => ("Stalled", reason),
         };
         let condition = |kind: &str, status: &str| StatusCondition {
             kind: kind.to_owned(),
@@ -112,7 +108,7 @@ impl Status {
             message: self.summary.message.clone(),
         };
         match conditions.iter_mut().find(|it| it.kind == "Ready") {
-            Some(ready) if is_unready && ready.status == "True" => *ready = condition("Ready", "False"),
+            Some(ready) if ready.status == "True" => *ready = condition("Ready", "False"),
             Some(_) => {}
             None => conditions.push(condition("Ready", "False")),
         }

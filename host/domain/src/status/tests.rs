@@ -710,7 +710,7 @@ fn programs_read_whether_to_wait_and_events_tell_where_it_came_to() {
         (Scene::ready().later(), "Ready=True Ready", Some("Reconciled")),
         (Scene::ready().then(changed(2)), "Ready=False Reconciling=True SettingsChanged", None),
         (Scene::ready().then(changed(2)).rest(), "Ready=True Ready", Some("Reconciled")),
-        (invalid(), "Ready=True Stalled=True SettingsInvalid", Some("SettingsInvalid")),
+        (invalid(), "Ready=False Stalled=True SettingsInvalid", Some("SettingsInvalid")),
         (invalid().then(changed(3)), "Ready=False Reconciling=True SettingsInvalid", None),
         (Scene::ready().then(lost("x is off")).rest(), "Ready=False Stalled=True Suspended", Some("Suspended")),
         (suspending("x is off").then(Event::Requirements(vec![])), "Ready=False Reconciling=True Pending", None),
