@@ -24,10 +24,15 @@ pub struct ResourceRequest {
     pub containers: Vec<(String, Value)>,
 }
 
-/// Lays the requests over rendered objects. Gives a warning for each workload or container that is not there: another
-/// version of the package may have it.
-pub fn overlay(requests: &[ResourceRequest], rendered: &mut [Rendered]) -> Vec<String> {
-    let mut warnings = Vec::new();
+/// Lays the requests over rendered objects.
+///
+/// # Errors
+/// `ResourceRequestMatchesNothing`, if a workload or a container is not there.
+pub fn overlay(requests: &[ResourceRequest], rendered: &mut [Rendered]) -> Result<(), Failure> {
+    let unmatched = |what: String| {
+        let failure = Code::ResourceRequestMatchesNothing.failure(format!("spec.resourceRequests: {what}"));
+        failure.hint("correct the kind and the names in that request, or remove it")
+    };
     for ResourceRequest { kind, name, replicas, containers } in requests {
         let (api_version, pod) = match kind.as_str() {
             "Pod" => ("v1", "/spec"),
@@ -38,8 +43,7 @@ pub fn overlay(requests: &[ResourceRequest], rendered: &mut [Rendered]) -> Vec<S
         let is_it =
             |it: &Value| it["apiVersion"] == api_version && it["kind"] == *kind && it["metadata"]["name"] == *name;
         let Some(object) = rendered.iter_mut().map(|it| &mut it.object).find(|it| is_it(it)) else {
-            warnings.push(format!("spec.resourceRequests: the package renders no {kind} '{name}'"));
-            continue;
+            return Err(unmatched(format!("the package renders no {kind} '{name}'")));
         };
         if let Some(replicas) = replicas {
             merge(object, &json!({"spec": {"replicas": replicas}}));
@@ -47,11 +51,11 @@ pub fn overlay(requests: &[ResourceRequest], rendered: &mut [Rendered]) -> Vec<S
         for (wanted, resources) in containers.iter().filter(|(_, resources)| !resources.is_null()) {
             match object.pointer_mut(pod).and_then(|pod| container(pod, wanted)) {
                 Some(container) => merge(container, &json!({"resources": resources})),
-                None => warnings.push(format!("spec.resourceRequests: {kind} '{name}' has no container '{wanted}'")),
+                None => return Err(unmatched(format!("{kind} '{name}' has no container '{wanted}'"))),
             }
         }
     }
-    warnings
+    Ok(())
 }
 
 /// Internal. Checks the requested replicas against the annotations of the rendered workloads and their autoscalers.
@@ -123,27 +127,27 @@ mod tests {
     }
 
     #[test]
-    fn requests_are_merged_resource_by_resource_and_what_is_not_there_is_told() {
+    fn requests_are_merged_resource_by_resource_and_what_is_not_there_is_refused() {
         let web = |replicas: i32, cpu: &str| {
             json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": {
                 "replicas": replicas,
                 "template": {"spec": {"containers": [{"name": "app", "resources": {"limits": {"cpu": cpu, "memory": "1Gi"}}}]}},
             }})
         };
-        let request = |kind: &str| ResourceRequest {
+        let request = |kind: &str, container: &str| ResourceRequest {
             kind: kind.into(),
             name: "web".into(),
             replicas: Some(0),
-            containers: ["app", "proxy"].map(|name| (name.into(), json!({"limits": {"cpu": "2"}}))).into(),
+            containers: vec![(container.into(), json!({"limits": {"cpu": "2"}}))],
         };
-        let mut rendered = [Rendered { object: web(3, "1"), source: String::new() }];
-        assert_eq!(
-            overlay(&[request("Deployment"), request("StatefulSet")], &mut rendered),
-            [
-                "spec.resourceRequests: Deployment 'web' has no container 'proxy'",
-                "spec.resourceRequests: the package renders no StatefulSet 'web'"
-            ]
-        );
-        assert_eq!(rendered[0].object, web(0, "2"));
+        for (request, expected) in [
+            (request("Deployment", "app"), Ok(web(0, "2"))),
+            (request("Deployment", "proxy"), Err("Deployment 'web' has no container 'proxy'")),
+            (request("StatefulSet", "app"), Err("the package renders no StatefulSet 'web'")),
+        ] {
+            let mut rendered = [Rendered { object: web(3, "1"), source: String::new() }];
+            let result = overlay(&[request], &mut rendered).map(|()| rendered[0].object.take());
+            assert_eq!(result.map_err(|it| it.message), expected.map_err(|it| format!("spec.resourceRequests: {it}")));
+        }
     }
 }

@@ -250,6 +250,10 @@ spec: {rules: [{host: shop.example.org}]}
     env.change("web", json!({"resourceRequests": requests, "update": {"mode": "Auto"}})).await;
     assert_eq!(condition(&env.ready("web").await, "RequestsAccepted"), "False/UpdatesAreManual");
     assert_eq!(env.object("apps/v1", "Deployment", "web").await["status"]["readyReplicas"], 2);
+
+    env.change("web", json!({"resourceRequests": [{"kind": "Deployment", "name": "wbe", "replicas": 3}]})).await;
+    env.fails_with("web", "ResourceRequestMatchesNothing").await;
+    assert_eq!(env.object("apps/v1", "Deployment", "web").await["spec"]["replicas"], 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]

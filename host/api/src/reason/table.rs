@@ -529,6 +529,8 @@ reasons! {
         DiscoveryFailed(Failed, "A template mentions an API group whose discovery is failing.")
             .fix("Check the APIService of that group."),
         ManifestInvalid(Failed, "The rendered text is not YAML, or not a Kubernetes object."),
+        ResourceRequestMatchesNothing(Failed, "`spec.resourceRequests` names a workload or container that is not rendered.")
+            .fix("Correct the kind and the names in that request, or remove it."),
         ScalingForbidden(Failed, "`spec.resourceRequests` sets replicas that an annotation in the templates forbids.")
             .fix("Change or remove `replicas` in that request."),
         SchemaChecksExceeded(Failed,

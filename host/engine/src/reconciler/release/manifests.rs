@@ -104,6 +104,10 @@ impl ReleaseRenderer<'_> {
     }
 
     async fn deployed_or_next(&self, state: &ReleaseState) -> Result<Manifests, Failure> {
+        if !self.package.package.has_chart {
+            // No request can match.
+            resources::overlay(&self.intent.input.resource_requests(), &mut [])?;
+        }
         let has_objects = self.package.package.has_chart || self.has_only_crds();
         if !has_objects && after_render::steps(self.package, self.intent).is_empty() {
             return Ok(Manifests { generated: state.values.clone(), ..Manifests::default() });
@@ -455,11 +459,11 @@ impl ReleaseRenderer<'_> {
         let mut objects = objects_of(rendered.manifests);
         let definitions = objects_of(rendered.crds);
         release.env.instance.redactor.add_rendered(objects.iter().map(|it| &it.object));
-        if let Err(failure) = resources::check_scaling(&self.intent.input.resource_requests(), &objects) {
+        let requests = self.intent.input.resource_requests();
+        if let Err(failure) =
+            resources::check_scaling(&requests, &objects).and_then(|()| resources::overlay(&requests, &mut objects))
+        {
             return Ok(Err(failure));
-        }
-        for warning in resources::overlay(&self.intent.input.resource_requests(), &mut objects) {
-            tracing::warn!(application = %id, "{warning}");
         }
         let mut at = at.clone();
         at.lookup_mask = json!(output.lookup_mask);
