@@ -347,7 +347,7 @@ pub struct Rollback {
     #[doc(hidden)]
     #[command(flatten)]
     pub history: HistoryFlags,
-    /// Do not ask for confirmation. With an operator, the command never asks.
+    /// Do not ask for confirmation. With an operator, the command asks only if it gets no plan.
     #[arg(short, long)]
     pub yes: bool,
     /// With --yes, also confirm the deletion of PVCs, Namespaces and CRDs.

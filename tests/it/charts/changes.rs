@@ -178,7 +178,7 @@ async fn a_commit_that_was_rolled_back_and_reverted_can_land_again() {
     let fixture = installed(Mode::Operator, &[]).await;
     let env = &fixture.env;
     fixture.upgrade("--set word=second", 0).await;
-    run(env, "rollback web --wait", 0).await;
+    run(env, "rollback web --wait --yes", 0).await;
     assert_eq!(condition(&env.rolled_back("web").await, "Ready"), "False/RolledBack");
     for word in ["first", "second"] {
         env.change("web", json!({"settings": {"word": word}})).await;
@@ -213,7 +213,7 @@ async fn a_migration_that_outlasts_a_rollback_is_not_cut_off_by_a_rotation() {
     let env = &fixture.env;
     fixture.upgrade("--set migration=hang --timeout 15s", 4).await;
     let job = started_job(env).await;
-    run(env, "rollback web --wait", 0).await;
+    run(env, "rollback web --wait --yes", 0).await;
     env.change("web", json!({"release": {"timeout": "5m"}})).await;
 
     env.cluster.annotate_application(&env.id("web"), ROTATE_SECRETS, Some("db/a@1")).await.unwrap();
@@ -259,7 +259,7 @@ async fn a_rollback_that_is_withdrawn_or_replaced_fails_its_command() {
     let claim = format!("{{{{ if .Values.disk }}}}{}{{{{ end }}}}", CLAIM.1);
     let fixture = installed(Mode::Operator, &[(CLAIM.0, &claim)]).await;
     let env = &fixture.env;
-    let command = format!("rollback web {} --wait", fixture.deployed_revision().await);
+    let command = format!("rollback web {} --wait --yes", fixture.deployed_revision().await);
     fixture.upgrade("--set disk=true", 0).await;
     for (patch, said) in [
         (json!({"metadata": {"annotations": {ROLLBACK_TO: null}}}), "withdrawn"),

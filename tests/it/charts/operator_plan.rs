@@ -332,7 +332,7 @@ async fn a_tenant_cannot_reuse_the_values_that_a_rollback_has_replaced() {
     fixture.user("tenant", "Role", &rules).await;
     let as_tenant = format!("--as system:serviceaccount:{}:tenant", env.api.namespace());
 
-    fixture.run(&format!("rollback web 1 --wait {as_tenant}"), 0).await;
+    fixture.run(&format!("rollback web 1 --wait --yes {as_tenant}"), 0).await;
     let refused = fixture.run(&format!("{upgrade} --reuse-values --set more=1 {as_tenant}"), 1).await.stderr;
     assert!(refused.contains("RolledBack") && refused.contains("pass all values"), "{refused}");
     assert_eq!(env.config_map("web-config").await["data"]["values"], r#"{"word":"first"}"#);

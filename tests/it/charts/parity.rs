@@ -234,7 +234,7 @@ async fn a_plan_starts_from_the_revision_that_a_rollback_has_restored() {
     for number in [1, 2] {
         run(&env, &format!("upgrade web packages/web --install --set count={number} --yes {of_operator}"), 0).await;
     }
-    run(&env, &format!("rollback web --operator-namespace {}", env.api.namespace()), 0).await;
+    run(&env, &format!("rollback web --yes --operator-namespace {}", env.api.namespace()), 0).await;
     env.shows("web", "count", "int64 1".into()).await;
 
     let plan = run(&env, "plan packages/web --name web --set count=2", 3).await;

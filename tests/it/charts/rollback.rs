@@ -1,7 +1,7 @@
 //! `rollback` and `--rollback-on-failure`, with and without an operator.
 
 use barbless_devcluster::{Fault, Scope};
-use barbless_domain::request::{UNDO_UPGRADE, UPGRADE};
+use barbless_domain::request::{ROLLBACK_TO, UNDO_UPGRADE, UPGRADE};
 use serde_json::{Value, json};
 
 use super::standalone::run;
@@ -120,7 +120,7 @@ async fn the_rollback_of_a_failed_upgrade_holds_although_the_chart_uses_the_revi
     let env = &fixture.env;
     fixture.upgrade("--set word=first", 0).await;
     fixture.upgrade("--set word=second", 0).await;
-    run(env, "rollback web --wait", 0).await;
+    run(env, "rollback web --wait --yes", 0).await;
     fixture.upgrade("--set broken=true --atomic --timeout 40s", 1).await;
     // The operator removes them at the end of the next reconciliation.
     let is_over = |it: &Value| [UPGRADE, UNDO_UPGRADE].iter().all(|name| it["metadata"]["annotations"][name].is_null());
@@ -135,7 +135,23 @@ async fn an_upgrade_replaces_the_rollback_that_waits_for_approval() {
     let fixture = ReleaseFixture::start(Mode::Operator, &[CLAIM]).await;
     fixture.upgrade("", 0).await;
     fixture.upgrade("--set disk=true", 0).await;
-    run(&fixture.env, "rollback web", 0).await;
+    run(&fixture.env, "rollback web --yes", 0).await;
     fixture.upgrade("--set disk=true,a=1", 0).await;
     assert_eq!(fixture.values().await, json!({"disk": true, "a": 1}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_plan_a_rollback_asks_and_succeeds_only_once_the_operator_has_accepted_it() {
+    let fixture = ReleaseFixture::start(Mode::Operator, &[]).await;
+    let env = &fixture.env;
+    let application = async || env.object("deckhouse.io/v1alpha1", "Application", "web").await;
+    fixture.upgrade("--set word=first", 0).await;
+    fixture.upgrade("--set word=second", 0).await;
+    let said = run(env, "rollback web", 2).await;
+    assert!(said.contains("no plan can be shown") && said.contains("--yes"), "{said}");
+    assert_eq!(application().await["metadata"]["annotations"][ROLLBACK_TO], Value::Null);
+
+    run(env, "rollback web --yes", 0).await;
+    let change = application().await["status"]["change"].take();
+    assert_eq!(json!([change["kind"], change["revision"]]), json!(["Rollback", 3]));
 }

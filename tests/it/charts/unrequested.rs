@@ -194,7 +194,7 @@ async fn a_rollback_does_not_restore_a_password_that_its_source_has_replaced() {
     env.send("PATCH", "api/v1", "secrets/vault", &json!({"data": {"p": "Y3VycmVudA=="}})).await.unwrap();
     arrives("Y3VycmVudA==").await;
 
-    let refusal = run(env, &format!("rollback web {revision} --wait"), 1).await;
+    let refusal = run(env, &format!("rollback web {revision} --wait --yes"), 1).await;
     assert!(refusal.contains("RollbackUndoesRotation") && refusal.contains("login/password"), "{refusal}");
     assert_eq!(password(env).await, "Y3VycmVudA==");
 }

@@ -64,7 +64,7 @@ def fail_migration(history: History, version: str) -> Iterator[None]:
 def roll_back(history: History) -> Iterator[None]:
     target = next(revision for revision in reversed(history.revisions) if revision.version != history.version)
     try:
-        barbless("rollback", NAME, str(target.number))
+        barbless("rollback", NAME, str(target.number), "--yes")
         history.version = target.version
     except CommandError as error:
         if "RollbackUndoesRotation" not in str(error) or target.password == application.password():

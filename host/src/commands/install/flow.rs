@@ -21,6 +21,11 @@ pub(super) trait Backend {
         false
     }
 
+    /// Whether this plan is carried out only with a confirmation.
+    fn needs_confirmation(_plan: &Self::Plan) -> bool {
+        true
+    }
+
     /// Fails unless the plan that was shown covers a new one.
     async fn check_again(&self, shown: &Self::Plan) -> Result<(), Report>;
 
@@ -43,7 +48,7 @@ pub(super) async fn run<B: Backend>(backend: &B, consent: Consent) -> Result<(),
         return Ok(());
     }
     let loses_data = B::loses_data(&plan);
-    if !consent.is_confirmed {
+    if !consent.is_confirmed && B::needs_confirmation(&plan) {
         let warning = if loses_data { ", and delete this data" } else { "" };
         terminal::confirm(&format!("{}{warning}?", consent.verb), false)?;
         // A prompt can stay open for any time.

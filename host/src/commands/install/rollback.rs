@@ -40,8 +40,7 @@ pub(crate) async fn command(args: &Rollback) -> Result<Exit, Report> {
             Release::Application(live) => {
                 super::installed::refuse_login(&args.source)?;
                 let backend = operator::OperatorRollback { session: &session, args, scope: &scope, live, revision };
-                // Scripts rely on it that this never asks.
-                flow::run(&backend, Consent { is_confirmed: true, ..consent }).await?;
+                flow::run(&backend, consent).await?;
                 args.wait
             }
             Release::Standalone(release) if release.may_have_application() => return Err(needs_operator(release)),

@@ -24,6 +24,14 @@ mod without_change;
 
 pub(super) const POLL: Duration = Duration::from_millis(250);
 
+/// How far a command follows its request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Goal {
+    /// The operator can no longer refuse it.
+    Accepted,
+    Succeeded,
+}
+
 /// A request that has been written.
 pub(super) struct Submitted<'a> {
     pub(super) id: &'a ApplicationId,
@@ -34,11 +42,12 @@ pub(super) struct Submitted<'a> {
     pub(super) rollback_to: Option<u32>,
     /// The objects whose deletion the user has confirmed.
     pub(super) confirmed_deletion: Option<&'a [String]>,
+    pub(super) goal: Goal,
 }
 
 impl<'a> Submitted<'a> {
     pub(super) fn new(id: &'a ApplicationId, written: &'a Value) -> Self {
-        Self { id, written, base: None, rollback_to: None, confirmed_deletion: None }
+        Self { id, written, base: None, rollback_to: None, confirmed_deletion: None, goal: Goal::Succeeded }
     }
 
     fn is_uninstall(&self) -> bool {
@@ -132,12 +141,18 @@ impl<'a> Submitted<'a> {
             answer => answer,
         };
         match answer {
+            CommandAnswer::Pending if self.goal == Goal::Accepted => {
+                let status = status_of(live);
+                Ok(request_of(self.written)
+                    .and_then(|it| it.change_in(&status))
+                    .is_some_and(|it| it.revision.is_some()))
+            }
             CommandAnswer::Pending | CommandAnswer::Unsupported => Ok(false),
             // The operator removes the request next, and must not remove that of a later command.
             CommandAnswer::Succeeded => Ok(!is_rollback || live["metadata"]["annotations"][ROLLBACK_TO].is_null()),
             CommandAnswer::Ended(failure) => Err(failure.into()),
             // A rollback has no prompt, and `barbless approve` takes its place.
-            CommandAnswer::Blocked(_) if is_rollback => Ok(false),
+            CommandAnswer::Blocked(_) if is_rollback => Ok(self.goal == Goal::Accepted),
             CommandAnswer::Blocked(reason) | CommandAnswer::Failed(reason) => {
                 let pending = status_of(live).pending_deletion;
                 let Some(confirmed) = pending.filter(|it| Some(it.objects.as_slice()) == self.confirmed_deletion)

@@ -27,7 +27,7 @@ use crate::cli::Rollback;
 use crate::commands::debug::Session;
 use crate::commands::install::flow::Backend;
 use crate::commands::install::release::history;
-use crate::commands::install::wait::{POLL, Submitted};
+use crate::commands::install::wait::{Goal, POLL, Submitted};
 use crate::commands::install::{self, confirmation};
 use crate::output;
 
@@ -41,7 +41,7 @@ pub(super) struct OperatorRollback<'a> {
 
 impl Backend for OperatorRollback<'_> {
     /// A rollback is for emergencies, so it needs neither the inspect API nor access to the records.
-    type Plan = Option<PlanScope>;
+    type Plan = Option<RollbackPlan>;
 
     async fn review(&self) -> Result<Self::Plan, Report> {
         let Self { session, args, scope, live, revision } = *self;
@@ -49,7 +49,7 @@ impl Backend for OperatorRollback<'_> {
         if let Some(warning) = git_warning(&live["metadata"], ApplicationWrite::Rollback) {
             output::tell(&format!("warning: {}", printable(&warning, false)));
         }
-        let mut plan = match Box::pin(plan(session, scope, revision, args.force_conflicts)).await {
+        let plan = match Box::pin(plan(session, scope, revision, args.force_conflicts)).await {
             Err(report) if !args.dry_run => {
                 output::tell(&format!("no plan can be shown: {}", printable(&report.message, true)));
                 return Ok(None);
@@ -65,17 +65,25 @@ impl Backend for OperatorRollback<'_> {
         if args.dry_run || is_refused {
             super::check(&plan)?;
         }
-        Ok(plan.review.take().map(|it| it.scope))
+        Ok(Some(plan))
+    }
+
+    /// Scripts rely on a rollback that does not ask. That is safe only once the operator has checked it.
+    fn needs_confirmation(plan: &Self::Plan) -> bool {
+        plan.is_none()
     }
 
     async fn check_again(&self, shown: &Self::Plan) -> Result<(), Report> {
-        check_covered(self.session, self.scope, self.revision, self.args.force_conflicts, shown.as_ref()).await
+        let shown = shown.as_ref().and_then(|it| it.review.as_ref()).map(|it| &it.scope);
+        check_covered(self.session, self.scope, self.revision, self.args.force_conflicts, shown).await
     }
 
-    async fn carry_out(&self, shown: Self::Plan) -> Result<(), Report> {
+    async fn carry_out(&self, plan: Self::Plan) -> Result<(), Report> {
         let Self { session, args, scope, live, revision } = *self;
+        let is_checked = plan.is_some();
+        let shown = plan.and_then(|it| it.review).map(|it| it.scope);
         let written = Box::pin(request(session, scope, live, revision, shown.as_ref(), args.force_conflicts)).await?;
-        if !args.wait {
+        if is_checked && !args.wait {
             return Ok(());
         }
         let id = status::identity(live)?;
@@ -84,7 +92,10 @@ impl Backend for OperatorRollback<'_> {
             rollback_to: Some(revision),
             ..Submitted::new(&id, &written)
         };
-        Box::pin(wait_until_ready(session, scope, &submitted, args.timeout)).await
+        if args.wait {
+            return Box::pin(wait_until_ready(session, scope, &submitted, args.timeout)).await;
+        }
+        Box::pin(Submitted { goal: Goal::Accepted, ..submitted }.wait(session, args.timeout)).await.map(drop)
     }
 }
 
