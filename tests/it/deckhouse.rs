@@ -103,16 +103,29 @@ fn a_module_checkout_installs_with_its_links_and_documented_crds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ignored_hooks_of_a_built_package_and_ignored_fields_are_conditions() {
+async fn a_hook_that_cannot_run_must_be_skipped_and_ignored_fields_are_a_condition() {
     let env = OperatorEnv::new().await;
     env.publish(&plain("shop", "1.0.0", "").with("hooks/batchhooks", "\x7fELF"));
     std::fs::rename(env.path("packages/shop/1.0.0"), env.path("source")).unwrap();
     assert_run(env.folder.path(), "package build @/source -o @/packages/layout", 0, &["hooks/batchhooks"]);
-    let _operator = env.operator(&[]).await;
+    let operator = env.operator(&[]).await;
     env.install("web", "shop", json!({})).await;
+    env.fails_with("web", "NotWebAssembly").await;
+    assert_eq!(env.config_map("web-config").await, serde_json::Value::Null);
+
+    let skip = barbless_domain::request::SKIP_HOOKS;
+    env.cluster.annotate_application(&env.id("web"), skip, Some("hooks/batchhooks")).await.unwrap();
+    assert_eq!(condition(&env.ready("web").await, "RequestsAccepted"), "");
     env.change("web", json!({"settingsVersion": 1})).await;
     let web = env.ready("web").await;
-    assert_eq!(condition(&web, "HooksIgnored"), "True/NotWebAssembly");
+    assert_eq!(condition(&web, "HooksSkipped"), "True/SkippedByOperator");
     assert!(web["status"]["conditions"].to_string().contains("hooks/batchhooks"), "{web}");
     assert_eq!(condition(&web, "RequestsAccepted"), "False/FieldHasNoEffect");
+
+    // A package that has run keeps running without the annotation.
+    operator.stop().await;
+    env.cluster.annotate_application(&env.id("web"), skip, None).await.unwrap();
+    let _operator = env.operator(&[]).await;
+    env.change("web", json!({"settings": {"word": "later"}})).await;
+    assert_eq!(condition(&env.ready("web").await, "HooksSkipped"), "True/NotWebAssembly");
 }

@@ -30,7 +30,7 @@ const OTHER_WORDS: &[&str] = &[
      AlreadyExists Timeout TooManyRequests ErrImageNeverPull ImagePullBackOff ImageInspectError InvalidImageName",
     // Kinds, condition types and phases of Barbless.
     "Application ApplicationApproval ApplicationPackage ApplicationPackageVersion PackageRepository Module ModuleConfig \
-     OperatorConfiguration Plan ScopeSchema Accepted Configured Create Drifted FieldsIgnored HooksIgnored HooksProcessed HooksSkipped \
+     OperatorConfiguration Plan ScopeSchema Accepted Configured Create Drifted FieldsIgnored HooksProcessed HooksSkipped \
      ReportFailure Throttled LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
      RequestsAccepted Stalled Verified Active Error Terminating Hook",
     // Rust types in attributes.

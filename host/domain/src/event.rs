@@ -270,6 +270,9 @@ pub struct Loaded {
     pub version: String,
     /// Its hooks, all valid.
     pub hooks: Vec<HookDeclaration>,
+    /// The paths of its hooks that are not WebAssembly components, and so never run.
+    #[serde(default)]
+    pub foreign_hooks: Vec<String>,
     /// A release of this application is in the cluster, from an earlier process or version.
     pub release: bool,
     /// Version of the package whose objects were deployed last, if the release has a revision that is deployed.
@@ -277,6 +280,11 @@ pub struct Loaded {
 }
 
 impl Loaded {
+    /// The names that `skip-hooks` can list.
+    pub fn hook_names(&self) -> impl Iterator<Item = &str> {
+        self.hooks.iter().map(|it| &it.name).chain(&self.foreign_hooks).map(String::as_str)
+    }
+
     /// The hooks of a stage: by order, then by name. Those of each attachment follow those of the package.
     #[must_use]
     pub fn hooks_at(&self, stage: Stage) -> Vec<String> {

@@ -332,30 +332,36 @@ fn drifted(app: &App) -> Option<StatusCondition> {
     })
 }
 
-/// Hooks that do not run because an operator wants it so.
+/// Hooks that do not run, because an operator wants it so or because they cannot.
 fn skipped(app: &App) -> Option<StatusCondition> {
-    let known = app.loaded()?.hooks.iter().map(|hook| hook.name.as_str());
-    let skipped = &app.input()?.requests.skip_hooks;
-    let names: Vec<&str> = known.filter(|name| skipped.iter().any(|it| it == name)).collect();
-    (!names.is_empty()).then(|| StatusCondition {
+    let (loaded, skipped) = (app.loaded()?, &app.input()?.requests.skip_hooks);
+    let named = Vec::from_iter(loaded.hook_names().filter(|name| skipped.iter().any(|it| it == name)));
+    let foreign = Vec::from_iter(loaded.foreign_hooks.iter().filter(|it| !skipped.contains(it)).map(String::as_str));
+    let groups = [
+        (Code::SkippedByOperator, format!("as long as the annotation {SKIP_HOOKS} names them"), named),
+        (Code::NotWebAssembly, "because they are not WebAssembly components".to_owned(), foreign),
+    ];
+    let groups = Vec::from_iter(groups.into_iter().filter(|(.., names)| !names.is_empty()));
+    let lines = groups.iter().map(|(_, why, names)| format!("these hooks do not run {why}: {}", names.join(", ")));
+    Some(StatusCondition {
         kind: "HooksSkipped".to_owned(),
         status: "True".to_owned(),
-        reason: Code::SkippedByOperator.as_str().to_owned(),
-        message: format!(
-            "these hooks do not run as long as the annotation {SKIP_HOOKS} names them: {}",
-            names.join(", ")
-        ),
+        reason: groups.first()?.0.as_str().to_owned(),
+        message: Vec::from_iter(lines).join("; "),
     })
 }
 
 /// Names of hooks that an operator skips and that the package does not have.
 fn unknown_hooks(app: &App) -> Option<Failure> {
-    let hooks = &app.loaded()?.hooks;
+    let loaded = app.loaded()?;
     let skipped = &app.input()?.requests.skip_hooks;
-    let unknown: Vec<&str> =
-        skipped.iter().filter(|name| !hooks.iter().any(|hook| hook.name == **name)).map(String::as_str).collect();
+    let unknown: Vec<&str> = skipped
+        .iter()
+        .filter(|name| !loaded.hook_names().any(|hook| hook == name.as_str()))
+        .map(String::as_str)
+        .collect();
     (!unknown.is_empty()).then(|| {
-        let mut names: Vec<&str> = hooks.iter().map(|hook| hook.name.as_str()).collect();
+        let mut names: Vec<&str> = loaded.hook_names().collect();
         names.sort_unstable();
         let message = format!("the package has no hook {}", unknown.join(", "));
         Code::NoSuchHook.failure(message).hint(format!("its hooks are: {}", names.join(", ")))

@@ -189,10 +189,12 @@ fn handle(replica: &dyn Replica, id: &ApplicationId) -> Option<Handle> {
 fn confirm_hook(replica: &dyn Replica, ids: &[ApplicationId], hook: &str) -> Result<(), Report> {
     let apps: Vec<_> = ids.iter().filter_map(|id| Some(handle(replica, id)?.state())).collect();
     let loaded = || apps.iter().filter_map(|app| app.loaded());
-    let known: BTreeSet<&str> = loaded().flat_map(|it| &it.hooks).map(|it| it.name.as_str()).collect();
+    let known: BTreeSet<&str> = loaded().flat_map(|it| it.hook_names()).collect();
     let has_run =
         |id: &ApplicationId| !replica.services().runs.summaries(&id.to_string(), 1, |it| it.hook == hook).is_empty();
-    if loaded().next().is_none() || known.contains(hook) || ids.iter().any(has_run) {
+    // A version that is refused for a hook which cannot run is not the loaded one.
+    let is_path = hook.starts_with("hooks/");
+    if loaded().next().is_none() || is_path || known.contains(hook) || ids.iter().any(has_run) {
         return Ok(());
     }
     Err(Report::new(NO_SUCH_HOOK, format!("there is no hook '{hook}'"))

@@ -337,11 +337,11 @@ impl Findings {
                 _ if !reasons.insert(reason) => continue,
                 (_, Some(Code::DependencyNotGranted)) => continue,
                 (_, Some(Code::Paused)) => (edit.clone(), "remove spec.paused"),
-                ("HooksSkipped", _) => {
+                ("HooksSkipped", Some(Code::SkippedByOperator)) => {
                     self.notes.push(format!("{message}; to run them again, use barbless skip {application} --undo"));
                     continue;
                 }
-                ("ControllersHeld" | "RequestsAccepted" | "Throttled", _)
+                ("ControllersHeld" | "HooksSkipped" | "RequestsAccepted" | "Throttled", _)
                 | (_, Some(Code::NoResourceReconciliation | Code::RolledBack)) => {
                     self.notes.push(message.to_owned());
                     continue;

@@ -157,8 +157,8 @@ async fn checked(image: Image, expected: Option<&VersionId>) -> Result<Bundle, F
     let files = image.clone().unpack().await?;
     expected.map_or(Ok(()), |id| metadata::confirm(id, &files))?;
     let package = Package::load(files.clone()).map_err(|problems| failure_of(&problems))?;
-    for ignored in barbless_domain::deckhouse::ignored::conditions(&package) {
-        tracing::warn!("{}", ignored.message);
+    for warning in barbless_domain::deckhouse::ignored::warnings(&package) {
+        tracing::warn!("{warning}");
     }
     let mut id = VersionId::new(None, &package.manifest.name, &package.manifest.version.to_string())?;
     if package.manifest.package_type == PackageType::Application {

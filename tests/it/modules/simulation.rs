@@ -416,6 +416,7 @@ impl SchedulerSimulation {
                 return Answer::Loaded(Loaded {
                     version: "1.0.0".to_owned(),
                     hooks: member.hooks.clone(),
+                    foreign_hooks: Vec::new(),
                     release: member.released.is_some(),
                     installed: None,
                 });

@@ -826,7 +826,8 @@ reasons! {
             .fix("Give the folder that holds `modules/NAME/`, and check the mount."),
         NoSuchModule(Failed, "A ModuleConfig names a module that the platform does not have.")
             .fix("List them with `kubectl get modules`."),
-        NotWebAssembly(Failed, "The package has hooks that are not WebAssembly components; they do not run."),
+        NotWebAssembly(Failed, "The package has hooks that are not WebAssembly components, and so cannot run.")
+            .fix("Build or port them, or list their paths in the skip-hooks annotation."),
         PlatformTooLarge(Failed, "The files of all modules together exceed the size limit."),
         ReviewTooLarge(Failed, "A webhook request, or the converted objects, exceed a size limit.")
             .fix("Send smaller objects, or paginate the list."),

@@ -8,6 +8,7 @@ use crate::package::document::Document;
 use crate::package::{Package, PackageSource, PackageType, dotted};
 use crate::progress::StatusCondition;
 use crate::reason::Code;
+use crate::request::SKIP_HOOKS;
 use crate::schema::Schema;
 
 /// Lists the hooks left out of a bundle, one per line, so that their names survive `package build` and `package pull`.
@@ -115,35 +116,54 @@ pub fn hooks(package: &Package) -> impl Iterator<Item = &str> {
     files.map(|(path, _)| path).chain(recorded(&package.source))
 }
 
-/// The conditions `HooksIgnored` and `FieldsIgnored`, where they apply. Their messages also serve as warnings.
+/// Those of the [`hooks`] without which the package does not work as its author meant. The `hooks/` of a bare chart has only files
+/// for its templates, and the scheduler decides about an `enabled` script.
+pub fn foreign_hooks(package: &Package) -> impl Iterator<Item = &str> {
+    let is_bare = package.source.is_bare_chart();
+    hooks(package).filter(move |path| !is_bare && *path != ENABLED_SCRIPT)
+}
+
+/// Refuses to deploy a package without one of its [`foreign_hooks`], unless that is `skipped`.
+///
+/// # Errors
+/// `NotWebAssembly`.
+pub fn refuse_foreign_hooks(package: &Package, skipped: &[String]) -> Result<(), Failure> {
+    let unskipped = foreign_hooks(package).filter(|path| !skipped.iter().any(|it| it == path));
+    let Some(names) = listed(unskipped) else { return Ok(()) };
+    let failure = Code::NotWebAssembly
+        .failure(format!("these hooks cannot run because they are not WebAssembly components: {names}"));
+    Err(failure.hint(format!(
+        "{}; to go on without them, list their paths in the annotation {SKIP_HOOKS}, with `barbless skip` or --annotation",
+        remedy(package)
+    )))
+}
+
+fn remedy(package: &Package) -> &'static str {
+    let is_buildable = |path: &str| [".go", ".py", "/"].iter().any(|it| path.ends_with(it));
+    match hooks(package).any(is_buildable) {
+        true => "`barbless build` compiles Go and Python hooks",
+        false => "port them to JavaScript, Go, Python or Rust; `barbless new NAME --lang typescript` writes an example",
+    }
+}
+
+/// What the author of a package should know of its hooks and fields.
 #[must_use]
-pub fn conditions(package: &Package) -> Vec<StatusCondition> {
-    let condition = |kind: &str, reason: &str, message| StatusCondition {
-        kind: kind.to_owned(),
+pub fn warnings(package: &Package) -> Vec<String> {
+    let of_hooks = listed(hooks(package)).map(|names| {
+        format!("these hooks do not run because they are not WebAssembly components: {names} ({})", remedy(package))
+    });
+    of_hooks.into_iter().chain(condition(package).map(|it| it.message)).collect()
+}
+
+/// The condition `FieldsIgnored`, if it applies.
+#[must_use]
+pub fn condition(package: &Package) -> Option<StatusCondition> {
+    listed(fields(package).iter().map(String::as_str)).map(|names| StatusCondition {
+        kind: "FieldsIgnored".to_owned(),
         status: "True".to_owned(),
-        reason: reason.to_owned(),
-        message,
-    };
-    let mut conditions = Vec::new();
-    if let Some(names) = listed(hooks(package)) {
-        let is_buildable = |path: &str| [".go", ".py", "/"].iter().any(|it| path.ends_with(it));
-        let remedy = match hooks(package).any(is_buildable) {
-            true => "`barbless build` compiles Go and Python hooks",
-            false => {
-                "port them to JavaScript, Go, Python or Rust; `barbless new NAME --lang typescript` writes an example"
-            }
-        };
-        let message = format!("these hooks do not run because they are not WebAssembly components: {names} ({remedy})");
-        conditions.push(condition("HooksIgnored", Code::NotWebAssembly.as_str(), message));
-    }
-    if let Some(names) = listed(fields(package).iter().map(String::as_str)) {
-        conditions.push(condition(
-            "FieldsIgnored",
-            Code::FieldHasNoEffect.as_str(),
-            format!("these fields have no effect: {names}"),
-        ));
-    }
-    conditions
+        reason: Code::FieldHasNoEffect.as_str().to_owned(),
+        message: format!("these fields have no effect: {names}"),
+    })
 }
 
 /// Manifest fields and schema keywords without effect, each with its file.

@@ -40,7 +40,23 @@ fn hooks_are_listed_but_not_libraries_or_component_sources() {
     assert_eq!(Vec::from_iter(ignored::hooks(&package)), expected);
     let global = load(&[("module.yaml", "name: global"), ("start.sh", "")]);
     assert_eq!(Vec::from_iter(ignored::hooks(&global)), ["start.sh"]);
-    assert_eq!(ignored::conditions(&load(&[("start.sh", "")])), []);
+    assert_eq!(ignored::warnings(&load(&[("start.sh", "")])), [""; 0]);
+}
+
+#[test]
+fn a_hook_that_cannot_run_is_refused_until_it_is_skipped() {
+    let (module, chart) = (("module.yaml", "name: a"), ("Chart.yaml", "{apiVersion: v2, name: a, version: 1.0.0}"));
+    for (manifest, path, skipped, is_refused) in [
+        (module, "hooks/backup.sh", "", true),
+        (module, "hooks/backup.sh", "hooks/other.sh", true),
+        (module, "hooks/backup.sh", "hooks/backup.sh", false),
+        (module, "enabled", "", false),
+        (chart, "hooks/backup.sh", "", false),
+    ] {
+        let package = Package::load(PackageSource::new().with(manifest.0, manifest.1).with(path, "#!/bin/sh")).unwrap();
+        let result = ignored::refuse_foreign_hooks(&package, &[skipped.to_owned()]);
+        assert_eq!(result.is_err(), is_refused, "{manifest:?} {path} {skipped}");
+    }
 }
 
 #[test]
@@ -51,7 +67,7 @@ fn fields_without_effect_are_named() {
     ]);
     let expected = "these fields have no effect: module.yaml: requirements.bootstrapped, module.yaml: update, \
                     openapi/config-values.yaml: properties.size.tpye";
-    assert_eq!(ignored::conditions(&package)[0].message, expected);
+    assert_eq!(ignored::condition(&package).unwrap().message, expected);
 }
 
 #[test]
@@ -62,7 +78,7 @@ fn a_package_yaml_without_a_type_adds_requirements_to_a_module() {
     ]);
     let unmet = package.manifest.requirements.unmet(&Platform::default());
     assert_eq!(Vec::from_iter(unmet.iter().map(|it| it.required.as_str())), [">= 1", "one of b"]);
-    assert_eq!(ignored::conditions(&package)[0].message, "these fields have no effect: package.yaml: subscribe");
+    assert_eq!(ignored::condition(&package).unwrap().message, "these fields have no effect: package.yaml: subscribe");
 }
 
 #[test]

@@ -134,6 +134,7 @@ impl World {
             Effect::Load { version, .. } => Answer::Loaded(Loaded {
                 version: version.clone(),
                 hooks: self.hooks.clone(),
+                foreign_hooks: Vec::new(),
                 release: self.released.is_some(),
                 installed: self.installed(),
             }),

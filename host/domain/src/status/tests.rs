@@ -74,6 +74,7 @@ impl Scene {
             Effect::Load { version, .. } => Answer::Loaded(Loaded {
                 version: version.clone(),
                 hooks: hooks(),
+                foreign_hooks: Vec::new(),
                 release: self.released.is_some(),
                 installed: None,
             }),

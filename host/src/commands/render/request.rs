@@ -51,7 +51,7 @@ impl Request {
             Source::Chart(chart_files::read(&args.package, chart_files::Selection::Helm)?)
         } else {
             let package = Package::load(platform::read_package(&args.package)?).map_err(|it| failure_of(&it))?;
-            ignored::conditions(&package).iter().for_each(|ignored| tracing::warn!("{}", ignored.message));
+            ignored::warnings(&package).iter().for_each(|warning| tracing::warn!("{warning}"));
             Source::Package(Box::new(package))
         };
         let of_environment = namespace_from_environment()?;

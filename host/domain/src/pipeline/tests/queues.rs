@@ -47,9 +47,13 @@ impl Line {
             for effect in line.take(event) {
                 let Some(ticket) = effect.ticket() else { continue };
                 let answer = match effect {
-                    Effect::Load { version, .. } => {
-                        Answer::Loaded(Loaded { version, hooks: hooks.to_vec(), release: false, installed: None })
-                    }
+                    Effect::Load { version, .. } => Answer::Loaded(Loaded {
+                        version,
+                        hooks: hooks.to_vec(),
+                        foreign_hooks: Vec::new(),
+                        release: false,
+                        installed: None,
+                    }),
                     Effect::CheckRequirements { .. } => Answer::Requirements(vec![]),
                     Effect::Render { .. } => {
                         Answer::Rendered(Rendered { digest: "d".to_owned(), released: None, missing: 0 })

@@ -119,7 +119,7 @@ async fn newest(
 pub(super) fn package_conditions(parts: &Parts) -> Vec<StatusCondition> {
     let current = parts.packages.current();
     let mut conditions =
-        Vec::from_iter(current.iter().flat_map(|it| barbless_domain::deckhouse::ignored::conditions(&it.package)));
+        Vec::from_iter(current.iter().filter_map(|it| barbless_domain::deckhouse::ignored::condition(&it.package)));
     conditions.extend(parts.env.instance.bundles.verification().map(|outcome| {
         let (status, reason, message) = match outcome {
             Ok(signer) => ("True", "Succeeded".to_owned(), signer),

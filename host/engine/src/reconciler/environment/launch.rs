@@ -205,6 +205,11 @@ impl Instance {
         }
     }
 
+    /// Whether it deploys a release or previews that, as opposed to trying or rendering a package.
+    pub(crate) fn is_for_deployment(&self) -> bool {
+        matches!(self.runner, Runner::Operator) || self.approval_source.is_some()
+    }
+
     /// Internal. For a plan, which is the same for the same input. The release itself gets a seed that nobody knows.
     #[doc(hidden)]
     #[must_use]

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
+use barbless_domain::deckhouse::{ignored, overrides};
 use barbless_domain::event::{Answer, Failure, Loaded};
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{ReleaseStatus, rendering, revision};
 use serde_json::{Map, Value};
@@ -46,9 +48,9 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
             .hint("the version of package.yaml and spec.packageVersion must be the same")
             .into());
     }
-    for ignored in barbless_domain::deckhouse::ignored::conditions(&compiled.package) {
-        tracing::warn!(target: "barbless::application", application = %packages.env.id, "{}", ignored.message);
-        packages.env.caution(ignored.message);
+    for warning in ignored::warnings(&compiled.package) {
+        tracing::warn!(target: "barbless::application", application = %packages.env.id, "{warning}");
+        packages.env.caution(warning);
     }
     let requested = approvals::requested(&packages.env.instance, &compiled.package).await?;
     let grant = packages.env.instance.grant_for(&requested);
@@ -76,6 +78,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     if let Some(other) = kept.filter(|it| *it != name && is_new && !intent.input.requests.take_over) {
         return Err(transient(rendering::release_of_another_package(&packages.env.id, other)).into());
     }
+    check_foreign_hooks(packages, intent, &loaded, &history)?;
     policy::admit(&packages.gate, &loaded.package.manifest.name, &history, suspended.as_ref()).await?;
     // Before the package's own approval: what a bare chart requests follows from its render, which the attachments change.
     loaded.attachments = Arc::new(Box::pin(attachments::load(packages, intent, &loaded.package, &history)).await?);
@@ -126,6 +129,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let facts = Loaded {
         version: found,
         hooks: loaded.all_hooks().map(|(_, hook)| hook.declaration.clone()).collect(),
+        foreign_hooks: ignored::foreign_hooks(&loaded.package).map(str::to_owned).collect(),
         release: !history.is_empty(),
         installed: deployed.map(|record| record.package.1.clone()),
     };
@@ -159,6 +163,35 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     data.found_no_records_at = (snapshot.has_no_secrets() && facts.hooks.is_empty()).then_some(read_at);
     data.candidate = Some(loaded);
     Ok(facts)
+}
+
+/// Refuses a package that is new to the release if one of its hooks cannot run. What has run before goes on, and authors are only
+/// warned. Global hooks have no object that could name a hook to skip.
+fn check_foreign_hooks(
+    packages: &Packages,
+    intent: &Intent,
+    loaded: &LoadedPackage,
+    history: &[Record],
+) -> Result<(), Failure> {
+    let (env, package) = (&packages.env, &loaded.package);
+    if ignored::foreign_hooks(package).next().is_none() {
+        return Ok(());
+    }
+    let version = package.manifest.version.to_string();
+    let is_of_package = |record: &Record| {
+        let change = record.identity().and_then(|it| it.change);
+        !record.written_by_helm && record.package.1 == version && change.is_none_or(|it| it.package == package.digest)
+    };
+    let has_run = match history {
+        [] => intent.input.observed.recorded.version.as_ref() == Some(&version),
+        _ => history.iter().any(is_of_package),
+    };
+    let is_exempt_module = env.id.is_module()
+        && (env.id.name() == ApplicationId::GLOBAL || overrides::uses_examples(&env.services.platform.borrow()));
+    if has_run || is_exempt_module || intent.is_uninstalling() || !env.instance.is_for_deployment() {
+        return Ok(());
+    }
+    ignored::refuse_foreign_hooks(package, &intent.input.requests.skip_hooks)
 }
 
 /// A failure of the API server, which says nothing about the package or its settings.

@@ -206,6 +206,7 @@ impl Operator {
                 let loaded = Loaded {
                     version: version.clone(),
                     hooks: hooks(),
+                    foreign_hooks: Vec::new(),
                     release: release.last_revision() > 0,
                     installed: release.installed_version(),
                 };
