@@ -9,9 +9,6 @@ descriptions:
 requirements:
   kubernetes:
     constraint: ">=1.30.0"
-release:
-  helmHooks: OnRequest
-  helmHookRetries: 0
 # What the hooks ask for. The operator grants all of it, some of it, or nothing.
 permissions:
   # Feed lists of the users (watch), heartbeat and backup marker (the rest).

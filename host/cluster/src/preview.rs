@@ -10,7 +10,6 @@ use barbless_domain::identity::Gvk;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::operation::{Operation, OperationResult};
 use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::changes_nothing;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
 use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
@@ -105,7 +104,6 @@ impl Cluster {
             hooks_of_helm,
             managers_of_helm,
             take_over,
-            action: plan.action,
             rejections: Mutex::default(),
         };
         let look = &look;
@@ -176,7 +174,6 @@ struct Look<'a> {
     managers_of_helm: BTreeSet<String>,
     /// Objects with Helm's marks become ours.
     take_over: bool,
-    action: ReleaseAction,
     rejections: Mutex<BTreeMap<ObjectRef, Rejection>>,
     /// The live objects that were read in advance.
     known: Mutex<BTreeMap<ObjectRef, Option<Value>>>,
@@ -398,9 +395,7 @@ impl Look<'_> {
                 let directives = seen.after.as_ref().map(Directives::of).unwrap_or_default();
                 let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable);
                 let may = match seen.role {
-                    Role::Object => {
-                        asked || self.cluster.is_replaceable(self.action, target, seen.before.as_ref()).await
-                    }
+                    Role::Object => asked || self.cluster.is_replaceable(target, seen.before.as_ref()).await,
                     Role::Hook(_) => asked || is_job(target) || target.gvk.is_core("Pod"),
                     Role::Definition | Role::Dropped | Role::Kept => false,
                 };

@@ -30,6 +30,7 @@ mod deploy;
 mod earlier_hooks;
 mod executor;
 mod external;
+mod hook_ttl;
 mod hook_watch;
 mod hooks;
 mod import;

@@ -45,6 +45,8 @@ mod helm;
 pub mod helm_marks;
 pub mod history;
 #[doc(hidden)]
+pub mod hook_images;
+#[doc(hidden)]
 pub mod hook_journal;
 #[doc(hidden)]
 pub mod hook_policy;
@@ -78,6 +80,8 @@ pub mod rename;
 pub mod rendering;
 #[doc(hidden)]
 pub mod repair;
+#[doc(hidden)]
+pub mod request;
 #[doc(hidden)]
 pub mod retired;
 #[doc(hidden)]

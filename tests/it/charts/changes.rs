@@ -28,6 +28,8 @@ const CLAIM: (&str, &str) = (
 in_both_modes!(
     an_uninstall_without_hooks_does_not_wait_for_one_that_hangs,
     a_migration_that_outlasts_its_command_runs_once,
+    a_newer_change_does_not_replace_a_migration_that_has_outlasted_its_timeout,
+    a_time_to_live_begins_once_the_result_is_recorded,
     a_conflict_fails_a_rollback_and_an_upgrade_can_follow,
     a_failed_atomic_upgrade_withdraws_its_rotation
 );
@@ -79,6 +81,34 @@ async fn a_migration_that_outlasts_its_command_runs_once(mode: Mode) {
     }
     assert_eq!(fixture.values().await, json!({"migration": "hang"}));
     assert_eq!(jobs(env).await, [job]);
+}
+
+async fn a_newer_change_does_not_replace_a_migration_that_has_outlasted_its_timeout(mode: Mode) {
+    let template = MIGRATION.1.replace("-{{ .Release.Revision }}", "");
+    let fixture = installed(mode, &[(MIGRATION.0, &template)]).await;
+    let env = &fixture.env;
+    let uid = async || env.object("batch/v1", "Job", "migrate").await["metadata"]["uid"].take();
+    fixture.upgrade("--set migration=hang --timeout 10s", 4).await;
+    started_job(env).await;
+    let first = uid().await;
+    fixture.upgrade("--set migration=succeed --timeout 5s", 4).await;
+    assert_eq!((uid().await, fixture.values().await), (first.clone(), json!({"word": "first"})));
+
+    finish_job(env, "migrate").await;
+    fixture.upgrade("--set migration=succeed --timeout 5m", 0).await;
+    assert_ne!(uid().await, first);
+}
+
+async fn a_time_to_live_begins_once_the_result_is_recorded(mode: Mode) {
+    let template = MIGRATION.1.replace("backoffLimit: 0", "backoffLimit: 0, ttlSecondsAfterFinished: 0");
+    let fixture = installed(mode, &[(MIGRATION.0, &template)]).await;
+    let env = &fixture.env;
+    tokio::join!(fixture.upgrade("--set migration=hang", 0), async {
+        let job = started_job(env).await;
+        assert_eq!(env.object("batch/v1", "Job", &job).await["spec"]["ttlSecondsAfterFinished"], Value::Null);
+        finish_job(env, &job).await;
+    });
+    eventually("the Job to expire", async || jobs(env).await.pop().map_or(Ok(()), Err)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -135,7 +165,7 @@ async fn a_migration_keeps_its_own_retries_after_a_refused_rollback() {
     let migration = MIGRATION.1.replace("backoffLimit: 0", "backoffLimit: 100");
     let fixture = installed(Mode::Operator, &[(MIGRATION.0, &migration)]).await;
     let env = &fixture.env;
-    env.change("web", json!({"settings": {"migration": "hang"}, "release": {"helmHookRetries": 0}})).await;
+    env.change("web", json!({"settings": {"migration": "hang"}})).await;
     let job = started_job(env).await;
     let rollback = json!({"metadata": {"annotations": {ROLLBACK_TO: "99"}}});
     env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &rollback).await.unwrap();
@@ -208,19 +238,18 @@ async fn the_repair_of_a_chart_makes_no_revision_and_warns_of_an_empty_volume() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_migration_that_outlasts_a_rollback_is_not_cut_off_by_a_rotation() {
-    let fixture = installed(Mode::Operator, &[MIGRATION, SECRET]).await;
+async fn a_rollback_waits_for_a_migration_that_has_outlasted_its_timeout() {
+    let fixture = installed(Mode::Operator, &[MIGRATION]).await;
     let env = &fixture.env;
     fixture.upgrade("--set migration=hang --timeout 15s", 4).await;
     let job = started_job(env).await;
-    run(env, "rollback web --wait --yes", 0).await;
     env.change("web", json!({"release": {"timeout": "5m"}})).await;
-
-    env.cluster.annotate_application(&env.id("web"), ROTATE_SECRETS, Some("db/a@1")).await.unwrap();
-    let says_so = |it: &Value| it["status"]["summary"]["message"].as_str().is_some_and(|it| it.contains(&job));
-    env.wait_for_application("web", "waiting for the Job", says_so).await;
-    assert_eq!(jobs(env).await, [job.as_str()]);
-    finish_job(env, &job).await;
+    tokio::join!(run(env, "rollback web --wait --yes", 0), async {
+        change_has(env, "kind", "Rollback").await;
+        change_has(env, "reason", "WaitingForHelmHook").await;
+        assert_eq!(jobs(env).await, [job.as_str()]);
+        finish_job(env, &job).await;
+    });
     env.rolled_back("web").await;
 }
 
@@ -307,6 +336,9 @@ async fn the_operator_undoes_an_atomic_upgrade_whose_command_was_killed() {
         said = fixture.upgrade("--set migration=hang --atomic --timeout 30s", 4) => panic!("{said}"),
         _ = started_job(env) => {}
     }
+    change_has(env, "kind", "Rollback").await;
+    change_has(env, "reason", "WaitingForHelmHook").await;
+    finish_job(env, &started_job(env).await).await;
     assert_eq!(env.rolled_back("web").await["spec"]["settings"], json!({"migration": "hang"}));
     assert_eq!(fixture.values().await, json!({"word": "first"}));
 }

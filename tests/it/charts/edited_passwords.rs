@@ -366,7 +366,7 @@ async fn retry_a_failed_rollback(mode: Mode, event: &str) {
         finish_migration(env).await;
     };
     match mode {
-        Mode::Operator => second_run.await,
+        Mode::Operator => _ = tokio::join!(run(env, "retry web", 0), second_run),
         _ => _ = tokio::join!(run(env, &command, 0), second_run),
     }
     eventually("the URL", async || (url(env).await == CHOSEN_URL).then_some(()).ok_or_else(String::new)).await;

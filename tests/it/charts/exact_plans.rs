@@ -304,10 +304,11 @@ async fn a_failed_upgrade_deletes_only_what_it_has_created(mode: Mode) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upgrade_does_not_recreate_a_job_that_is_at_work() {
+async fn neither_an_upgrade_nor_a_rollback_recreates_a_job_that_is_at_work() {
     let job = "{apiVersion: batch/v1, kind: Job, metadata: {name: work}, spec: {template: {metadata: {annotations: \
-        {devcluster.barbless.dev/after: 1h}}, spec: {restartPolicy: Never, containers: [{name: c, image: '{{ .Values.image }}'}]}}}}";
+        {devcluster.barbless.dev/after: {{ .Values.after | default \"1h\" }} }}, spec: {restartPolicy: Never, containers: [{name: c, image: '{{ .Values.image }}'}]}}}}";
     let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/job.yaml", job)]).await;
+    fixture.upgrade("--set image=earlier,after=1s --wait", 0).await;
     fixture.upgrade("--set image=first", 0).await;
     eventually("a ready Pod", async || {
         let status = fixture.env.object("batch/v1", "Job", "work").await["status"].take();
@@ -316,6 +317,7 @@ async fn an_upgrade_does_not_recreate_a_job_that_is_at_work() {
     .await;
 
     assert!(fixture.upgrade("--set image=second", 1).await.contains("try again when it has ended"));
+    assert!(run(&fixture.env, "rollback web 1 --yes", 1).await.contains("try again when it has ended"));
 }
 
 in_both_modes!(a_password_in_a_variable_is_guarded);

@@ -22,7 +22,9 @@ hook("site", { beforeHelm: 1 }, ({ values }) => {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plan_has_a_revision_for_a_missing_object_only_if_the_operator_makes_one() {
-    for (files, is_upgrade) in [(vec![HOOK], false), (vec![HOOK, ("package.yaml", "permissions: []")], true)] {
+    for (files, is_upgrade) in
+        [(vec![HOOK], false), (vec![HOOK, ("package.yaml", "release: {helmHooks: Automatic}")], true)]
+    {
         let fixture = ReleaseFixture::with_inspect_api(Mode::Operator, &files).await;
         let env = &fixture.env;
         // On a real control plane, the kubeconfig has no credentials for the operator.

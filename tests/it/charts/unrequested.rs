@@ -111,8 +111,8 @@ async fn maintenance_mode_keeps_edits_until_its_end_and_runs_no_migration() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_secret_is_back_before_the_migration_and_the_option_keeps_a_repair_from_running_one() {
-    let fixture = installed(&[MIGRATION], "release: {helmHooks: OnRequest}").await;
+async fn a_missing_secret_is_back_before_the_migration_and_a_repair_runs_none() {
+    let fixture = installed(&[MIGRATION], "").await;
     let env = &fixture.env;
     let first = password(env).await;
     env.send("DELETE", "api/v1", "secrets/login", &json!({})).await.unwrap();
@@ -128,7 +128,7 @@ async fn a_missing_secret_is_back_before_the_migration_and_the_option_keeps_a_re
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_migration_runs_again_only_on_request() {
-    let fixture = installed(&[MIGRATION], "release: {helmHookRetries: 0}").await;
+    let fixture = installed(&[MIGRATION], "").await;
     let env = &fixture.env;
     env.change("web", json!({"settings": {"migration": "fail"}})).await;
     let first = eventually("the migration", async || {
@@ -144,6 +144,29 @@ async fn a_failed_migration_runs_again_only_on_request() {
         (now.is_string() && now != first).then_some(()).ok_or_else(String::new)
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_image_of_the_migration_waits_for_a_request() {
+    let image = r#"image: "app:{{ dig "data" "tag" "1" (lookup "v1" "ConfigMap" .Release.Namespace "channel") }}""#;
+    let template = MIGRATION.1.replace("image: c", image);
+    let files = [
+        (MIGRATION.0, template.as_str()),
+        ("package.yaml", "permissions: [{apiGroups: [''], kinds: [ConfigMap], verbs: [watch]}]"),
+    ];
+    let fixture = ReleaseFixture::start(Mode::Operator, &files).await;
+    let env = &fixture.env;
+    fixture.upgrade("--wait", 0).await;
+    let revision = fixture.deployed_revision().await;
+    env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "channel"}, "data": {"tag": "2"}}))
+        .await
+        .unwrap();
+    run(env, "retry web", 0).await;
+    env.fails_with("web", "RequestRequired").await;
+    assert_eq!((fixture.deployed_revision().await, migration(env).await), (revision, Value::Null));
+
+    fixture.upgrade("--wait", 0).await;
+    assert_eq!(env.object("v1", "Pod", "migrate").await["spec"]["containers"][0]["image"], "app:2");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -164,7 +187,7 @@ async fn an_upgrade_that_the_api_server_refuses_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repair_brings_back_the_password_that_was_chosen_by_an_edit() {
-    let fixture = installed(&[MIGRATION], "release: {helmHooks: OnRequest}").await;
+    let fixture = installed(&[MIGRATION], "").await;
     let env = &fixture.env;
     env.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
     env.ready("web").await;
@@ -336,7 +359,7 @@ async fn a_server_error_for_one_object_counts_for_the_automatic_rollback() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_is_not_saved_up_for_the_failure_of_the_running_migration() {
-    let fixture = installed(&[MIGRATION], "release: {helmHookRetries: 0}").await;
+    let fixture = installed(&[MIGRATION], "").await;
     let env = &fixture.env;
     env.change("web", json!({"settings": {"migration": "hang"}})).await;
     let running = running_migration(env).await;

@@ -376,7 +376,7 @@ async fn an_upgrade_that_fails_in_its_migration_leaves_the_secrets_as_they_were(
     };
     commit("2.0.0", Some("plain/a@1,kept/a@1")).await;
     let _operator = env.operator(&["--restoration-interval=1s"]).await;
-    env.fails_with("app", "HelmHookFailed").await;
+    env.fails_with("app", "RetriesExceeded").await;
 
     delete(&env, "secrets/kept").await;
     eventually("the repair", async || (secrets(&env).await == before).then_some(()).ok_or_else(String::new)).await;

@@ -635,7 +635,9 @@ reasons! {
             .fix("Split the package, or keep large data out of its templates."),
         ReleaseUninstalled(Failed, "The release was uninstalled with its history kept.")
             .fix("Roll back to one of its revisions, or delete its history."),
-        RetriesExceeded(Failed, "A Helm hook has failed, and `helmHookRetries` or maintenance mode allows no further retry.")
+        RequestRequired(Failed, "A revision that nobody has requested would change the image of a Helm hook, without running that hook.")
+            .fix("Run `barbless upgrade`, or give the annotation `packages.deckhouse.io/upgrade` a new value."),
+        RetriesExceeded(Failed, "A Helm hook has failed, and does not run again without a request.")
             .fix("Correct the cause and run `barbless retry`, or roll back."),
         RollbackUndoesRotation(Failed,
             "The rollback would put back a password that has since been replaced.")
@@ -925,7 +927,7 @@ reasons! {
         WaitForReadiness(Failed, "A readiness hook has not run since the objects were applied."),
         WaitingForAction(Failed, "An action of the release is still running.")
             .fix("Wait for it, or cancel it with `barbless run --cancel`."),
-        WaitingForHelmHook(Failed, "A Helm hook of an earlier change is still running.")
+        WaitingForHelmHook(Failed, "A Helm hook of an earlier attempt is still running.")
             .fix("Wait for it. Deleting its Job or Pod ends the wait, but kills a migration that it runs."),
         WaitingForWindow(Failed, "An update waits for the next window of `spec.update.windows`."),
     }

@@ -7,6 +7,7 @@ use barbless_domain::application::AttemptProgress;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
 use barbless_domain::release::hook_journal::{HookJournal, JournalEntry, ObjectStage, RetryLimit};
+use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::secret_edits::{DeletedSecrets, GeneratedKeys};
 use barbless_domain::release::{Plan, ReleaseStatus};
 use serde_json::{Value, json};
@@ -21,21 +22,18 @@ const FILE: &str = "barbless-hooks.json";
 /// Internal. One attempt at a change.
 #[derive(Debug)]
 pub struct ChangeAttempt {
-    /// See [`JournalEntry::work`].
-    pub work: String,
-    /// The ID of its change. Empty for a module.
-    pub change: String,
-    /// Whether nobody has asked for it, so that it never gives up on a running hook.
-    pub is_follow_up: bool,
-    /// Whether no attempt at its change has failed, so that one before it was only interrupted.
-    pub is_first_try: bool,
+    /// What it is an attempt at.
+    pub request: ReleaseRequest,
+    /// Whether it waits beyond its timeout for a hook of an earlier attempt. A command does not, and neither does a module, whose
+    /// turn holds up the others.
+    pub is_patient: bool,
     /// Whether failing containers end the wait for a workload that has no annotation about it.
     pub fails_early: bool,
     /// The keys of Secrets whose edit may be a chosen password.
     pub generated_keys: GeneratedKeys,
     /// What those had that are deleted meanwhile.
     pub deleted_secrets: Arc<Mutex<DeletedSecrets>>,
-    /// What the failures of its hooks count against.
+    /// How often a hook may fail for the request.
     pub retry_limit: RetryLimit,
     /// When it times out.
     pub deadline: Time,
@@ -87,7 +85,7 @@ impl Record {
         }
         let journal =
             chart_files::read(&self.document, FILE).unwrap_or_else(|| self.journal_of_last_runs(attempt, plan));
-        HookJournal { objects: ObjectStage::at_start(plan), ..journal.continued(&attempt.work, attempt.deadline) }
+        HookJournal { objects: ObjectStage::at_start(plan), ..journal.continued(&attempt.request, attempt.deadline) }
     }
 
     /// The journal of a revision that 0.1.3 or an earlier version has not finished.
@@ -95,13 +93,14 @@ impl Record {
         if !self.status.is_pending() && self.status != ReleaseStatus::Failed {
             return HookJournal::default();
         }
-        let work = if self.digest == plan.digest { attempt.work.as_str() } else { "" };
+        let work = if self.digest == plan.digest { attempt.request.work() } else { "" };
         let entry = |RecordedHook { hook, last_run, .. }: &RecordedHook| {
             let run = last_run.filter(|it| hook.runs_once() && it.phase != HookPhase::Failed)?;
             let (event, _) = plan.running_hooks().find(|(_, it)| it.target == hook.target)?;
             Some(JournalEntry {
                 has_succeeded: run.phase == HookPhase::Succeeded,
                 started_unix_s: Some(run.started_at?.as_second()),
+                ttl_seconds: None,
                 ..JournalEntry::new(work, event, hook, attempt.deadline)
             })
         };

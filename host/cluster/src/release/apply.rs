@@ -4,7 +4,6 @@ use std::borrow::Cow;
 
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::conflict::{self, Settled};
 use barbless_domain::release::is_kept;
 use barbless_domain::release::spec::is_create_only;
@@ -58,12 +57,12 @@ impl crate::Cluster {
     }
 
     /// Whether an object with a changed immutable field is recreated without an annotation that asks for it. The new form of a
-    /// Job has to run, but only a rollback cuts off one that is at work. What a Helm hook has left is recreated like that hook.
-    pub(crate) async fn is_replaceable(&self, action: ReleaseAction, target: &ObjectRef, live: Option<&Value>) -> bool {
+    /// Job has to run, but nothing cuts off one that is at work. What a Helm hook has left is recreated like that hook.
+    pub(crate) async fn is_replaceable(&self, target: &ObjectRef, live: Option<&Value>) -> bool {
         if is_job(target) {
             let Some(job) = live.filter(|it| it["status"]["active"].as_u64() > Some(0)) else { return true };
             let pods = Box::pin(self.pods_of(target, metadata(job, "uid").unwrap_or_default()));
-            return action == ReleaseAction::Rollback || pods.await.is_ok_and(|it| !it.iter().any(runs_container));
+            return pods.await.is_ok_and(|it| !it.iter().any(runs_container));
         }
         let is_of_hook =
             live.is_some_and(|it| it["metadata"]["annotations"]["helm.sh/hook"].is_string() && !is_kept(it));
@@ -137,7 +136,7 @@ impl Run<'_> {
             before = resized.as_ref();
         }
         let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable)
-            || self.cluster.is_replaceable(self.plan.action, target, before).await;
+            || self.cluster.is_replaceable(target, before).await;
         let may_recreate = asked && !policies.contains(&ResourcePolicy::SkipRecreate);
         let applied = match directives.replicas_on_creation {
             Some(replicas) => self.apply_replicas(step, target, object, before, replicas, may_recreate).await?,

@@ -59,7 +59,7 @@ impl ReleaseRecorder {
     pub(super) fn hook_ended(&self, hook: &ObjectRef, phase: HookPhase) {
         if let Some(sender) = &self.moments {
             let _ = sender.try_send(Moment::HookEnds(hook.clone(), phase));
-            // Not later, because `ttlSecondsAfterFinished` can remove the only other evidence.
+            // Not later, because its time to live begins only then.
             if phase == HookPhase::Succeeded && self.journal().succeed(hook) {
                 let _ = sender.try_send(Moment::JournalChanged(oneshot::channel().0));
             }
@@ -178,7 +178,7 @@ impl Cluster {
         let kept = Kept { record: &mut record, owner: "", take_over };
         let result = self.keep(kept, plan, prepared, options).await?;
         if let Ok(applied) = &result {
-            record.set_hook_journal(&record.hook_journal().after_success());
+            record.set_hook_journal(&HookJournal::default());
             record.set_secret_edits(&record.secret_edits().after_success(plan));
             record.out_of_reach.retain(|it| !applied.pruned.contains(it));
         }
@@ -272,12 +272,20 @@ impl Cluster {
         // Those of earlier attempts are waited for first.
         self.report_running_hooks(&journal);
         let recorder = ReleaseRecorder { moments: Some(told), journal: Arc::new(Mutex::new(journal)) };
-        let work = async {
+        let attempt = async {
             let prepared = Box::pin(self.after_earlier_hooks(plan, &options, prepared, &recorder, take_over)).await?;
             if take_over {
                 self.adopt(plan, &options.manager).await?;
             }
             self.carry_out_prepared(plan, &options, prepared, recorder.clone()).await
+        };
+        let work = async {
+            let result = Box::pin(attempt).await;
+            let has_ttl = recorder.journal().runs.iter().any(|it| it.ttl_seconds.is_some());
+            if has_ttl && !options.cancel.is_cancelled() {
+                recorder.write(Moment::JournalChanged).await;
+            }
+            result
         };
         let mut broken = None;
         let mut history = Vec::new();
@@ -285,7 +293,14 @@ impl Cluster {
         let result = loop {
             let written = tokio::select! {
                 biased;
-                Some(moment) = moments.recv() => self.note(record, owner, moment, &recorder, &mut history).await,
+                Some(moment) = moments.recv() => {
+                    let stores_journal = matches!(moment, Moment::JournalChanged(_));
+                    let written = self.note(record, owner, moment, &recorder, &mut history).await;
+                    if stores_journal && written.is_ok() {
+                        self.let_recorded_hooks_expire(&record.hook_journal(), &options.manager).await;
+                    }
+                    written
+                }
                 result = &mut work => break result,
                 () = tokio::time::sleep(HEARTBEAT), if record.owner.is_some() => {
                     match self.release_heartbeat(record, Timestamp::now()).await {

@@ -6,7 +6,7 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::Propagation;
 use barbless_domain::queue::Time;
 use barbless_domain::release::earlier_run::{Decision, Obstacle, Relation, RetryBudget, RunState, Sighting};
-use barbless_domain::release::hook_journal::JournalEntry;
+use barbless_domain::release::hook_journal::{HookStart, JournalEntry};
 use barbless_domain::release::{DeletePolicy, HelmHook, HookEvent};
 use futures::StreamExt as _;
 use jiff::Timestamp;
@@ -14,8 +14,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::deploy::Moment;
-use super::pods::runs_container;
-use super::pods::troubles;
+use super::pods::{has_run_container, runs_container, troubles};
 use super::waiter::{Verdict, outcome};
 use super::{Ended, Progress, ReleaseError, Run, foreign_owner};
 use crate::ChangeAttempt;
@@ -23,49 +22,51 @@ use crate::request::metadata;
 
 /// How long the Pods of a Job may be refused, as when its ServiceAccount is missing or a quota is used up.
 const REFUSED_MAX: Duration = Duration::from_secs(10);
+/// The longest time between two looks at a hook that no watch reports a change of.
+const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 fn now() -> Time {
     Time(Timestamp::now().as_millisecond().unsigned_abs())
 }
 
-fn relation(attempt: &ChangeAttempt, run: &JournalEntry) -> Relation {
-    let is_same_change = run.change == attempt.change;
-    if run.work == attempt.work {
-        if is_same_change && attempt.is_first_try { Relation::Resumed } else { Relation::SameWork }
-    } else if attempt.is_follow_up || (is_same_change && !run.change.is_empty()) {
-        Relation::FollowUp
-    } else {
-        Relation::NewerChange
-    }
+/// How long a run has been watched, and whether its containers should have started by now.
+#[derive(Clone, Copy)]
+struct Watch {
+    waited: Duration,
+    is_overdue: bool,
 }
 
 impl Run<'_> {
-    /// Waits for the end of a run. Only a newer change goes on without it, at the deadline of the run.
+    /// Waits for the end of a run in the journal, and settles it.
     pub(super) async fn await_earlier_hook(
         &self,
         attempt: &ChangeAttempt,
         run: &JournalEntry,
     ) -> Result<(), ReleaseError> {
-        let target = &run.target;
-        let relation = relation(attempt, run);
-        let (state, sighting) = match relation.at_first_look(self.state_of(run, Duration::ZERO).await?) {
-            RunState::Running => (self.last_state_of(attempt, run, relation).await?, Sighting::Running),
+        let (target, request) = (&run.target, &attempt.request);
+        let relation = request.relation_to(run);
+        let watch = Watch { waited: Duration::ZERO, is_overdue: self.is_overdue(attempt, run) };
+        let (state, sighting) = match relation.at_first_look(self.state_of(run, watch).await?) {
+            RunState::Running => {
+                if relation.is_same_work() {
+                    self.chronicle.journal().claim(request, target);
+                    self.chronicle.write(Moment::JournalChanged).await;
+                }
+                (self.last_state_of(attempt, run, relation).await?, Sighting::Running)
+            }
             state if run.is_overtaken => (state, Sighting::Overtaken),
             state => (state, Sighting::Stopped),
         };
-        attempt.progress.send_modify(|it| it.earlier_hook = None);
-
-        if let RunState::Failed { uid, .. } | RunState::CannotStart { uid, .. } = &state
-            && relation.is_same_work()
-            && attempt.retry_limit.covers(&run.change)
-        {
-            self.count_failure(target, uid);
+        let is_own = request.answers_for(run) || (relation.is_same_work() && sighting == Sighting::Running);
+        if let Some((uid, start)) = state.failure().filter(|_| is_own) {
+            self.count_failure(target, uid, start);
         }
-        let is_exceeded = attempt.retry_limit.is_exceeded(&self.chronicle.journal());
+        let is_exceeded =
+            self.chronicle.journal().failures_of(request).is_some_and(|it| attempt.retry_limit.is_exceeded_by(it));
         let retries = if is_exceeded { RetryBudget::UsedUp } else { RetryBudget::Available };
         let failure = |why| ReleaseError::HookFailed { target: Box::new(target.clone()), event: run.event, why };
         match relation.decide(state, sighting, retries) {
-            Decision::TimeOut => return Err(self.timed_out(vec![(target.clone(), "it has not finished".to_owned())])),
+            Decision::TimeOut => return Err(self.outlasted_by(target)),
             Decision::ReportFailure { uid, why } => {
                 if let Some((_, hook)) = self.plan.running_hooks().find(|(_, it)| it.target == *target) {
                     self.log_output_of(&hook.object, target, &uid).await;
@@ -73,10 +74,6 @@ impl Run<'_> {
                 return Err(failure(why));
             }
             Decision::ReportObstacle => return Err(failure("its Pods crash or cannot start".to_owned())),
-            Decision::Overtake => {
-                self.chronicle.journal().set_overtaken(target, true);
-                return Ok(());
-            }
             Decision::AcceptSuccess => {
                 self.chronicle.journal().succeed(target);
             }
@@ -84,10 +81,40 @@ impl Run<'_> {
                 self.tell(Progress::Deleting { target: target.clone() });
                 self.delete_applied(target, Some(uid), Propagation::Background).await?;
             }
-            Decision::Forget => {}
+            Decision::Forget => self.cluster.let_expire(run, &self.options.manager, |_| true).await,
         }
         self.chronicle.journal().forget(target);
         Ok(())
+    }
+
+    /// Waits for a Job or Pod that a hook is about to replace. The journal lacks one that Helm has started, for example.
+    pub(super) async fn await_replaced_hook(
+        &self,
+        attempt: &ChangeAttempt,
+        event: HookEvent,
+        hook: &HelmHook,
+    ) -> Result<(), ReleaseError> {
+        let run = JournalEntry::new("", event, hook, Time::default());
+        if self.state_of(&run, Watch { waited: Duration::ZERO, is_overdue: true }).await? != RunState::Running {
+            return Ok(());
+        }
+        let last_state = self.last_state_of(attempt, &run, Relation::OtherWork);
+        match self.options.cancel.run_until_cancelled(last_state).await.ok_or(ReleaseError::Cancelled)?? {
+            RunState::Running => Err(self.outlasted_by(&hook.target)),
+            _ => Ok(()),
+        }
+    }
+
+    fn outlasted_by(&self, hook: &ObjectRef) -> ReleaseError {
+        self.timed_out(vec![(hook.clone(), "it has not finished".to_owned())])
+    }
+
+    fn is_overdue(&self, attempt: &ChangeAttempt, run: &JournalEntry) -> bool {
+        if attempt.request.shares_work_with(run) {
+            attempt.is_patient && Instant::now() >= self.until
+        } else {
+            now() >= run.deadline
+        }
     }
 
     /// Follows a running hook until it stops, or until this attempt may wait no longer.
@@ -99,32 +126,42 @@ impl Run<'_> {
     ) -> Result<RunState, ReleaseError> {
         let target = &run.target;
         let begun = Instant::now();
-        let (deadline, until) = if relation == Relation::NewerChange {
-            (run.deadline, begun + Duration::from_millis(run.deadline.0.saturating_sub(now().0)))
-        } else {
-            (attempt.deadline, self.until)
+        let whose = if relation.is_same_work() { "attempt" } else { "change" };
+        self.tell(Progress::Waiting { target: target.clone(), why: format!("an earlier {whose} has started it") });
+        // The timeout fails a change once. Failing it again would only add revisions, and could roll back a sound version.
+        let outwaits = attempt.is_patient && relation != Relation::Resumed;
+        let show_wait = |hook: Option<&ObjectRef>| {
+            attempt
+                .progress
+                .send_if_modified(|it| std::mem::replace(&mut it.earlier_hook, hook.cloned()).as_ref() != hook);
         };
-        if begun < until {
-            let is_own = relation.is_same_work();
-            let whose = if is_own { "attempt" } else { "change" };
-            self.tell(Progress::Waiting { target: target.clone(), why: format!("an earlier {whose} has started it") });
-            attempt.progress.send_modify(|it| it.earlier_hook = (!is_own).then(|| (target.clone(), deadline)));
-            if is_own {
-                self.chronicle.journal().set_overtaken(target, false);
-            }
-        }
-        let mut state = RunState::Running;
         let mut changes = self.cluster.hook_changes(target);
-        while state == RunState::Running && Instant::now() < until {
+        let mut seen = RunState::Running;
+        while relation.while_waiting(seen.clone()) == RunState::Running {
+            let is_late = Instant::now() >= self.until;
+            if is_late && !(outwaits && seen == RunState::Running) {
+                break;
+            }
+            show_wait(Some(target).filter(|_| is_late || !relation.is_same_work()));
             // Only an Event shows that the Pods of a Job are refused. The time between two looks for one doubles.
-            let next_look = Instant::now() + begun.elapsed().max(REFUSED_MAX);
-            let _ = tokio::time::timeout_at(until.min(next_look), changes.next()).await;
-            state = relation.while_waiting(self.state_of(run, begun.elapsed()).await?);
+            let next_look = Instant::now() + begun.elapsed().clamp(REFUSED_MAX, LOOK_INTERVAL_MAX);
+            let _ =
+                tokio::time::timeout_at(if is_late { next_look } else { next_look.min(self.until) }, changes.next())
+                    .await;
+            let watch = Watch { waited: begun.elapsed(), is_overdue: self.is_overdue(attempt, run) };
+            seen = self.state_of(run, watch).await?;
         }
-        Ok(state)
+        show_wait(None);
+        Ok(match relation.while_waiting(seen) {
+            // As in the attempt that has started it. Its UID is gone, and the time tells it from other failures.
+            RunState::Gone if relation.is_same_work() => {
+                RunState::Failed { uid: now().0.to_string(), why: "it was deleted while running".to_owned() }
+            }
+            state => state,
+        })
     }
 
-    async fn state_of(&self, run: &JournalEntry, waited: Duration) -> Result<RunState, ReleaseError> {
+    async fn state_of(&self, run: &JournalEntry, watch: Watch) -> Result<RunState, ReleaseError> {
         let is_of_run = |live: &Value| {
             let created = metadata(live, "creationTimestamp").and_then(|it| it.parse::<Timestamp>().ok());
             foreign_owner(self.application(), &run.target, live, false).is_none()
@@ -136,7 +173,7 @@ impl Run<'_> {
         Ok(match outcome(&live) {
             Verdict::Done => RunState::Succeeded,
             Verdict::Failed(why) => RunState::Failed { uid, why },
-            _ => match self.obstacle(&run.target, &live, &uid, waited).await {
+            _ => match self.obstacle(&run.target, &live, &uid, watch).await {
                 Some(obstacle) => RunState::CannotStart { uid, obstacle },
                 None => RunState::Running,
             },
@@ -144,23 +181,29 @@ impl Run<'_> {
     }
 
     /// Returns `None` unless the cluster reports that no container of an unfinished hook runs.
-    async fn obstacle(&self, target: &ObjectRef, hook: &Value, uid: &str, waited: Duration) -> Option<Obstacle> {
+    async fn obstacle(&self, target: &ObjectRef, hook: &Value, uid: &str, watch: Watch) -> Option<Obstacle> {
         let pods = self.cluster.pods_of(target, uid).await.ok()?;
-        if !pods.is_empty() {
-            let all_fail = pods.iter().all(|pod| !runs_container(pod) && !troubles(target, pod).is_empty());
-            return all_fail.then_some(Obstacle::FailingPods);
+        let has_counted = |what: &str| hook["status"][what].as_u64() > Some(0);
+        let has_started = has_counted("succeeded") || has_counted("failed") || pods.iter().any(has_run_container);
+        if !pods.is_empty() && pods.iter().all(|pod| !runs_container(pod) && !troubles(target, pod).is_empty()) {
+            return Some(Obstacle::FailingPods(if has_started { HookStart::Started } else { HookStart::NeverStarted }));
         }
-        let has_had_pods = ["active", "succeeded", "failed"].iter().any(|it| hook["status"][it].as_u64() > Some(0));
-        if has_had_pods || waited < REFUSED_MAX {
+        if has_started || (pods.is_empty() && has_counted("active")) {
+            return None;
+        }
+        if watch.is_overdue {
+            return Some(Obstacle::Overdue);
+        }
+        if !pods.is_empty() || watch.waited < REFUSED_MAX {
             return None;
         }
         let warnings = self.cluster.warnings_of(&target.namespace, uid).await.unwrap_or_default();
         warnings.iter().any(|it| it["reason"] == "FailedCreate").then_some(Obstacle::RefusedPods)
     }
 
-    pub(super) fn count_failure(&self, target: &ObjectRef, uid: &str) {
+    pub(super) fn count_failure(&self, target: &ObjectRef, uid: &str, start: HookStart) {
         if let Some(attempt) = &self.cluster.attempt {
-            self.chronicle.journal().count_failure(&attempt.retry_limit, target, uid, now());
+            self.chronicle.journal().count_failure(&attempt.request, target, uid, start, now());
         }
     }
 
@@ -169,8 +212,8 @@ impl Run<'_> {
         let mut journal = self.chronicle.journal();
         journal.forget(&hook.target);
         journal.runs.push(JournalEntry {
-            change: attempt.change.clone(),
-            ..JournalEntry::new(&attempt.work, event, hook, deadline)
+            change: attempt.request.change().to_owned(),
+            ..JournalEntry::new(attempt.request.work(), event, hook, deadline)
         });
     }
 

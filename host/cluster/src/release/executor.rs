@@ -6,6 +6,8 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::limits::{TIMEOUT_NAMES, TRACKING_INTERVAL};
 use barbless_domain::outage::is_outage;
 use barbless_domain::release::conflict::{own_rules, take_object};
+use barbless_domain::release::earlier_run::Relation;
+use barbless_domain::release::hook_journal::HookStart;
 use barbless_domain::release::hook_journal::ObjectStage;
 use barbless_domain::release::secret_edits::unchanged_keys;
 use barbless_domain::release::tracking::Tracking;
@@ -117,12 +119,17 @@ impl Cluster {
                 .run_until_cancelled(run.await_earlier_hook(attempt, entry))
                 .await
                 .ok_or(ReleaseError::Cancelled)??;
-            // The time that another change takes does not count against this one.
-            if entry.work != attempt.work {
+            // Only the time that a hook takes within the timeout of its own request counts against this attempt.
+            let is_outside_timeout = match attempt.request.relation_to(entry) {
+                Relation::Resumed => false,
+                Relation::SameWork => attempt.is_patient,
+                Relation::OtherWork => true,
+            };
+            if is_outside_timeout {
                 started = Instant::now();
             }
         }
-        recorder.journal().proceed_with(&attempt.work);
+        recorder.journal().proceed_with(&attempt.request);
         recorder.write(Moment::JournalChanged).await;
         Ok(Prepared { started, unchanged_keys, ..Box::pin(self.prepare(plan, options, take_over)).await? })
     }
@@ -738,7 +745,7 @@ impl<'r> PlanExecutor<'r> {
         let (Some(hook), Some(uid)) = (hook, uid) else {
             return self.fail(id, ReleaseError::ObjectFailed { target: Box::new(target), why });
         };
-        run.count_failure(&target, &uid);
+        run.count_failure(&target, &uid, HookStart::Started);
         // The watch of the Pods may be behind that of the hook.
         let knows_trouble = self.waiter.knows_trouble(&target);
         let work = async move {

@@ -2,6 +2,7 @@
 
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::hook_journal::ttl_of;
 use barbless_domain::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Ownership, ReleaseAction, StepId, belongs_to_host, is_kept,
     is_permanent,
@@ -47,6 +48,9 @@ impl Run<'_> {
                 let foreign = Foreign { target: target.clone(), owner };
                 return Err(ReleaseError::NotOurs { objects: vec![foreign] });
             }
+            if let Some(attempt) = journaled.filter(|_| matches!(outcome(live), Verdict::Pending(_))) {
+                Box::pin(self.await_replaced_hook(attempt, event, hook)).await?;
+            }
             // What has failed cannot be applied again to any effect.
             let has_failed = hook.runs_once()
                 && hook.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable)
@@ -62,7 +66,13 @@ impl Run<'_> {
             }
             self.record_start(target).await?;
         }
-        let object = with_creator(self.application(), target, &hook.object, before.as_ref());
+        let mut object = with_creator(self.application(), target, &hook.object, before.as_ref());
+        // The journal has it, and the Job gets it once its result is stored.
+        if journaled.and(ttl_of(hook)).is_some()
+            && let Some(spec) = object.to_mut()["spec"].as_object_mut()
+        {
+            spec.remove("ttlSecondsAfterFinished");
+        }
         if is_permanent(self.application(), target) {
             return self.define(step, target, &object, before.as_ref()).await;
         }

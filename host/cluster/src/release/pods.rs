@@ -164,6 +164,14 @@ pub(super) fn runs_container(pod: &Value) -> bool {
     statuses.flatten().any(|it| it["state"]["running"].is_object())
 }
 
+/// Whether a container of a Pod runs, or may have run.
+pub(super) fn has_run_container(pod: &Value) -> bool {
+    let statuses = ["initContainerStatuses", "containerStatuses"].iter().filter_map(|it| pod["status"][it].as_array());
+    let has_ended = |it: &Value| it["state"]["terminated"].is_object() || it["lastState"]["terminated"].is_object();
+    let is_past_pending = pod["status"]["phase"].as_str().is_some_and(|it| it != "Pending");
+    is_past_pending || runs_container(pod) || statuses.flatten().any(has_ended)
+}
+
 /// What is wrong with a Pod.
 pub(super) fn troubles(workload: &ObjectRef, pod: &Value) -> Vec<PodTrouble> {
     let text = |value: &Value, field: &str| value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();

@@ -41,8 +41,8 @@ pub struct AttemptProgress {
     pub revision: Option<u32>,
     /// Why that is made.
     pub cause: RevisionCause,
-    /// The Helm hook of an earlier change that it waits for, and the deadline of that change.
-    pub earlier_hook: Option<(ObjectRef, Time)>,
+    /// The Helm hook of an earlier attempt that it waits for, outside its own timeout.
+    pub earlier_hook: Option<ObjectRef>,
     /// The Jobs and Pods of Helm hooks that are not known to have ended.
     pub running_hooks: Vec<ObjectRef>,
     /// Whether the Helm hooks that precede its objects have succeeded.

@@ -98,12 +98,6 @@ impl Intent {
         self.change.as_ref().is_some_and(|it| it.phase.is_result())
     }
 
-    /// Whether the newest change is unfinished, and no attempt at it has failed.
-    #[must_use]
-    pub fn is_first_try(&self) -> bool {
-        self.unfinished_change().is_some_and(|it| it.failures == 0)
-    }
-
     /// Whether a user asked for the removal of the release by name, which approves the deletion of its data.
     #[must_use]
     pub fn is_removal_explicit(&self) -> bool {
@@ -162,27 +156,6 @@ impl Intent {
             live.rollback_cleared.as_deref() == Some(self.change_id()) || live.command != self.input.requests.command;
         (live.rollback_to == Some(revision) && !is_newer)
             .then(|| json!({ROLLBACK_TO: null, ROLLBACK_CLEARED: self.change_id()}))
-    }
-
-    /// What the attempts at an apply of this package have in common. The same command again is such an attempt.
-    #[must_use]
-    pub fn apply_work(&self, package_digest: &str) -> String {
-        crate::values::digest(&json!([self.input.inputs_digest(), package_digest, self.input.requests.rotations]))
-    }
-
-    /// What the attempts at a rollback to this revision have in common.
-    #[must_use]
-    pub fn rollback_work(revision: u32) -> String {
-        format!("rollback {revision}")
-    }
-
-    /// What the attempts at an uninstall have in common. A command that is run again has a backup to take again.
-    #[must_use]
-    pub fn uninstall_work(&self) -> String {
-        format!(
-            "uninstall {}",
-            if self.mode == ReconcileMode::Once { self.change_id() } else { &self.input.observed.uid }
-        )
     }
 
     /// The conflict rules of an apply, in order of precedence. `of_maintenance` are those of that mode.

@@ -11,7 +11,7 @@ use super::arrival::Arrival;
 use super::rollout::TRANSIENT;
 use super::{App, RollbackAt, RunAt, Task, Tracked};
 use crate::application::CommandRequest;
-use crate::application::change::{Transition, format_time};
+use crate::application::change::Transition;
 use crate::application::{ApplicationInput, AttemptProgress, ChangeLog, FailedAttempts};
 use crate::approval::APPROVAL_REQUIRED;
 use crate::effect::Cause;
@@ -310,12 +310,11 @@ impl App {
         self.change.surviving_hooks.iter().map(ToString::to_string).collect()
     }
 
-    /// The wait for a Helm hook of an earlier change, in words.
+    /// The wait for a Helm hook of an earlier attempt, in words.
     pub(crate) fn earlier_hook(&self) -> Option<String> {
-        let (hook, deadline) = self.change.attempt.earlier_hook.as_ref()?;
-        let deadline = format_time(*deadline);
+        let hook = self.change.attempt.earlier_hook.as_ref()?;
         Some(format!(
-            "waiting until {deadline} for the Helm hook {hook} of an earlier change; deleting it continues now, but kills a migration that it runs"
+            "waiting for the Helm hook {hook} of an earlier attempt; deleting it ends the wait, but kills a migration that it runs"
         ))
     }
 }

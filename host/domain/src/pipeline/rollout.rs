@@ -89,7 +89,8 @@ impl App {
             .failure
             .as_ref()
             .filter(|it| head.failures.max(stored) >= ATTEMPTS || it.reason == Code::RetriesExceeded)?;
-        let counts = failure.reason != APPROVAL_REQUIRED && !TRANSIENT.contains(&failure.reason.as_str());
+        let is_wait = failure.reason == APPROVAL_REQUIRED || failure.reason == Code::RequestRequired;
+        let counts = !is_wait && !TRANSIENT.contains(&failure.reason.as_str());
         counts.then(|| format!("{}: {}", failure.reason, failure.message))
     }
 

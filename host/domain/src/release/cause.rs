@@ -3,10 +3,11 @@
 pub use barbless_api::crd::RevisionCause;
 use barbless_api::crd::{ChangeOrigin, ChangeStatus};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::request::ReleaseRequest;
 use super::revisions::StoredRevision;
-use super::{RecordedChange, ReleaseIdentity, ReleaseStatus};
+use super::{ReleaseIdentity, ReleaseStatus};
 use crate::application::{Intent, ReconcileMode};
 
 #[cfg(test)]
@@ -26,7 +27,7 @@ pub struct RevisionOrigin {
 /// Digests of what the objects of a revision follow from. Later inputs that give the same objects update them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RenderBasis {
-    /// What users have decided.
+    /// What users have decided: see [`ReleaseRequest`].
     request: String,
     /// The values, if hooks can set any.
     values: Option<String>,
@@ -39,7 +40,8 @@ impl RenderBasis {
     #[must_use]
     pub fn new(intent: &Intent, identity: &ReleaseIdentity, values: Option<String>) -> Option<Self> {
         let output = identity.render.as_ref().and_then(|it| it.output.clone());
-        Some(Self { request: request_digest(intent, identity.change.as_ref()?), values, output })
+        let request = ReleaseRequest::of_revision(intent, identity.change.as_ref()?);
+        Some(Self { request: request.decision().to_owned(), values, output })
     }
 
     /// The basis of a stored revision. Records of 0.1.4 lack the values, and those of 0.1.3 all of it.
@@ -52,11 +54,6 @@ impl RenderBasis {
     pub(super) fn restored(intent: &Intent, target: &ReleaseIdentity) -> Option<Self> {
         Self::new(intent, target, target.basis.as_ref().and_then(|it| it.values.clone()))
     }
-}
-
-fn request_digest(intent: &Intent, change: &RecordedChange) -> String {
-    let input = intent.input.requested();
-    crate::values::digest(&json!([change.inputs, change.package, input.release().crds, input.requests.skip_hooks]))
 }
 
 /// What is known to be due, whatever the render gives.
@@ -102,9 +99,11 @@ pub fn of_render(
     let (Some(deployed), Some(basis), false) = (identity_of(index), &next.identity.basis, is_requested) else {
         return RevisionCause::Request;
     };
+    let request = next.identity.change.as_ref().map(|it| ReleaseRequest::of_revision(intent, it));
+    let is_same_request = |stored: &RenderBasis| request.as_ref().is_some_and(|it| it.has_decided(&stored.request));
     // An attempt at other inputs was reverted, which is a request too.
     let cause_of_attempt = |attempt: ReleaseIdentity| {
-        let has_same_request = attempt.basis?.request == basis.request;
+        let has_same_request = is_same_request(&attempt.basis?);
         attempt.origin.filter(|_| has_same_request).map(|it| it.cause)
     };
     let attempts = (index + 1..history.len()).map(|it| identity_of(it).and_then(cause_of_attempt).unwrap_or_default());
@@ -120,7 +119,7 @@ pub fn of_render(
         _ if changes_mode && has_same_objects => RevisionCause::Maintenance,
         _ if !changes_mode && history[index].digest == next.digest => RevisionCause::Repair,
         None => RevisionCause::Request,
-        Some(earlier) if earlier.request != basis.request => RevisionCause::Request,
+        Some(earlier) if !is_same_request(&earlier) => RevisionCause::Request,
         _ if is_rotation => RevisionCause::Rotation,
         // New values of hooks wait for its end.
         _ if next.maintenance => RevisionCause::Maintenance,

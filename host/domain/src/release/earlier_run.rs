@@ -1,4 +1,8 @@
 //! Internal. Decides what an attempt does about a Helm hook that an earlier attempt has left unfinished.
+//!
+//! Nothing goes on beside a hook whose container runs, and nothing replaces it.
+
+use super::hook_journal::HookStart;
 
 /// How an attempt is related to an unfinished run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -7,10 +11,8 @@ pub enum Relation {
     Resumed,
     /// Another attempt at the same inputs.
     SameWork,
-    /// Other inputs that must not overtake the run: those of the same change, or those that nobody has requested.
-    FollowUp,
-    /// A newer change, which waits only until the deadline of the run.
-    NewerChange,
+    /// An attempt at other inputs.
+    OtherWork,
 }
 
 /// What the object of an unfinished run shows.
@@ -42,9 +44,24 @@ pub enum RunState {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Obstacle {
     /// Its Pods crash, or get no image or node.
-    FailingPods,
+    FailingPods(HookStart),
     /// The API server refuses to create its Pods.
     RefusedPods,
+    /// Its time is up, and no container has started, as when a volume is missing.
+    Overdue,
+}
+
+impl RunState {
+    /// The UID of a run that counts as failed, and whether it had begun its work.
+    #[must_use]
+    pub fn failure(&self) -> Option<(&str, HookStart)> {
+        match self {
+            Self::Failed { uid, .. } => Some((uid, HookStart::Started)),
+            Self::CannotStart { uid, obstacle: Obstacle::FailingPods(start) } => Some((uid, *start)),
+            Self::CannotStart { uid, .. } => Some((uid, HookStart::NeverStarted)),
+            Self::Running | Self::Succeeded | Self::Gone => None,
+        }
+    }
 }
 
 /// What an attempt has seen of a run before its last state.
@@ -54,7 +71,7 @@ pub enum Sighting {
     Running,
     /// It had stopped before the attempt began.
     Stopped,
-    /// The same, and another change has gone on without it.
+    /// The same, and a change of 0.1.5 or earlier has gone on without it.
     Overtaken,
 }
 
@@ -72,8 +89,6 @@ pub enum RetryBudget {
 pub enum Decision {
     /// Fail with a timeout. The run goes on.
     TimeOut,
-    /// Go on beside the run.
-    Overtake,
     /// Take its success as that of this attempt.
     AcceptSuccess,
     /// Fail, and report the output of the run.
@@ -114,7 +129,7 @@ impl Relation {
     #[must_use]
     pub fn while_waiting(self, state: RunState) -> RunState {
         match (self, state) {
-            (Self::SameWork, RunState::CannotStart { obstacle: Obstacle::FailingPods, .. }) => RunState::Running,
+            (Self::SameWork, RunState::CannotStart { obstacle: Obstacle::FailingPods(_), .. }) => RunState::Running,
             (_, state) => self.at_first_look(state),
         }
     }
@@ -124,7 +139,6 @@ impl Relation {
     pub fn decide(self, state: RunState, sighting: Sighting, retries: RetryBudget) -> Decision {
         let is_own_run = self == Self::Resumed || (self == Self::SameWork && sighting == Sighting::Running);
         match state {
-            RunState::Running if self == Self::NewerChange => Decision::Overtake,
             RunState::Running => Decision::TimeOut,
             RunState::Succeeded if self.is_same_work() && sighting != Sighting::Overtaken => Decision::AcceptSuccess,
             RunState::Failed { uid, why } if is_own_run || retries == RetryBudget::UsedUp => {
@@ -139,11 +153,12 @@ impl Relation {
 
 #[cfg(test)]
 mod tests {
-    use super::Relation::{FollowUp, NewerChange, Resumed, SameWork};
+    use super::Relation::{OtherWork, Resumed, SameWork};
     use super::RetryBudget::{Available, UsedUp};
     use super::*;
 
-    const RELATIONS: [Relation; 4] = [Resumed, SameWork, FollowUp, NewerChange];
+    const RELATIONS: [Relation; 3] = [Resumed, SameWork, OtherWork];
+    const CRASHING: Obstacle = Obstacle::FailingPods(HookStart::Started);
 
     fn blocked(obstacle: Obstacle) -> RunState {
         RunState::CannotStart { uid: "1".into(), obstacle }
@@ -153,8 +168,9 @@ mod tests {
     fn an_obstacle_ends_the_wait_unless_the_run_is_resumed_or_its_job_can_retry() {
         // For each relation, whether the attempt keeps waiting at its first look, and later.
         for (obstacle, expected) in [
-            (Obstacle::FailingPods, [(true, true), (false, true), (false, false), (false, false)]),
-            (Obstacle::RefusedPods, [(true, true), (false, false), (false, false), (false, false)]),
+            (CRASHING, [(true, true), (false, true), (false, false)]),
+            (Obstacle::RefusedPods, [(true, true), (false, false), (false, false)]),
+            (Obstacle::Overdue, [(true, true), (false, false), (false, false)]),
         ] {
             let waits = RELATIONS.map(|relation| {
                 let first = relation.at_first_look(blocked(obstacle));
@@ -169,25 +185,24 @@ mod tests {
     fn each_last_state_has_its_decision() {
         let failed = RunState::Failed { uid: "1".into(), why: "exit 1".into() };
         let report = Decision::ReportFailure { uid: "1".into(), why: "exit 1".into() };
-        let stuck = blocked(Obstacle::FailingPods);
+        let stuck = blocked(CRASHING);
         let replace = Decision::Replace { uid: "1".into() };
         for (relation, state, sighting, retries, expected) in [
             (Resumed, &RunState::Running, Sighting::Running, Available, &Decision::TimeOut),
             (SameWork, &RunState::Running, Sighting::Running, Available, &Decision::TimeOut),
-            (FollowUp, &RunState::Running, Sighting::Running, Available, &Decision::TimeOut),
-            (NewerChange, &RunState::Running, Sighting::Running, Available, &Decision::Overtake),
+            (OtherWork, &RunState::Running, Sighting::Running, Available, &Decision::TimeOut),
             (Resumed, &RunState::Succeeded, Sighting::Stopped, UsedUp, &Decision::AcceptSuccess),
             (SameWork, &RunState::Succeeded, Sighting::Running, Available, &Decision::AcceptSuccess),
             (SameWork, &RunState::Succeeded, Sighting::Overtaken, Available, &Decision::Forget),
-            (FollowUp, &RunState::Succeeded, Sighting::Running, Available, &Decision::Forget),
+            (OtherWork, &RunState::Succeeded, Sighting::Running, Available, &Decision::Forget),
             (Resumed, &failed, Sighting::Stopped, Available, &report),
             (SameWork, &failed, Sighting::Running, Available, &report),
             (SameWork, &failed, Sighting::Stopped, Available, &Decision::Forget),
             (SameWork, &failed, Sighting::Stopped, UsedUp, &report),
-            (NewerChange, &failed, Sighting::Running, Available, &Decision::Forget),
+            (OtherWork, &failed, Sighting::Running, Available, &Decision::Forget),
             (SameWork, &stuck, Sighting::Stopped, Available, &replace),
             (SameWork, &stuck, Sighting::Stopped, UsedUp, &Decision::ReportObstacle),
-            (NewerChange, &stuck, Sighting::Running, Available, &replace),
+            (OtherWork, &stuck, Sighting::Running, Available, &replace),
             (SameWork, &RunState::Gone, Sighting::Running, UsedUp, &Decision::Forget),
         ] {
             let decision = relation.decide(state.clone(), sighting, retries);

@@ -3,14 +3,11 @@
 //! Each revision stores the journal, and one that does not succeed passes it on. Helm's own `last_run` cannot serve: it has one
 //! entry for a hook that runs at several events, and does not say which change it belongs to.
 
-use barbless_api::crd::ChangePhase;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 use super::Plan;
-use super::hook_policy::HelmHookPolicy;
+use super::request::ReleaseRequest;
 use super::{HelmHook, HookEvent};
-use crate::application::Intent;
 use crate::failure::Failure;
 use crate::identity::ObjectRef;
 use crate::queue::Time;
@@ -62,7 +59,7 @@ fn is_early(event: HookEvent) -> bool {
 /// The failures of hooks since the last request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookFailures {
-    /// See [`RetryLimit::request`].
+    /// Changes with the inputs, and with `barbless retry`.
     pub request: String,
     /// The ID of the change that they count against.
     #[serde(default)]
@@ -75,55 +72,52 @@ pub struct HookFailures {
     pub uid: String,
     /// When that was seen.
     pub time: Time,
+    /// Whether it had begun its work.
+    #[serde(default)]
+    pub start: HookStart,
+}
+
+/// Whether a failed hook can have changed anything.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HookStart {
+    /// One of its containers has run, or nobody knows.
+    #[default]
+    Started,
+    /// None has, as when its image is missing.
+    NeverStarted,
 }
 
 /// How often the attempts of one request may run a failed hook again.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RetryLimit {
-    /// Changes with the inputs, and with `barbless retry`.
-    pub request: String,
-    /// The ID of the change. Absent after a refused request, which leaves the failures of the change before it in force.
-    pub change: Option<String>,
-    /// Absent means no limit.
-    pub retries: Option<u32>,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RetryLimit {
+    /// Until it succeeds.
+    Unlimited,
+    /// Until one of its containers has run.
+    UntilStarted,
+    /// This often.
+    Count(u32),
 }
 
 impl RetryLimit {
-    /// The limit for the attempts at this work.
+    /// Whether no hook may run again after these failures.
     #[must_use]
-    pub fn new(intent: &Intent, work: &str, policy: HelmHookPolicy) -> Self {
-        let request = crate::values::digest(&json!([work, intent.input.requests.retry]));
-        let is_refused = intent.change.as_ref().is_some_and(|it| it.phase == ChangePhase::Refused);
-        Self { request, change: (!is_refused).then(|| intent.change_id().to_owned()), retries: policy.retries }
-    }
-
-    /// The failures that count against it.
-    #[must_use]
-    pub fn failures<'a>(&self, journal: &'a HookJournal) -> Option<&'a HookFailures> {
-        journal.failures.as_ref().filter(|it| it.request == self.request && self.covers(&it.change))
-    }
-
-    /// Whether the failure of a hook that this change has started counts against it.
-    #[must_use]
-    pub fn covers(&self, change: &str) -> bool {
-        self.change.as_ref().is_none_or(|it| it == change)
-    }
-
-    /// Whether no hook may run again.
-    #[must_use]
-    pub fn is_exceeded(&self, journal: &HookJournal) -> bool {
-        self.failures(journal).zip(self.retries).is_some_and(|(failures, retries)| failures.count > retries)
+    pub fn is_exceeded_by(self, failures: &HookFailures) -> bool {
+        match self {
+            Self::Unlimited => false,
+            Self::UntilStarted => failures.start == HookStart::Started,
+            Self::Count(retries) => failures.count > retries,
+        }
     }
 
     /// Refuses another attempt once the retries are used up. `description` is that of the last one.
     ///
     /// # Errors
     /// `RetriesExceeded`.
-    pub fn check(&self, journal: &HookJournal, description: &str) -> Result<(), Failure> {
-        let Some(HookFailures { count, .. }) = self.failures(journal).filter(|_| self.is_exceeded(journal)) else {
+    pub fn check(self, failures: &HookFailures, description: &str) -> Result<(), Failure> {
+        if !self.is_exceeded_by(failures) {
             return Ok(());
-        };
-        let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
+        }
+        let times = if failures.count == 1 { "once".to_owned() } else { format!("{} times", failures.count) };
         Err(Code::RetriesExceeded
             .failure(format!("a Helm hook has failed {times}, and is not retried: {description}"))
             .hint("correct the cause and run `barbless retry`, or change the spec, or roll back"))
@@ -136,7 +130,7 @@ impl RetryLimit {
 pub struct JournalEntry {
     /// The same for all attempts at the same inputs.
     pub work: String,
-    /// The ID of the change that started it. Empty if that is unknown.
+    /// The ID of the change that started it, or last waited for it with the same inputs. Empty if that is unknown.
     pub change: String,
     /// Its event.
     pub event: HookEvent,
@@ -144,15 +138,24 @@ pub struct JournalEntry {
     pub weight: i32,
     /// Its Job or Pod.
     pub target: ObjectRef,
-    /// Until when another change waits for it.
+    /// Until when another change waits for its first container to start.
     pub deadline: Time,
     /// If not, only its object tells how far it is.
     pub has_succeeded: bool,
-    /// Whether another change has gone on without it. Its result then counts only for an attempt that has waited for it.
+    /// Whether a change of 0.1.5 or earlier has gone on without it. Its result then counts only for an attempt that has waited for it.
     pub is_overtaken: bool,
     /// For a run of 0.1.3 or earlier, which was stored first: an object from before this second belongs to another run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_unix_s: Option<i64>,
+    /// The `ttlSecondsAfterFinished` that its Job gets once the result is stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl_seconds: Option<u64>,
+}
+
+/// The `ttlSecondsAfterFinished` of a hook Job. It could remove the only evidence of the result while no process looks.
+#[must_use]
+pub fn ttl_of(hook: &HelmHook) -> Option<u64> {
+    hook.object["spec"]["ttlSecondsAfterFinished"].as_u64().filter(|_| hook.target.gvk.kind == "Job")
 }
 
 impl JournalEntry {
@@ -169,6 +172,7 @@ impl JournalEntry {
             is_overtaken: false,
             change: String::new(),
             started_unix_s: None,
+            ttl_seconds: ttl_of(hook),
         }
     }
 }
@@ -176,17 +180,20 @@ impl JournalEntry {
 impl HookJournal {
     /// The journal that an attempt starts with. While it waits for a hook of other work, that work can still be taken up again.
     #[must_use]
-    pub fn continued(mut self, work: &str, deadline: Time) -> Self {
+    pub fn continued(mut self, request: &ReleaseRequest, deadline: Time) -> Self {
         if self.unfinished().next().is_none() {
-            self.proceed_with(work);
+            self.proceed_with(request);
         }
-        self.runs.iter_mut().filter(|it| it.work == work).for_each(|it| it.deadline = deadline);
+        for run in self.runs.iter_mut().filter(|it| request.shares_work_with(it)) {
+            request.work().clone_into(&mut run.work);
+            run.deadline = deadline;
+        }
         self
     }
 
     /// An attempt begins to write. Of other work, only what may still be running matters from now on.
-    pub fn proceed_with(&mut self, work: &str) {
-        self.runs.retain(|it| it.work == work || !it.has_succeeded);
+    pub fn proceed_with(&mut self, request: &ReleaseRequest) {
+        self.runs.retain(|it| request.shares_work_with(it) || !it.has_succeeded);
     }
 
     /// The runs that are not known to have ended.
@@ -200,40 +207,57 @@ impl HookJournal {
         run.map(|it| it.has_succeeded = true).is_some()
     }
 
-    /// Counts the failure of a Job or Pod, unless that is the one that was counted last.
-    pub fn count_failure(&mut self, limit: &RetryLimit, target: &ObjectRef, uid: &str, time: Time) {
-        if self.failures.as_ref().is_none_or(|it| it.uid != uid) {
-            let count = limit.failures(self).map_or(0, |it| it.count).saturating_add(1);
-            self.failures = Some(HookFailures {
-                request: limit.request.clone(),
-                change: limit.change.clone().unwrap_or_default(),
-                count,
-                target: target.clone(),
-                uid: uid.to_owned(),
-                time,
-            });
+    /// The failures that count against a request.
+    #[must_use]
+    pub fn failures_of(&self, request: &ReleaseRequest) -> Option<&HookFailures> {
+        self.failures.as_ref().filter(|it| request.has_caused(it))
+    }
+
+    /// Counts the failure of a Job or Pod. The one that was counted last counts once, but may have started since.
+    pub fn count_failure(
+        &mut self,
+        request: &ReleaseRequest,
+        target: &ObjectRef,
+        uid: &str,
+        start: HookStart,
+        time: Time,
+    ) {
+        match self.failures.as_mut().filter(|it| it.uid == uid) {
+            Some(counted) if start == HookStart::Started => counted.start = start,
+            Some(_) => {}
+            None => {
+                self.failures = Some(HookFailures {
+                    request: request.counter(),
+                    change: request.change().to_owned(),
+                    count: self.failures_of(request).map_or(0, |it| it.count).saturating_add(1),
+                    target: target.clone(),
+                    uid: uid.to_owned(),
+                    time,
+                    start,
+                });
+            }
         }
     }
 
-    /// Notes whether a change goes on without the unfinished run with this object.
-    pub fn set_overtaken(&mut self, target: &ObjectRef, is_overtaken: bool) {
-        self.runs
-            .iter_mut()
-            .filter(|it| it.target == *target && !it.has_succeeded)
-            .for_each(|it| it.is_overtaken = is_overtaken);
+    /// A request waits for the unfinished run with this object instead of starting its own, so it gets that result.
+    pub fn claim(&mut self, request: &ReleaseRequest, target: &ObjectRef) {
+        for run in self.runs.iter_mut().filter(|it| it.target == *target && !it.has_succeeded) {
+            request.change().clone_into(&mut run.change);
+            run.is_overtaken = false;
+        }
+    }
+
+    /// Whether the journal has the result of a run, whose Job has this UID now. The Job may then expire.
+    #[must_use]
+    pub fn has_result(&self, run: &JournalEntry, uid: &str) -> bool {
+        let is_counted = self.failures.as_ref().is_some_and(|it| it.uid == uid);
+        is_counted || self.unfinished().all(|it| it.target != run.target)
     }
 
     /// The run at which the attempt has stopped.
     #[must_use]
     pub fn awaited(&self) -> Option<&JournalEntry> {
         self.unfinished().find(|it| !it.is_overtaken)
-    }
-
-    /// What a revision that has succeeded still has to pass on.
-    #[must_use]
-    pub fn after_success(mut self) -> Self {
-        self.runs.retain(|it| it.is_overtaken && !it.has_succeeded);
-        Self { runs: self.runs, ..Self::default() }
     }
 
     /// Whether a missing object may be recreated after this attempt has failed. `source` is the journal of the earlier revision
@@ -255,14 +279,14 @@ impl HookJournal {
 
     /// How this journal changes an attempt at a plan, in words.
     #[must_use]
-    pub fn notes(self, work: &str, plan: &Plan) -> Vec<String> {
+    pub fn notes(self, request: &ReleaseRequest, plan: &Plan) -> Vec<String> {
         let mut journal = self;
-        journal.proceed_with(work);
+        journal.proceed_with(request);
         let mut notes = Vec::new();
-        for JournalEntry { target, work: of_run, .. } in journal.unfinished() {
-            let success = if of_run == work { "; if it succeeds, it does not run again" } else { "" };
+        for run in journal.unfinished() {
+            let success = if request.shares_work_with(run) { "; if it succeeds, it does not run again" } else { "" };
             let outlook = "is waited for if it still runs, and deleted if its Pods cannot start and a retry is left";
-            notes.push(format!("the earlier hook {target} {outlook}{success}"));
+            notes.push(format!("the earlier hook {} {outlook}{success}", run.target));
         }
         for (event, hooks) in &plan.hooks {
             let has_outputs = !journal.possible_outputs(*event, hooks).is_empty();
@@ -326,7 +350,10 @@ impl HookJournal {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+    use crate::application::Intent;
 
     fn job(name: &str) -> HelmHook {
         let object = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}});
@@ -334,37 +361,42 @@ mod tests {
         HelmHook { target, object, source: String::new(), events: [].into(), weight: 0, delete_policies: [].into() }
     }
 
-    #[test]
-    fn each_failed_job_counts_once_against_the_limit_of_its_request() {
-        let limit = |request: &str, retries| RetryLimit { request: request.to_owned(), change: None, retries };
-        let mut journal = HookJournal::default();
-        for (request, uid, expected) in [("a", "1", 1), ("a", "1", 1), ("a", "2", 2), ("b", "2", 0), ("b", "3", 1)] {
-            journal.count_failure(&limit(request, None), &job("migrate").target, uid, Time(1));
-            let is_exceeded = |retries| limit(request, retries).check(&journal, "it failed").is_err();
-            assert_eq!(
-                [None, Some(0), Some(1)].map(is_exceeded),
-                [false, expected > 0, expected > 1],
-                "{request} {uid}"
-            );
-        }
-        assert_eq!(journal.after_success(), HookJournal::default());
+    fn request(revision: u32) -> ReleaseRequest {
+        ReleaseRequest::to_roll_back(&Intent::default(), revision)
     }
 
     #[test]
-    fn a_new_change_resets_the_count_unless_it_is_refused() {
-        let limit = |id: &str, phase: &str| {
-            let change = json!({
-                "id": id, "kind": "Rollback", "origin": "Request", "phase": phase, "generation": 1, "startTime": "",
-                "specDigest": "",
-            });
-            let intent = Intent { change: serde_json::from_value(change).unwrap(), ..Intent::default() };
-            RetryLimit::new(&intent, "work", HelmHookPolicy { mode: None, retries: Some(0) })
-        };
+    fn each_failed_job_counts_once_against_the_limit_of_its_request() {
+        use HookStart::{NeverStarted, Started};
+        use RetryLimit::{Count, Unlimited, UntilStarted};
         let mut journal = HookJournal::default();
-        journal.count_failure(&limit("a", "Progressing"), &job("migrate").target, "1", Time(1));
-        for (id, phase, is_exceeded) in [("a", "Retrying", true), ("b", "Refused", true), ("b", "Progressing", false)] {
-            assert_eq!(limit(id, phase).is_exceeded(&journal), is_exceeded, "{id} {phase}");
+        for (revision, uid, start, exceeded) in [
+            (1, "1", NeverStarted, [false, false, true, false]),
+            (1, "1", Started, [false, true, true, false]),
+            (1, "1", NeverStarted, [false, true, true, false]),
+            (1, "2", Started, [false, true, true, true]),
+            (2, "2", Started, [false; 4]),
+            (2, "3", Started, [false, true, true, false]),
+        ] {
+            journal.count_failure(&request(revision), &job("migrate").target, uid, start, Time(1));
+            let failures = journal.failures_of(&request(revision));
+            let is_exceeded = |limit: RetryLimit| failures.is_some_and(|it| limit.check(it, "it failed").is_err());
+            assert_eq!([Unlimited, UntilStarted, Count(0), Count(1)].map(is_exceeded), exceeded, "{revision} {uid}");
         }
+    }
+
+    #[test]
+    fn a_job_may_expire_only_once_its_own_result_is_stored() {
+        let target = job("migrate").target;
+        let run = |event| JournalEntry::new("a", event, &job("migrate"), Time(1));
+        let mut journal = HookJournal { runs: vec![run(HookEvent::PreUpgrade)], ..HookJournal::default() };
+        assert!(!journal.has_result(&journal.runs[0], "1"));
+        journal.succeed(&target);
+        assert!(journal.has_result(&journal.runs[0], "1"));
+        journal.runs.push(run(HookEvent::PostUpgrade));
+        assert!(!journal.has_result(&journal.runs[0], "2"));
+        journal.count_failure(&request(1), &target, "2", HookStart::Started, Time(1));
+        assert_eq!(["2", "3"].map(|uid| journal.has_result(&journal.runs[1], uid)), [true, false]);
     }
 
     #[test]
@@ -409,26 +441,26 @@ mod tests {
         ] {
             assert_eq!(attempt.allows_repair(&source, &job("web").target), is_allowed, "{attempt:?}");
         }
-        assert_eq!(source.after_success(), HookJournal::default());
     }
 
     #[test]
     fn a_success_counts_for_one_hook_of_the_same_work_and_event() {
+        let [a, b, reverted] = &[1, 2, 3].map(request);
         let runs =
-            ["step1-7", "step2-7"].map(|name| JournalEntry::new("a", HookEvent::PreUpgrade, &job(name), Time(1)));
+            ["step1-7", "step2-7"].map(|name| JournalEntry::new(a.work(), HookEvent::PreUpgrade, &job(name), Time(1)));
         let mut journal = HookJournal { runs: runs.into(), ..HookJournal::default() };
         assert!(journal.succeed(&job("step1-7").target));
         let skipped = |work, event, names: [&str; 2]| {
-            let mut journal = journal.clone().continued("reverted while it waited", Time(2)).continued(work, Time(2));
+            let mut journal = journal.clone().continued(reverted, Time(2)).continued(work, Time(2));
             journal.proceed_with(work);
             [0, 1].map(|index| journal.success_of(event, &names.map(job), index).is_some())
         };
 
-        assert_eq!(skipped("a", HookEvent::PreUpgrade, ["step0-7", "step1-7"]), [false, true]);
-        assert_eq!(skipped("a", HookEvent::PreUpgrade, ["step1-8", "step2-8"]), [true, false]);
-        assert_eq!(skipped("a", HookEvent::PostUpgrade, ["step1-7", "step2-7"]), [false, false]);
-        assert_eq!(skipped("b", HookEvent::PreUpgrade, ["step1-7", "step2-7"]), [false, false]);
+        assert_eq!(skipped(a, HookEvent::PreUpgrade, ["step0-7", "step1-7"]), [false, true]);
+        assert_eq!(skipped(a, HookEvent::PreUpgrade, ["step1-8", "step2-8"]), [true, false]);
+        assert_eq!(skipped(a, HookEvent::PostUpgrade, ["step1-7", "step2-7"]), [false, false]);
+        assert_eq!(skipped(b, HookEvent::PreUpgrade, ["step1-7", "step2-7"]), [false, false]);
         let deadline = |work| journal.clone().continued(work, Time(2)).unfinished().next().unwrap().deadline;
-        assert_eq!(["a", "b"].map(deadline), [Time(2), Time(1)]);
+        assert_eq!([a, b].map(deadline), [Time(2), Time(1)]);
     }
 }

@@ -4,16 +4,17 @@ pub use barbless_api::crd::HelmHookMode;
 use barbless_api::crd::RevisionCause;
 use serde::{Deserialize, Serialize};
 
-use super::{DeleteCause, DeletePolicy, HelmHook, Plan, StepId, Work};
+use super::hook_journal::RetryLimit;
+use super::{DeleteCause, DeletePolicy, HelmHook, Plan, ReleaseAction, StepId, Work};
 use crate::application::Intent;
 
 /// The options of an Application, or their defaults in a package.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HelmHookPolicy {
-    /// Absent means [`HelmHookMode::Automatic`].
+    /// Absent means [`HelmHookMode::OnRequest`].
     #[serde(rename = "helmHooks", default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<HelmHookMode>,
-    /// Absent means no limit.
+    /// Absent means [`RetryLimit::UntilStarted`], and no limit for an installation.
     #[serde(rename = "helmHookRetries", default, skip_serializing_if = "Option::is_none")]
     pub retries: Option<u32>,
 }
@@ -40,10 +41,20 @@ impl HelmHookPolicy {
         *self == Self::default()
     }
 
+    /// How often a failed hook runs again. Nothing is migrated in an installation, whose dependencies may still be on their way.
+    #[must_use]
+    pub fn retry_limit(self, action: ReleaseAction) -> RetryLimit {
+        match (self.retries, action) {
+            (Some(retries), _) => RetryLimit::Count(retries),
+            (None, ReleaseAction::Upgrade | ReleaseAction::Rollback) => RetryLimit::UntilStarted,
+            (None, _) => RetryLimit::Unlimited,
+        }
+    }
+
     /// Whether a revision with this cause runs the Helm hooks.
     #[must_use]
     pub fn runs_hooks(self, cause: RevisionCause, repair: RepairKind) -> bool {
-        let is_automatic = self.mode != Some(HelmHookMode::OnRequest);
+        let is_automatic = self.mode == Some(HelmHookMode::Automatic);
         match cause {
             RevisionCause::Request | RevisionCause::Resumption => true,
             RevisionCause::Rotation | RevisionCause::HookValues => is_automatic,
@@ -96,7 +107,7 @@ mod tests {
     use super::*;
     use crate::grant::Scope;
     use crate::identity::ApplicationId;
-    use crate::release::{PlanInput, ReleaseAction, Rendered, plan};
+    use crate::release::{PlanInput, Rendered, plan};
 
     #[test]
     fn the_cause_and_the_option_decide_whether_hooks_run() {
@@ -112,8 +123,18 @@ mod tests {
             (Refresh, RepairKind::Upgrade, [false, false]),
         ] {
             let runs = |mode| HelmHookPolicy { mode, retries: None }.runs_hooks(cause, repair);
-            assert_eq!([None, Some(HelmHookMode::OnRequest)].map(runs), expected, "{cause:?}");
+            assert_eq!([Some(HelmHookMode::Automatic), None].map(runs), expected, "{cause:?}");
+            assert_eq!(runs(Some(HelmHookMode::OnRequest)), runs(None), "{cause:?}");
         }
+    }
+
+    #[test]
+    fn without_the_option_only_an_installation_repeats_a_hook_that_has_run() {
+        use RetryLimit::{Count, Unlimited, UntilStarted};
+        let actions = [ReleaseAction::Install, ReleaseAction::Upgrade, ReleaseAction::Rollback];
+        let limits = |retries| actions.map(|it| HelmHookPolicy { mode: None, retries }.retry_limit(it));
+        assert_eq!(limits(None), [Unlimited, UntilStarted, UntilStarted]);
+        assert_eq!(limits(Some(2)), [Count(2); 3]);
     }
 
     fn upgrade(objects: &[&Value]) -> Plan {

@@ -224,7 +224,7 @@ fn hint(reason: &str) -> &'static str {
             "the Application has the new spec, but somebody has rolled it back; run the command again"
         }
         Some(Code::HelmHookFailed) => {
-            "the Application stays, and the operator retries unless helmHookRetries forbids it; `barbless retry` runs the hook again"
+            "the Application stays; correct the cause and run `barbless retry`, which runs the hook again"
         }
         Some(Code::RetriesExceeded) => "correct the cause and run `barbless retry`, or roll back",
         Some(Code::Paused) => "the request stays, and is carried out when spec.paused is removed",

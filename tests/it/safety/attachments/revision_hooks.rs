@@ -124,7 +124,7 @@ async fn on_failure_reports_a_rollout_that_fails_after_the_apply() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn on_failure_runs_once_for_a_revision_across_retries_and_a_restart() {
-    let (cli, operator) = installed(&failing_job(), json!({})).await;
+    let (cli, operator) = installed(&failing_job(), json!({"release": {"helmHookRetries": 1000}})).await;
     let env = &cli.env;
     env.change("web", json!({"packageVersion": "2.0.0"})).await;
     let attempts = async |least: usize| {

@@ -4,10 +4,11 @@
 //! 2. History leaves no trace: a settled release has the objects of what was asked for last.
 //! 3. Every change ends: by its deadline it has a result, or its status has the failure or the wait.
 //! 4. Success is true: the status is Current, and a command succeeds, only if what was asked for runs.
-//! 5. Nothing runs unasked: every Job follows a request, a new value or a missing object.
+//! 5. Nothing runs unasked: every Job follows a request. With `helmHooks: Automatic`, a new value or a missing object is one too.
 //!
 //! `PROPTEST_CASES` sets the number of histories, and `PROPTEST_RNG_SEED` draws others.
 
+use barbless_api::crd::HelmHookMode;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
@@ -20,14 +21,16 @@ mod operator;
 mod player;
 mod release;
 
+const AUTOMATIC: Option<HelmHookMode> = Some(HelmHookMode::Automatic);
+
 fn config() -> ProptestConfig {
     let config = ProptestConfig::default();
     let rng_seed = if config.rng_seed == RngSeed::Random { RngSeed::Fixed(1) } else { config.rng_seed };
     ProptestConfig { rng_seed, failure_persistence: None, ..config }
 }
 
-fn played(steps: &[Step]) -> Result<Outcome, TestCaseError> {
-    play(steps).map_err(|violation| TestCaseError::fail(violation.to_string()))
+fn played(steps: &[Step], mode: Option<HelmHookMode>) -> Result<Outcome, TestCaseError> {
+    play(steps, mode).map_err(|violation| TestCaseError::fail(violation.to_string()))
 }
 
 fn quiet(actions: &[Action]) -> Vec<Step> {
@@ -40,7 +43,9 @@ proptest! {
     #[test]
     fn the_laws_hold_after_any_history(steps in history::any()) {
         let undisturbed = Vec::from_iter(steps.iter().map(|it| Step { noise: Noise::None, ..*it }));
-        prop_assert_eq!(played(&steps)?, played(&undisturbed)?, "noise changes nothing");
+        for mode in [None, AUTOMATIC] {
+            prop_assert_eq!(played(&steps, mode)?, played(&undisturbed, mode)?, "noise changes nothing with {:?}", mode);
+        }
     }
 }
 
@@ -49,14 +54,19 @@ fn each_request_has_one_job() {
     use Action::{Delete, Rollback, Rotate, Tenant, Upgrade, Version, Word};
     let steps = quiet(&[Word(1), Version(2), Rollback, Tenant(1), Upgrade, Rotate, Delete]);
     let expected = ["1 0 0 0", "1 1 0 0", "2 1 0 0", "1 0 0 0", "1 0 1 0", "2 1 1 0", "2 1 1 1", "2 1 1 1"];
-    assert_eq!(play(&steps).unwrap().jobs, expected);
+    assert_eq!(play(&steps, AUTOMATIC).unwrap().jobs, expected);
+    let requested = ["1 0 0 0", "1 1 0 0", "2 1 0 0", "1 0 0 0", "2 1 1 0", "2 1 1 1"];
+    assert_eq!(play(&steps, None).unwrap().jobs, requested);
 }
 
 #[test]
 fn maintenance_mode_starts_no_job() {
     use Action::{Maintain, Rollback, Tenant};
-    assert_eq!(play(&quiet(&[Maintain])).unwrap().jobs, ["1 0 0 0"]);
-    assert_eq!(play(&quiet(&[Tenant(1), Rollback, Maintain])).unwrap().jobs, ["1 0 0 0", "1 0 1 0", "1 0 0 0"]);
+    assert_eq!(play(&quiet(&[Maintain]), AUTOMATIC).unwrap().jobs, ["1 0 0 0"]);
+    assert_eq!(
+        play(&quiet(&[Tenant(1), Rollback, Maintain]), AUTOMATIC).unwrap().jobs,
+        ["1 0 0 0", "1 0 1 0", "1 0 0 0"]
+    );
 }
 
 #[test]
@@ -64,13 +74,13 @@ fn a_rollback_that_holds_is_not_current_after_any_failed_step() {
     for position in 0..24 {
         let mut steps = quiet(&[Action::Version(2), Action::Rollback]);
         steps[1].noise = Noise::Failure(position);
-        play(&steps).unwrap_or_else(|violation| panic!("{position}: {violation}"));
+        play(&steps, None).unwrap_or_else(|violation| panic!("{position}: {violation}"));
     }
 }
 
 #[test]
 fn a_frozen_rollback_that_is_repeated_after_a_repair_still_holds() {
     use Action::{DeleteObject, Rollback, Tenant};
-    let jobs = play(&quiet(&[Tenant(1), Rollback, DeleteObject, Rollback])).unwrap().jobs;
+    let jobs = play(&quiet(&[Tenant(1), Rollback, DeleteObject, Rollback]), AUTOMATIC).unwrap().jobs;
     assert_eq!(jobs, ["1 0 0 0", "1 0 1 0", "1 0 0 0", "1 0 0 0", "1 0 0 0"]);
 }

@@ -1,16 +1,19 @@
 use barbless_api::crd::RevisionCause::{HookValues, Maintenance, Refresh, Repair, Request, Rotation};
+use serde_json::json;
 
 use super::*;
+use crate::release::revision::recorded_change;
 
 /// The request, the values and the objects are one letter each. A fourth letter stands for maintenance mode.
 fn identity(letters: &str, cause: RevisionCause) -> ReleaseIdentity {
+    let change = recorded_change(&Intent::default(), &letters[..1], None);
     let basis = RenderBasis {
-        request: letters[..1].to_owned(),
+        request: ReleaseRequest::of_revision(&Intent::default(), &change).decision().to_owned(),
         values: Some(letters[1..2].to_owned()),
         output: Some(letters[2..3].to_owned()),
     };
     let origin = Some(RevisionOrigin { cause, requested_by: None });
-    ReleaseIdentity { basis: Some(basis), origin, ..ReleaseIdentity::new("web".to_owned()) }
+    ReleaseIdentity { basis: Some(basis), origin, change: Some(change), ..ReleaseIdentity::new("web".to_owned()) }
 }
 
 fn stored(letters: &str, status: ReleaseStatus) -> StoredRevision<'_> {

@@ -14,6 +14,7 @@ use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::release::data_loss::holds_data;
 use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::prune_protection::PruneProtection;
+use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::rules::Actor;
 use barbless_domain::release::spec::ReleaseSpec;
 use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history, scope};
@@ -35,8 +36,7 @@ use crate::redaction::sources::copied_secrets;
 pub(super) struct RevisionContent<'a> {
     pub(super) action: history::Action,
     pub(super) cause: RevisionCause,
-    /// See [`barbless_cluster::ChangeAttempt::work`].
-    pub(super) work: String,
+    pub(super) request: ReleaseRequest,
     pub(super) retry_limit: RetryLimit,
     pub(super) package_version: &'a str,
     pub(super) settings: &'a Value,
@@ -65,6 +65,7 @@ async fn pass_gate(
     if let Some(confirmed) = gate::confirmed_plan(&release.env, intent, planned.plan.action) {
         confirmed.allows_package(&planned.package_digest)?;
     }
+    planned.missing_request.clone().map_or(Ok(()), Err)?;
     planned.retries.check()?;
     // Before the gate, whose reads would fail on the first kind that is forbidden.
     check_rbac(release, &planned.plan, token).await?;
@@ -102,11 +103,11 @@ pub(crate) async fn apply(release: &Release, intent: &Intent, token: &Cancellati
             _ => history::Action::Upgrade,
         },
         cause: planned.cause,
-        retry_limit: planned.retries.limit.clone(),
+        retry_limit: planned.retries.limit,
         package_version: &package.package.manifest.version.to_string(),
         settings: &settings,
         notes: &planned.notes,
-        work: intent.apply_work(&planned.package_digest),
+        request: planned.retries.request.clone(),
         last_revision: planned.released.as_ref().map(|it| it.revision),
         rollback_of: None,
         set_aside: identity.hold.as_ref().map(|_| planned.plan.digest.as_str()),
@@ -223,7 +224,7 @@ pub(super) async fn deploy(
     unrecorded::begin_release(&release.packages).await;
     Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;
     Box::pin(origin::announce(&release.env, plan, content.cause)).await;
-    let (mut attempt, forwarded) = attempt::begin(release, intent, content.work, content.cause, deadline);
+    let (mut attempt, forwarded) = attempt::begin(release, intent, content.request, content.cause, deadline);
     attempt.retry_limit = content.retry_limit;
     attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
     attempt.generated_keys = identity.map(edited_secrets::generated_keys).unwrap_or_default();

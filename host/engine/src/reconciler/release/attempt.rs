@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::ChangeAttempt;
-use barbless_domain::application::{AttemptProgress, Intent};
+use barbless_domain::application::{AttemptProgress, Intent, ReconcileMode};
 use barbless_domain::event::Event;
 use barbless_domain::release::cause::RevisionCause;
+use barbless_domain::release::hook_journal::RetryLimit;
+use barbless_domain::release::request::ReleaseRequest;
 use tokio::sync::watch;
 
 use super::{Release, surviving_hooks};
@@ -15,21 +17,19 @@ use super::{Release, surviving_hooks};
 pub(super) fn begin<'a>(
     release: &'a Release,
     intent: &Intent,
-    work: String,
+    request: ReleaseRequest,
     cause: RevisionCause,
     timeout: Duration,
 ) -> (ChangeAttempt, impl Future<Output = ()> + use<'a>) {
     let env = &release.env;
     let (progress, mut news) = watch::channel(AttemptProgress { cause, ..AttemptProgress::default() });
     let attempt = ChangeAttempt {
-        work,
-        change: intent.change_id().to_owned(),
-        is_follow_up: intent.is_follow_up(),
-        is_first_try: intent.is_first_try(),
+        request,
+        is_patient: intent.mode == ReconcileMode::Continuous && !env.id.is_module(),
         fails_early: true,
         generated_keys: Default::default(),
         deleted_secrets: Arc::clone(&env.secrets.deleted),
-        retry_limit: Default::default(),
+        retry_limit: RetryLimit::Unlimited,
         deadline: env.instance.now().after(timeout),
         protected_revision: intent.input.observed.healthy_revision,
         progress,

@@ -7,11 +7,12 @@ use barbless_domain::application::FailedAttempts;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
-use barbless_domain::release::Plan;
 use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::{HelmHookPolicy, RepairKind, has_new_data, retain_hooks};
 use barbless_domain::release::repair::restore_secrets_first;
+use barbless_domain::release::request::ReleaseRequest;
+use barbless_domain::release::{Plan, hook_images};
 
 use super::{Release, repair, stored};
 use crate::reconciler::gate::Proposal;
@@ -24,16 +25,32 @@ pub(super) fn select(
     cause: RevisionCause,
     policy: HelmHookPolicy,
 ) {
-    let repair = if repair::needs_no_revision(release) { RepairKind::Recreation } else { RepairKind::Upgrade };
     if proposal.plan.running_hooks().next().is_none() {
         return;
     }
-    if policy.runs_hooks(cause, repair) {
+    if policy.runs_hooks(cause, repair_kind(release)) {
         return restore_removed_secrets(proposal, history);
     }
     let deployed = || stored::deployed(history).into_iter().flat_map(|it| &it.hooks).map(|it| &it.hook);
     let has_same_objects = matches!(cause, RevisionCause::Repair | RevisionCause::Maintenance);
     retain_hooks(Arc::make_mut(&mut proposal.plan), |hook| !has_same_objects && has_new_data(hook, deployed()));
+}
+
+fn repair_kind(release: &Release) -> RepairKind {
+    if repair::needs_no_revision(release) { RepairKind::Recreation } else { RepairKind::Upgrade }
+}
+
+/// Why a render has to wait for a request, if its cause leaves out a hook with a new image. It precedes [`select`].
+pub(super) fn missing_request(
+    release: &Release,
+    plan: &Plan,
+    history: &[Record],
+    cause: RevisionCause,
+    policy: HelmHookPolicy,
+) -> Option<Failure> {
+    let deployed = stored::deployed(history).filter(|_| !policy.runs_hooks(cause, repair_kind(release)))?;
+    let hooks = Vec::from_iter(deployed.hooks.iter().map(|it| &it.hook));
+    hook_images::check(plan, &hooks, &deployed.objects).err()
 }
 
 fn restore_removed_secrets(proposal: &mut Proposal, history: &[Record]) {
@@ -50,23 +67,26 @@ fn restore_removed_secrets(proposal: &mut Proposal, history: &[Record]) {
 /// What the failed hooks of earlier attempts mean for the next one.
 #[derive(Debug)]
 pub(crate) struct Retries {
+    pub(super) request: ReleaseRequest,
     pub(super) limit: RetryLimit,
     /// The error is the refusal of another attempt.
     pub(super) earlier: Result<Option<FailedAttempts>, Failure>,
 }
 
 impl Retries {
-    pub(super) fn of(limit: RetryLimit, plan: &Plan, last: Option<&Record>) -> Self {
+    pub(super) fn of(request: ReleaseRequest, policy: HelmHookPolicy, plan: &Plan, last: Option<&Record>) -> Self {
+        let limit = policy.retry_limit(plan.action);
         let earlier = last.filter(|_| plan.running_hooks().next().is_some()).map_or(Ok(None), |last| {
             let journal = last.hook_journal();
-            limit.check(&journal, &last.description)?;
-            Ok(limit.failures(&journal).filter(|_| last.has_failed()).map(|it| FailedAttempts {
-                count: it.count,
-                last_time: it.time,
+            let Some(failures) = journal.failures_of(&request) else { return Ok(None) };
+            limit.check(failures, &last.description)?;
+            Ok(last.has_failed().then(|| FailedAttempts {
+                count: failures.count,
+                last_time: failures.time,
                 failure: Code::HelmHookFailed.failure(&last.description),
             }))
         });
-        Self { limit, earlier }
+        Self { request, limit, earlier }
     }
 
     pub(super) fn check(&self) -> Result<(), Failure> {

@@ -74,6 +74,8 @@ pub struct Planned {
     pub(crate) maintenance_rules: Vec<conflict::Rule>,
     /// Why its revision is made.
     pub(crate) cause: RevisionCause,
+    /// Why it is not applied until somebody requests an upgrade.
+    pub(super) missing_request: Option<Failure>,
     pub(super) retries: Retries,
     /// What its apply adds to the objects.
     pub(crate) prune_protection: PruneProtection,

@@ -10,6 +10,7 @@ use barbless_domain::gate::{AdmittedPurge, DataAtRisk, DeletionRule, PlanFinding
 use barbless_domain::grant::Grant;
 use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::release::prune_protection::PruneProtection;
+use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::scope;
 use barbless_domain::release::transition::Transition;
 use barbless_domain::release::{Plan, ReleaseAction, RemovalInput, plan_removal, plan_removal_without_waiting};
@@ -153,7 +154,7 @@ pub(crate) async fn uninstall(
     release.packages.data().transition = Transition::default();
     release.cache().remaining = if is_deferred { admitted.plan().prune.clone() } else { Vec::new() };
     let (attempt, forwarded) =
-        super::attempt::begin(release, intent, intent.uninstall_work(), RevisionCause::Request, deadline);
+        super::attempt::begin(release, intent, ReleaseRequest::to_uninstall(intent), RevisionCause::Request, deadline);
     let mut remover = cluster.with_verified_hooks(verified).with_prune_protection(PruneProtection::of(intent));
     // Skipping the hooks is the way out of a deletion that hangs, so it waits for none either.
     if let Some(attempt) = (!skip_hooks).then_some(attempt) {

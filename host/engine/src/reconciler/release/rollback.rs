@@ -12,8 +12,8 @@ use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
 use barbless_domain::reason::Code;
 use barbless_domain::release::cause::{self, RevisionCause};
 use barbless_domain::release::conflict::ApplyPurpose;
-use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::HelmHookPolicy;
+use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::revision::{RestoredRevision, restored_identity, restores_inputs};
 use barbless_domain::release::revisions::{self, RollbackVerdict};
 use barbless_domain::release::secret_edits::SecretEdits;
@@ -323,8 +323,7 @@ async fn prepare_rollback<'a>(
     let cause = cause::of_rollback(intent, &stored, maintenance);
     let hook_policy = HelmHookPolicy::of(intent, identity.as_ref().map(|it| it.helm_hook_defaults).unwrap_or_default());
     helm_hooks::select(release, &mut proposal, history, cause, hook_policy);
-    let limit = RetryLimit::new(intent, &Intent::rollback_work(revision), hook_policy);
-    let retries = Retries::of(limit, &proposal.plan, Some(last));
+    let retries = Retries::of(ReleaseRequest::to_roll_back(intent, revision), hook_policy, &proposal.plan, Some(last));
     let maintenance_rules = maintenance::rules(&stored, &proposal.plan, maintenance, cause);
     Ok(PreparedRollback { proposal, target, last, patches, identity, cause, retries, maintenance_rules, notes })
 }
@@ -418,7 +417,7 @@ async fn apply_rollback(
         notes: &target.notes,
         last_revision: Some(last.revision),
         rollback_of: Some(revision),
-        work: Intent::rollback_work(revision),
+        request: retries.request,
         retry_limit: retries.limit,
         set_aside: holds.then(|| last.set_aside.as_deref().unwrap_or(&last.digest)),
         seed: last.seed.as_deref(),

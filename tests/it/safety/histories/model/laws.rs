@@ -4,7 +4,7 @@
 //! 2. History leaves no trace: a settled release has the objects of a new installation of what was asked for last.
 //! 3. Every change ends: it succeeds or reports a failure in time.
 //! 4. Success is true: kstatus reads Current only while the spec is what runs.
-//! 5. Nothing runs unasked: a Job follows only a request, or a rule that is left on. A pause writes nothing.
+//! 5. Nothing runs unasked: a Job follows only a request, or a rule that is turned on. A pause writes nothing.
 
 mod accidents;
 mod backups;
@@ -66,6 +66,11 @@ fn play_or_panic(script: &Script, packages: &Path) -> (Outcome, Log) {
     (outcome.unwrap_or_else(|it| panic!("{it:?}\n{}", log.lines.join("\n"))), log)
 }
 
+/// A history in which each new value of a hook shows as a Job.
+fn automatic(actions: &[Action], noise: Noise) -> Script {
+    Script { helm_hooks: HelmHookMode::Automatic, ..Script::of(Flavor::WithHooks, actions, noise) }
+}
+
 fn require_equal<T: PartialEq + std::fmt::Debug>(law: &'static str, found: &T, expected: &T) -> Result<(), Violation> {
     if found == expected { Ok(()) } else { Err(Violation::new(law, format!("{found:?} instead of {expected:?}"))) }
 }
@@ -124,7 +129,7 @@ fn a_refused_run_during_a_migration_applies_nothing() {
         Action::Tenant(3),
         Action::Tenant(4),
     ];
-    let mut script = Script::of(Flavor::WithHooks, &actions, Noise::None);
+    let mut script = automatic(&actions, Noise::None);
     script.steps[1].is_overtaken = true;
     let (outcome, log) = play_or_panic(&script, packages.path());
     assert!(log.coverage.contains(&"refused run"));
@@ -151,7 +156,7 @@ fn changes_wait_while_objects_exceed_the_bounds_on_memory() {
         Action::Rollback,
         Action::Uninstall,
     ];
-    let mut script = Script::of(Flavor::WithHooks, &life, Noise::HugeObjects);
+    let mut script = automatic(&life, Noise::HugeObjects);
     script.steps[0].noise = Noise::None;
     script.auto_rollback = AutoRollback::Everything;
     let (outcome, log) = play_or_panic(&script, packages.path());
@@ -163,7 +168,7 @@ fn changes_wait_while_objects_exceed_the_bounds_on_memory() {
 }
 
 #[test]
-fn with_the_option_only_requests_start_jobs_and_a_pause_repeats_none() {
+fn only_requests_start_jobs_and_a_pause_repeats_none() {
     let packages = package::publish();
     let life = [
         Action::Install(Default::default()),
@@ -174,7 +179,7 @@ fn with_the_option_only_requests_start_jobs_and_a_pause_repeats_none() {
         Action::Maintain,
         Action::Uninstall,
     ];
-    let script = Script { helm_hooks: HelmHookMode::OnRequest, ..Script::of(Flavor::WithHooks, &life, Noise::Pause) };
+    let script = Script::of(Flavor::WithHooks, &life, Noise::Pause);
     let (outcome, log) = play_or_panic(&script, packages.path());
     assert_eq!(outcome.jobs, ["1 0 0", "2 0 0", "1 0 0", "1 0 1"], "{}", log.lines.join("\n"));
     assert!(log.coverage.contains(&"pause during a migration"));
@@ -187,6 +192,14 @@ fn a_chosen_password_survives_a_restart_a_deletion_and_an_automatic_rollback() {
         [Action::Install(Default::default()), Action::ChoosePassword(package::BROKEN_WORD), Action::DeleteSecret];
     let script = Script { auto_rollback: AutoRollback::Everything, ..Script::of(Flavor::Chart, &life, Noise::None) };
     assert_eq!(play_or_panic(&script, packages.path()).0.jobs, ["1 0 0", "1 99 0", "1 0 0"]);
+}
+
+#[test]
+fn a_migration_that_outlasts_its_timeout_causes_no_automatic_rollback() {
+    let packages = package::publish();
+    let life = [Action::Install(Default::default()), Action::Accident(steps::Accident::MigrationOutlastsTimeout, 1)];
+    let script = Script { auto_rollback: AutoRollback::Everything, ..Script::of(Flavor::Chart, &life, Noise::None) };
+    assert_eq!(play_or_panic(&script, packages.path()).0.jobs, ["1 0 0", "1 1 0", "1 2 0"]);
 }
 
 #[test]
@@ -208,7 +221,7 @@ fn an_automatic_rollback_can_undo_a_setting() {
 fn a_restart_does_not_merge_a_hook_value_into_the_running_change() {
     let packages = package::publish();
     let actions = [Action::Install(Default::default()), Action::Version(2), Action::Tenant(1)];
-    let mut script = Script::of(Flavor::WithHooks, &actions, Noise::None);
+    let mut script = automatic(&actions, Noise::None);
     script.steps[1].is_overtaken = true;
     script.steps[2].noise = Noise::Restart;
     let mut log = Log::default();
@@ -244,7 +257,7 @@ fn the_restore_of_a_frozen_rollback_starts_no_job() {
     let packages = package::publish();
     let actions = [Action::Install(Default::default()), Action::Tenant(1), Action::FrozenRollback, Action::Restore];
     for noise in [Noise::None, Noise::Restart] {
-        let (outcome, log) = play_or_panic(&Script::of(Flavor::WithHooks, &actions, noise), packages.path());
+        let (outcome, log) = play_or_panic(&automatic(&actions, noise), packages.path());
         assert_eq!(outcome.jobs, ["1 0 0", "1 0 1", "1 0 0"], "{}", log.lines.join("\n"));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use barbless_api::crd::{ApplicationSpec, ApplicationStatus};
+use barbless_api::crd::{ApplicationSpec, ApplicationStatus, HelmHookMode};
 use serde_json::{Value, json};
 
 use crate::application::{ApplicationInput, CommandRequest, Retention};
@@ -19,8 +19,8 @@ pub(super) struct StoredApplication {
 }
 
 impl StoredApplication {
-    pub(super) fn new() -> Self {
-        let release = json!({"timeout": format!("{TIMEOUT_SECONDS}s")});
+    pub(super) fn new(helm_hooks: Option<HelmHookMode>) -> Self {
+        let release = json!({"timeout": format!("{TIMEOUT_SECONDS}s"), "helmHooks": helm_hooks});
         let spec = json!({"packageName": "db", "packageVersion": "1.0.0", "settings": {"word": 0}, "release": release});
         Self {
             spec: serde_json::from_value(spec).unwrap(),

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use barbless_api::crd::{ChangePhase, DeletionPolicy, Maintenance};
+use barbless_api::crd::{ChangePhase, DeletionPolicy, HelmHookMode, Maintenance};
 use serde_json::json;
 
 use super::application::{StoredApplication, TIMEOUT_SECONDS};
@@ -72,12 +72,14 @@ struct Player {
     command: Option<(CommandRequest, Objects)>,
     /// How many Jobs have a cause. One that is not used lapses when the release settles.
     jobs_asked_for: usize,
+    /// Whether new values and missing objects are such a cause.
+    is_automatic: bool,
 }
 
-pub(super) fn play(steps: &[Step]) -> Result<Outcome, Violation> {
+pub(super) fn play(steps: &[Step], helm_hooks: Option<HelmHookMode>) -> Result<Outcome, Violation> {
     let mut cluster = Cluster {
         now: Time(1_800_000_000_000),
-        application: Some(StoredApplication::new()),
+        application: Some(StoredApplication::new(helm_hooks)),
         release: Release::default(),
         tenant: 0,
         unmet: Vec::new(),
@@ -85,7 +87,9 @@ pub(super) fn play(steps: &[Step]) -> Result<Outcome, Violation> {
     };
     let operator = Operator::start(&mut cluster);
     let spec = Objects { version: 1, ..Objects::default() };
-    let mut player = Player { cluster, operator, spec, expected: Expected::Spec, command: None, jobs_asked_for: 1 };
+    let is_automatic = helm_hooks == Some(HelmHookMode::Automatic);
+    let mut player =
+        Player { cluster, operator, spec, expected: Expected::Spec, command: None, jobs_asked_for: 1, is_automatic };
     player.wait(Noise::None, false)?;
     for (index, step) in steps.iter().enumerate() {
         if player.cluster.application.is_none() {
@@ -136,7 +140,11 @@ impl Player {
             Action::Delete => application.is_deleting = true,
             Action::DeleteAndKeep => self.delete_and_keep(noise)?,
         }
-        self.jobs_asked_for += usize::from(!matches!(action, Action::Maintain | Action::DeleteAndKeep));
+        self.jobs_asked_for += usize::from(match action {
+            Action::Maintain | Action::DeleteAndKeep => false,
+            Action::Tenant(_) | Action::Rotate | Action::DeleteObject => self.is_automatic,
+            _ => true,
+        });
         self.operator.observe(&mut self.cluster);
         Ok(())
     }
@@ -163,7 +171,7 @@ impl Player {
             _ => Expected::Spec,
         };
         // The values of hooks follow in a revision of their own.
-        self.jobs_asked_for += usize::from(target.tenant != self.spec.tenant);
+        self.jobs_asked_for += usize::from(self.is_automatic && target.tenant != self.spec.tenant);
         let command = CommandRequest { rollback_to: Some(revision), ..command };
         self.cluster.application().request(&command, (ROLLBACK_TO, revision.to_string()), UPGRADE);
         self.command = Some((command, target));

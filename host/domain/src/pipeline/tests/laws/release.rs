@@ -11,8 +11,9 @@ use crate::application::Intent;
 use crate::application::hold::{self, RestoredInputs, RevisionInputs};
 use crate::event::{Answer, Failure, Released, Rendered};
 use crate::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause, RevisionOrigin};
-use crate::release::hook_policy::{HelmHookPolicy, RepairKind};
+use crate::release::hook_policy::{HelmHookMode, HelmHookPolicy, RepairKind};
 use crate::release::rendering::RenderContext;
+use crate::release::request::ReleaseRequest;
 use crate::release::revision::{self, RestoredRevision};
 use crate::release::revisions::{RollbackVerdict, StoredRevision, check_rollback};
 use crate::release::{Hold, ReleaseIdentity, ReleaseStatus};
@@ -183,7 +184,7 @@ impl Release {
     }
 
     pub(super) fn begin_apply(&mut self, intent: &Intent, plan: Plan) -> Objects {
-        self.begin(intent, plan, None, intent.apply_work(PACKAGE_DIGEST))
+        self.begin(intent, plan, None, &ReleaseRequest::to_apply(intent, PACKAGE_DIGEST))
     }
 
     /// The error is the answer if no revision follows.
@@ -208,7 +209,7 @@ impl Release {
         let maintenance = intent.input.is_in_maintenance();
         let cause = cause::of_rollback(intent, &self.stored(), maintenance);
         let plan = Plan { objects: target.objects, maintenance, identity, cause };
-        Ok(self.begin(intent, plan, Some(revision), Intent::rollback_work(revision)))
+        Ok(self.begin(intent, plan, Some(revision), &ReleaseRequest::to_roll_back(intent, revision)))
     }
 
     fn hold_of(&self, intent: &Intent, revision: u32) -> Option<Hold> {
@@ -237,12 +238,15 @@ impl Release {
         intent: &Intent,
         Plan { objects, maintenance, mut identity, cause }: Plan,
         rollback_of: Option<u32>,
-        work: String,
+        request: &ReleaseRequest,
     ) -> Objects {
+        let work = request.work().to_owned();
         let attempt = self.records.last().filter(|it| it.status != ReleaseStatus::Deployed);
-        let runs_hooks = HelmHookPolicy::of(intent, HelmHookPolicy::default()).runs_hooks(cause, RepairKind::Upgrade);
+        let policy = HelmHookPolicy::of(intent, HelmHookPolicy::default());
+        let is_automatic = policy.mode == Some(HelmHookMode::Automatic);
+        let is_new = attempt.is_none_or(|it| it.work != work || (is_automatic && it.objects != objects));
         identity.origin = Some(RevisionOrigin { cause, requested_by: None });
-        if runs_hooks && attempt.is_none_or(|it| it.work != work || it.objects != objects) {
+        if policy.runs_hooks(cause, RepairKind::Upgrade) && is_new {
             self.jobs.push(objects);
         }
         (self.live, self.lacks_object) = (Some(objects), false);

@@ -9,6 +9,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::{Permission, needs};
 use barbless_domain::pipeline::App;
 use barbless_domain::release::Plan;
+use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::scope::ObjectChanges;
 use barbless_domain::release::scope::ReleaseOwner;
 
@@ -118,8 +119,9 @@ fn describe(
     let RollbackRequest { history, target, mask, show_secrets } = *request;
     let id = &target.application;
     let journal = history.last().map(Record::hook_journal).unwrap_or_default();
+    let rollback = ReleaseRequest::to_roll_back(intent, target.revision);
     let subject = PlanSubject {
-        notes: [journal.notes(&Intent::rollback_work(target.revision), &preview.plan), preview.notes].concat(),
+        notes: [journal.notes(&rollback, &preview.plan), preview.notes].concat(),
         package: target.package.0.clone(),
         version: target.package.1.clone(),
         show_secrets,

@@ -13,10 +13,10 @@ use barbless_domain::hook::Stage;
 use barbless_domain::queue::Time;
 use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause};
-use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::HelmHookPolicy;
 use barbless_domain::release::incomplete::IncompleteRender;
 use barbless_domain::release::prune_protection::PruneProtection;
+use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
 use barbless_domain::release::revisions::ComparedRender;
 use barbless_domain::release::rules::Actor;
@@ -220,6 +220,9 @@ impl Planner<'_> {
         let next = NextRevision { identity: &identity, digest: &digest, maintenance, due };
         let cause = cause::of_render(intent, &stored, |index| history[index].identity(), &next);
         let hook_policy = HelmHookPolicy::of(intent, identity.helm_hook_defaults);
+        // In maintenance mode, such a revision only adds the label.
+        let missing_request =
+            helm_hooks::missing_request(release, &proposal.plan, &history, cause, hook_policy).filter(|_| !maintenance);
         helm_hooks::select(release, &mut proposal, &history, cause, hook_policy);
         let plan = Arc::clone(&proposal.plan);
         let follows_success = last.is_some_and(|it| it.status == ReleaseStatus::Deployed) && !is_rename;
@@ -234,8 +237,9 @@ impl Planner<'_> {
         let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
         let pruned_revisions =
             history::pruned(&recorded, intent.input.release().kept_revisions, intent.input.observed.healthy_revision);
-        let work = intent.apply_work(&package.package.digest);
-        let journal = last.map(Record::hook_journal).unwrap_or_default();
+        let request = ReleaseRequest::to_apply(intent, &package.package.digest);
+        let mut hook_notes = last.map(Record::hook_journal).unwrap_or_default().notes(&request, &plan);
+        hook_notes.extend(missing_request.iter().map(|it| format!("this revision waits: {}", it.message)));
         let earlier = (!made.generated.is_empty()).then(|| passwords::Earlier::of(&history, saved.as_ref())).flatten();
         let replaced_passwords = match earlier {
             Some(earlier) => Box::pin(passwords::replaced(&release.env, &plan, &made.generated, &earlier)).await?,
@@ -254,8 +258,9 @@ impl Planner<'_> {
         Ok(Planned {
             prune_protection: PruneProtection::of(intent),
             replaced_passwords,
-            hook_notes: journal.notes(&work, &plan),
-            retries: Retries::of(RetryLimit::new(intent, &work, hook_policy), &plan, last),
+            hook_notes,
+            missing_request,
+            retries: Retries::of(request, hook_policy, &plan, last),
             incomplete,
             has_earlier_values: made.earlier_values.is_some(),
             computed: rendered.computed,

@@ -7,7 +7,7 @@ use super::package::{self, Flavor};
 use super::steps::{Accident, Action, Complication, Interference, Noise, Rotation, Script};
 use super::{play, play_or_panic};
 
-const ACCIDENTS: [(Accident, &[&str]); 22] = [
+const ACCIDENTS: [(Accident, &[&str]); 25] = [
     (Accident::DuringMigration(Interference::DeleteSecret), &["1 1 0"]),
     (Accident::DuringMigration(Interference::DeleteSecretAndChangeMore), &["1 1 0", "1 2 0"]),
     (Accident::DuringMigration(Interference::EditPassword), &["1 1 0"]),
@@ -30,6 +30,9 @@ const ACCIDENTS: [(Accident, &[&str]); 22] = [
     (Accident::RollbackMeetsFailedRotation, &["1 1 0", "1 1 0", "1 0 0", "1 2 0"]),
     (Accident::RefusedRollbackMeetsFailingMigration, &["1 1 0", "1 1 0"]),
     (Accident::MigrationCannotStart, &["1 1 0", "1 1 0"]),
+    (Accident::RotationMeetsFailedMigration, &["1 1 0", "1 1 0"]),
+    (Accident::RepeatedRequestMeetsFailingMigration, &["1 1 0", "1 1 0"]),
+    (Accident::MigrationOutlastsTimeout, &["1 1 0", "1 2 0"]),
 ];
 
 /// A hook changes a value during each.
@@ -50,7 +53,7 @@ const WITH_HOOKS: [(Action, &[&str]); 10] = [
 /// The last step shows whether the password is still known after the accident.
 fn script(flavor: Flavor, accident: Accident, noise: Noise) -> Script {
     let life = [Action::Install(Default::default()), Action::Accident(accident, 1), Action::DeleteSecret];
-    let mut script = Script { helm_hooks: HelmHookMode::OnRequest, ..Script::of(flavor, &life, Noise::None) };
+    let mut script = Script::of(flavor, &life, Noise::None);
     script.steps[1].noise = noise;
     script
 }
@@ -65,7 +68,6 @@ fn require_jobs_with_hooks(noises: &[Noise]) {
     require_jobs_of(WITH_HOOKS.iter().flat_map(|&(action, jobs)| {
         noises.iter().map(move |&noise| {
             let mut script = Script::of(Flavor::WithHooks, &[Action::Install(Default::default()), action], noise);
-            script.helm_hooks = HelmHookMode::OnRequest;
             script.steps[0].noise = Noise::None;
             (script, jobs)
         })
@@ -104,7 +106,7 @@ fn neither_does_an_accident_with_noise() {
 
 #[test]
 #[ignore = "sweeps: interrupts each accident at several writes"]
-fn neither_does_one_during_a_migration_without_the_options() {
+fn neither_does_one_during_a_migration_with_automatic_hooks() {
     let accidents = Vec::from_iter(ACCIDENTS.into_iter().filter(|it| matches!(it.0, Accident::DuringMigration(_))));
     require_jobs(HelmHookMode::Automatic, &accidents, &[vec![Noise::None], all_noises()].concat());
 }

@@ -17,6 +17,8 @@ pub(super) enum Ending {
     Success,
     /// It runs until the password exists.
     NeedsSecret,
+    /// It runs until it gets another ending.
+    Never,
     Failure,
     /// Its Pod never gets an image, so it does not count as running.
     NoImage,
@@ -55,13 +57,16 @@ impl Migrations {
                 self.ends_at = Some(Instant::now() + DURATION);
             }
         }
+        if self.ending == Ending::Never {
+            return Ok(());
+        }
         let secret = format!("{}/login", collection("Secret"));
         if self.ending == Ending::NeedsSecret && cluster.send("GET", &secret, &json!({})).await.is_null() {
             return Ok(());
         }
         if self.ends_at.take_if(|at| self.ending == Ending::NoImage || *at <= Instant::now()).is_some() {
             let run = match std::mem::take(&mut self.ending) {
-                Ending::Success | Ending::NeedsSecret => None,
+                Ending::Success | Ending::NeedsSecret | Ending::Never => None,
                 Ending::Failure => Some("fail"),
                 Ending::NoImage => Some("image-pull"),
             };

@@ -28,6 +28,7 @@ use crate::support::condition;
 
 mod accidents;
 mod deletions;
+mod migrations;
 mod rollbacks;
 
 const POLL: Duration = Duration::from_secs(1);
@@ -385,9 +386,9 @@ impl<'a> Player<'a> {
                 "observationPeriod": "1h",
             },
         });
-        if self.script.helm_hooks == HelmHookMode::OnRequest {
-            spec["release"]["helmHooks"] = "OnRequest".into();
-            spec["release"]["helmHookRetries"] = 0.into();
+        if self.script.helm_hooks == HelmHookMode::Automatic {
+            spec["release"]["helmHooks"] = "Automatic".into();
+            spec["release"]["helmHookRetries"] = 1000.into();
         }
         if self.script.settings_size == SettingsSize::Large {
             self.log.coverage.push("large settings");

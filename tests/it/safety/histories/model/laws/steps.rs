@@ -70,7 +70,7 @@ pub(super) enum Action {
 pub(super) enum Complication {
     /// `deletionPolicy: Orphan` is set once objects can have been deleted.
     LateOrphan,
-    /// It follows settings whose migration has failed, and needs `helmHookRetries: 0`.
+    /// It follows settings whose migration has failed, and needs the defaults for Helm hooks.
     FailedUpgrade,
 }
 
@@ -92,11 +92,11 @@ pub(super) enum Accident {
     /// It needs no automatic rollback.
     SecretIsDeletedWhilePodsStart,
     SecretIsDeletedWhileFrozen,
-    /// It needs `helmHookRetries: 0`, and no automatic rollback.
+    /// It needs the defaults for Helm hooks, and no automatic rollback.
     SecretIsDeletedAfterLastRetry,
     /// The next change waits for a dependency. It needs no automatic rollback either.
     SecretIsDeletedAfterFailedUpgrade,
-    /// It needs `helmHookRetries: 0`. The next change replaces the rollback.
+    /// It needs the defaults for Helm hooks. The next change replaces the rollback.
     SecretIsDeletedAfterFailedRollback,
     /// An edited password is rotated by an upgrade that then fails. It needs no automatic rollback.
     RotatedPasswordIsDeletedAfterFailedUpgrade,
@@ -104,12 +104,18 @@ pub(super) enum Accident {
     SettingRemovesSecret,
     RollbackMeetsEditedPassword,
     RollbackMeetsWaitingRotation(Rotation),
-    /// It needs `helmHookRetries: 0`, and no automatic rollback.
+    /// It needs the defaults for Helm hooks, and no automatic rollback.
     RollbackMeetsFailedRotation,
     /// It needs the same.
     RefusedRollbackMeetsFailingMigration,
     /// It needs the same.
     MigrationCannotStart,
+    /// It needs the same.
+    RotationMeetsFailedMigration,
+    /// It needs the same. The change is reverted and requested again while its migration runs.
+    RepeatedRequestMeetsFailingMigration,
+    /// It takes several timeouts, and a second change arrives meanwhile.
+    MigrationOutlastsTimeout,
     /// It needs hooks.
     UpgradeLacksHookValue,
     /// It needs hooks too.
@@ -215,6 +221,7 @@ pub(super) struct Script {
     pub(super) flavor: Flavor,
     pub(super) auto_rollback: AutoRollback,
     pub(super) settings_size: SettingsSize,
+    /// `OnRequest` stands for the defaults, and `Automatic` for the options that turn them off.
     pub(super) helm_hooks: HelmHookMode,
     pub(super) steps: Vec<Step>,
 }
@@ -226,7 +233,7 @@ impl Script {
             flavor,
             auto_rollback: AutoRollback::Off,
             settings_size: SettingsSize::Small,
-            helm_hooks: HelmHookMode::Automatic,
+            helm_hooks: HelmHookMode::OnRequest,
             steps,
         }
     }
@@ -241,7 +248,7 @@ impl Script {
             script.settings_size = SettingsSize::Large;
         }
         if seed % 8 == 4 {
-            script.helm_hooks = HelmHookMode::OnRequest;
+            script.helm_hooks = HelmHookMode::Automatic;
         }
         let mut version = 1;
         let mut has_word = false;

@@ -133,6 +133,9 @@ impl Player<'_> {
             Accident::RollbackMeetsFailedRotation => Box::pin(self.roll_back_failed_rotation(word, noise)).await?,
             Accident::RefusedRollbackMeetsFailingMigration => Box::pin(self.refuse_rollback(word, noise)).await?,
             Accident::MigrationCannotStart => Box::pin(self.retry_stuck_migration(word, noise)).await?,
+            Accident::RotationMeetsFailedMigration => Box::pin(self.rotate_after_failure(word, noise)).await?,
+            Accident::RepeatedRequestMeetsFailingMigration => Box::pin(self.repeat_request(word, noise)).await?,
+            Accident::MigrationOutlastsTimeout => Box::pin(self.outlast_timeout(word, noise)).await?,
             Accident::UpgradeLacksHookValue => Box::pin(self.upgrade_without_hook_value(word, noise)).await?,
             Accident::OrphanIsSetInTime => Box::pin(self.keep_release(word, noise)).await?,
         }
@@ -185,6 +188,8 @@ impl Player<'_> {
 
     /// The Job outlasts the last try, a hook's value and a restart. It can still start, so a backup waits for the retry.
     async fn retry_stuck_migration(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        // By default, a Job that has never started is replaced.
+        self.patch(json!({"spec": {"release": {"helmHookRetries": 0}}})).await;
         self.migrations.ending = Ending::NoImage;
         self.change(Inputs { word, ..self.spec }).await;
         self.reach(Moment::RetriesExceeded, STEP_MAX, noise).await?;

@@ -67,6 +67,7 @@ impl Player<'_> {
         }
         self.patch(json!({"metadata": {"annotations": {ROTATE_SECRETS: null, ROLLBACK_TO: null}}})).await;
         // The upgrade is tried again without the rotation.
+        self.retry(word).await;
         self.reach(Moment::Migration, STEP_MAX, noise).await?;
         self.annotate(ROLLBACK_TO, Some(&target)).await;
         self.change_hook_value(word).await;
