@@ -248,6 +248,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             app.retry_postponed_hook(now);
         }
     }
+    app.store_refusal(now, &mut out);
     app.queue_actions(now);
     app.queue_objects(now);
     app.pump(now, &mut out);
@@ -536,7 +537,7 @@ impl App {
             return;
         }
         if new.rollback_to().is_none() {
-            self.facts.refused_rollback = None;
+            self.facts.refused_rollback = self.stored_refusal();
         }
         let wanted = self.rollback.follow_request(old.as_ref().and_then(|old| old.rollback_to()), new.rollback_to());
         // A module that is not loaded finds the request at its first run.

@@ -344,6 +344,21 @@ async fn the_operator_undoes_an_atomic_upgrade_whose_command_was_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_refused_rollback_does_not_keep_an_atomic_upgrade_from_being_undone() {
+    let fixture = installed(Mode::Operator, &[MIGRATION]).await;
+    let env = &fixture.env;
+    let (said, ()) = tokio::join!(fixture.upgrade("--set migration=hang --atomic", 1), async {
+        let job = started_job(env).await;
+        env.cluster.annotate_application(&env.id("web"), ROLLBACK_TO, Some("9")).await.unwrap();
+        env.wait_for_application("web", "refused", |it| it["status"]["previousChange"]["phase"] == "Refused").await;
+        let fail = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "fail"}}});
+        env.send("PATCH", "apis/batch/v1", &format!("jobs/{job}"), &fail).await.unwrap();
+    });
+    assert!(said.contains("was rolled back"), "{said}");
+    assert_eq!(fixture.values().await, json!({"word": "first"}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_uninstall_fails_if_somebody_removes_the_finalizer() {
     let template = MIGRATION.1.replace("pre-upgrade", "pre-delete");
     let fixture = installed(Mode::Operator, &[(MIGRATION.0, &template)]).await;

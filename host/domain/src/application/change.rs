@@ -3,6 +3,7 @@
 //! Only the Application, its sources and its update policy start a change. Values of hooks, the platform and repairs never do.
 //! See docs/internals/decisions/0033.
 
+mod refusal;
 #[cfg(test)]
 mod tests;
 
@@ -14,6 +15,7 @@ use barbless_api::crd::{
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+pub(crate) use self::refusal::is_unchecked_rollback;
 use super::requests::{rollback_id, upgrade_id};
 use super::status::whole_seconds;
 use super::{ApplicationInput, CommandRequest};
@@ -32,6 +34,8 @@ pub struct ChangeLog {
     pub(crate) previous: Option<Box<ChangeStatus>>,
     /// The newest revision, unless it was requested.
     pub(crate) follow_up: Option<Box<FollowUpStatus>>,
+    /// Why the last request for a rollback was refused.
+    refusal: Option<Box<Failure>>,
 }
 
 /// What the running attempt of a change reports.
@@ -85,6 +89,8 @@ struct Requests {
     /// Whether one of the new ones asks for a change, and not only for an option.
     starts_change: bool,
     command: Option<String>,
+    /// The origin of a new request for a rollback.
+    rollback: Option<ChangeOrigin>,
 }
 
 impl Requests {
@@ -100,11 +106,16 @@ impl Requests {
         };
         let upgrade = requests.upgrade.as_deref().map(upgrade_id);
 
-        let starters = [
-            requests.command.as_ref().map(CommandRequest::request_id),
-            upgrade.clone(),
-            input.rollback_to().map(rollback_id),
-        ];
+        // An annotation that has no more effect does not stand in the way of an automatic rollback.
+        let annotated = requests.rollback_to.map(rollback_id);
+        let is_spent =
+            |id: &String| !of_command.contains(id) && current.is_some_and(|it| it.expired_requests.contains(id));
+        let requested = annotated.clone().filter(|it| !is_spent(it));
+        let automatic = input.observed.automatic_rollback.filter(|_| requested.is_none()).map(rollback_id);
+        let automatic = automatic.filter(|it| annotated.as_ref() != Some(it));
+
+        let starters =
+            [requests.command.as_ref().map(CommandRequest::request_id), upgrade.clone(), annotated, automatic.clone()];
         let starters = Vec::from_iter(starters.into_iter().flatten());
         let mut present = starters.clone();
         present.extend(requests.forces_conflicts.then(|| FORCE_CONFLICTS.to_owned()));
@@ -122,7 +133,10 @@ impl Requests {
             false => !is_known(id) || (repeats_force && *id == FORCE_CONFLICTS),
         };
         let new = Vec::from_iter(present.iter().filter(is_new).cloned());
+        let rollbacks = [(requested, ChangeOrigin::Request), (automatic, ChangeOrigin::AutoRollback)];
+        let rollback = rollbacks.into_iter().find(|(id, _)| id.as_ref().is_some_and(|it| new.contains(it)));
         Self {
+            rollback: rollback.map(|(_, origin)| origin),
             starts_change: starters.iter().any(|it| new.contains(it)),
             command: command.filter(|_| !is_outdated).map(|it| it.id.clone()),
             present,
@@ -153,11 +167,12 @@ fn ids_of(command: &CommandRequest) -> Vec<String> {
 }
 
 impl ChangeLog {
-    pub(super) fn of(status: &ApplicationStatus) -> Self {
+    pub(crate) fn of(status: &ApplicationStatus) -> Self {
         Self {
             current: status.change.clone(),
             previous: status.previous_change.clone(),
             follow_up: status.follow_up.clone(),
+            refusal: refusal::stored(status).map(Box::new),
         }
     }
 
@@ -181,12 +196,12 @@ impl ChangeLog {
 
     /// Continues the current change or replaces it. Returns whether a new one has started.
     pub(crate) fn follow(&mut self, input: &ApplicationInput, is_installed: bool, now: Time) -> bool {
-        let Requests { present, new, starts_change, command } = Requests::of(input, self.current.as_deref());
+        let Requests { present, new, starts_change, command, rollback } = Requests::of(input, self.current.as_deref());
         let spec_digest = short_digest(&input.decision_digest().into());
         let is_readable = !input.settings().is_null();
         let sources_digest =
             is_readable.then(|| short_digest(&json!([input.observed.source_uids, input.inputs_digest()])));
-        let is_rollback = input.rollback_to().is_some_and(|it| new.contains(&rollback_id(it)));
+        let is_rollback = rollback.is_some();
 
         let origin = match self.current.as_deref() {
             // A command has repeated the uninstall, and waits for a result of its own.
@@ -194,7 +209,7 @@ impl ChangeLog {
             current if input.observed.is_deleting => {
                 current.is_none_or(|it| it.kind != ChangeKind::Uninstall).then_some(ChangeOrigin::Spec)
             }
-            _ if is_rollback && input.requests.rollback_to.is_none() => Some(ChangeOrigin::AutoRollback),
+            _ if is_rollback => rollback,
             _ if starts_change => Some(ChangeOrigin::Request),
             None => Some(ChangeOrigin::Spec),
             Some(current) if current.spec_digest != spec_digest => Some(origin_of_spec(current, input)),
@@ -212,9 +227,12 @@ impl ChangeLog {
                 _ if is_installed => ChangeKind::Upgrade,
                 _ => ChangeKind::Install,
             };
-            self.end(ChangePhase::Superseded);
-            self.previous = self.current.take();
-            let previous = self.previous.as_ref().map(|it| &it.id);
+            let previous = self.current.as_ref().map(|it| it.id.clone());
+            // If this rollback is refused too, the change before both goes on.
+            if kind != ChangeKind::Rollback || !self.current.as_deref().is_some_and(is_unchecked_rollback) {
+                self.end(ChangePhase::Superseded);
+                self.previous = self.current.take();
+            }
             // A process that ends before it has written the status leaves the next one with the same ID.
             let owner = if input.observed.uid.is_empty() { json!(now) } else { json!(input.observed.uid) };
             self.current = Some(Box::new(ChangeStatus {
@@ -253,19 +271,24 @@ impl ChangeLog {
         true
     }
 
-    /// The IDs of the annotations that must have no more effect, because their change was replaced.
+    /// The IDs of the annotations that must have no more effect, because their change was replaced. That of a refused rollback
+    /// stays on the object, so that the status can go on saying why.
     pub(crate) fn expired(&self, input: &ApplicationInput) -> Vec<String> {
         let Some(current) = self.current.as_ref().filter(|_| !input.observed.is_deleting) else { return Vec::new() };
         let ids = [FORCE_CONFLICTS, TAKE_OVER]
             .map(str::to_owned)
             .into_iter()
-            .chain(input.requests.rollback_to.map(rollback_id));
+            .chain(input.requests.rollback_to.filter(|it| self.refusal_of(*it).is_none()).map(rollback_id));
         ids.filter(|it| current.expired_requests.contains(it)).collect()
     }
 
-    /// The input without those annotations, if it has any.
+    /// The input without those annotations and without a refused rollback, if it has any.
     pub(crate) fn without_expired(&self, input: &ApplicationInput) -> Option<ApplicationInput> {
-        let expired = Some(self.expired(input)).filter(|it| !it.is_empty())?;
+        let mut expired = self.expired(input);
+        expired.extend(input.requests.rollback_to.filter(|it| self.refusal_of(*it).is_some()).map(rollback_id));
+        if expired.is_empty() {
+            return None;
+        }
         let is_expired = |id: &str| expired.iter().any(|it| it == id);
         let mut input = input.clone();
         input.requests.forces_conflicts &= !is_expired(FORCE_CONFLICTS);

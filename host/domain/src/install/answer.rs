@@ -5,6 +5,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::application::CommandRequest;
+use crate::application::change::is_unchecked_rollback;
 use crate::approval::{APPROVE_DELETION, approved_id};
 use crate::event::Failure;
 use crate::pipeline::TRANSIENT;
@@ -92,6 +93,10 @@ impl CommandAnswer {
                 replaced()
             }
             ChangePhase::Succeeded => Self::Succeeded,
+            // The change goes on if that rollback is refused.
+            ChangePhase::Superseded if is_unchecked_rollback(newest) && newest.phase == ChangePhase::Progressing => {
+                Self::Pending
+            }
             ChangePhase::Superseded => replaced(),
             ChangePhase::Withdrawn => ended(Code::RequestChanged, "somebody has withdrawn the request"),
             ChangePhase::Refused => match status.conditions.iter().find(|it| it.kind == "RequestsAccepted") {

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::Progress;
 use super::answer::{CommandAnswer, request_of, status_of};
-use crate::application::{CommandRequest, UndoExtent};
+use crate::application::{ChangeLog, CommandRequest, UndoExtent};
 use crate::event::Failure;
 use crate::identity::ObjectRef;
 use crate::reason::Code;
@@ -131,11 +131,13 @@ pub fn undo_request(
 pub fn undo_by_operator(live: &Value, now: Timestamp) -> Option<BTreeMap<String, String>> {
     let metadata = &live["metadata"];
     let rollback = request_of(live)?.on_failure.filter(|it| metadata["uid"] == it.uid)?;
-    let change = status_of(live).change?;
+    let status = status_of(live);
+    let requested = metadata["annotations"][ROLLBACK_TO].as_str().and_then(|it| it.parse().ok());
+    let awaits_rollback = requested.is_some_and(|it| ChangeLog::of(&status).refusal_of(it).is_none());
+    let change = status.change?;
     // The status may not show a newer request yet.
-    let is_newest = metadata["generation"] == change.generation
-        && metadata["annotations"][ROLLBACK_TO].is_null()
-        && metadata["deletionTimestamp"].is_null();
+    let is_newest =
+        metadata["generation"] == change.generation && !awaits_rollback && metadata["deletionTimestamp"].is_null();
     let has_failed = matches!(CommandAnswer::of(live, live), CommandAnswer::Failed(_));
     (is_newest && has_failed)
         .then(|| undo_request(live, Some(rollback.revision), UndoExtent::Objects, change.generation, now))

@@ -265,8 +265,8 @@ impl App {
             change.origin == ChangeOrigin::Request && self.input().is_some_and(|it| it.rollback_to().is_none());
         let failure = self.blocking_failure();
         let (phase, reason) = match (&self.facts.refused_rollback, self.awaited(), failure) {
-            (Some(refusal), ..) if is_rollback => (ChangePhase::Refused, Some(refusal.reason.clone())),
             _ if is_rollback && is_withdrawn => (ChangePhase::Withdrawn, None),
+            (Some(refusal), ..) if is_rollback => (ChangePhase::Refused, Some(refusal.reason.clone())),
             (_, Some(reason), _) => (ChangePhase::Waiting, Some(reason.to_owned())),
             (_, None, Some(failure)) => (ChangePhase::Retrying, Some(failure.reason.clone())),
             (_, None, None) => (ChangePhase::Progressing, None),

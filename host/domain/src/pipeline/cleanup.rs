@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::App;
 use super::acts::Act;
+use crate::application::change::is_unchecked_rollback;
 use crate::effect::Effect;
 use crate::request::TAKE_OVER;
 
@@ -20,7 +21,10 @@ pub(super) struct Cleanup {
 impl App {
     /// This precedes any step of the lifecycle.
     pub(super) fn remove_stale_request(&mut self) -> Option<Act> {
-        let id = self.cleanup.used_approval.take().or_else(|| self.cleanup.expired.pop())?;
+        // The change before a rollback needs its options again if that is refused.
+        let may_resume = self.rollback_under_way() && self.changes().unfinished().is_some_and(is_unchecked_rollback);
+        let expired = &mut self.cleanup.expired;
+        let id = self.cleanup.used_approval.take().or_else(|| expired.pop_if(|_| !may_resume))?;
         Some(Act::effect(Effect::ClearApproval { ticket: self.ticket(), id }))
     }
 

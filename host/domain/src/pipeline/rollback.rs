@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangeStatus};
+
 use super::{App, RollbackAt, Task};
 use crate::application::ReconcileMode;
 use crate::application::hold::RestoredInputs;
@@ -51,6 +53,26 @@ impl App {
             now,
         );
         self.begin_again(update, now);
+    }
+
+    /// Stores the refusal of a requested rollback, and goes on with the change that it has interrupted. A command has no such
+    /// change, and a module stores none.
+    pub(super) fn store_refusal(&mut self, now: Time, out: &mut Vec<Effect>) {
+        let is_requested = |it: &ChangeStatus| it.kind == ChangeKind::Rollback && it.origin == ChangeOrigin::Request;
+        let is_due = self.mode == ReconcileMode::Continuous
+            && self.changes().unfinished().is_some_and(is_requested)
+            && self.input().is_some_and(|it| it.requests.rollback_to.is_some());
+        let refusal = self.facts.refused_rollback.as_ref().filter(|_| is_due).cloned();
+        let Some((refusal, input)) = refusal.zip(self.change.received.clone()) else { return };
+        let is_installed = self.facts.installed || input.observed.recorded.version.is_some();
+        self.change.log.refuse(refusal, &input, is_installed, now);
+        self.cleanup.expired = self.changes().expired(&input);
+        self.select_input(now, out);
+    }
+
+    /// Why the request in the annotation is not carried out, if that is stored.
+    pub(super) fn stored_refusal(&self) -> Option<Failure> {
+        self.changes().refusal_of(self.received_input()?.requests.rollback_to?).cloned()
     }
 
     /// Whether a command rolls the release back. There is no spec to reconcile afterwards.

@@ -89,3 +89,62 @@ fn an_interrupted_attempt_keeps_its_deadline() {
     assert_eq!(log.begin_attempt(minutes(10), NOW.after(minutes(7))), Some(minutes(3)));
     assert_eq!(log.begin_attempt(minutes(10), NOW.after(minutes(60))), Some(RESUMED_MIN));
 }
+
+fn with_rollback(revision: u32, mut input: ApplicationInput) -> ApplicationInput {
+    input.requests.rollback_to = Some(revision);
+    input
+}
+
+/// The log as a new process reads it, once the last input has had its rollback refused.
+fn after_refusal(inputs: &[&ApplicationInput]) -> ChangeLog {
+    let mut log = after(inputs);
+    log.refuse(Failure::new("NoSuchRevision", "there is none"), inputs[inputs.len() - 1], true, NOW);
+    ChangeLog::of(&ApplicationStatus { change: log.current, previous_change: log.previous, ..Default::default() })
+}
+
+#[test]
+fn a_refused_rollback_gives_the_change_before_it_its_place_and_its_options_back() {
+    let mut upgrade = input(2, "b");
+    upgrade.requests.forces_conflicts = true;
+    let [unpinned, refused] = [0, 9].map(|it| with_rollback(it, upgrade.clone()));
+    let id = after(&[&upgrade]).current.unwrap().id;
+    for mut log in [after_refusal(&[&upgrade, &refused]), after_refusal(&[&upgrade, &unpinned, &refused])] {
+        assert!(!log.follow(&refused, true, NOW));
+        assert_eq!(log.unfinished().unwrap().id, id);
+        assert_eq!(log.previous.as_ref().unwrap().phase, ChangePhase::Refused);
+        assert_eq!(log.without_expired(&refused).as_ref(), Some(&upgrade));
+        assert!(log.expired(&refused).is_empty());
+    }
+}
+
+#[test]
+fn a_refusal_ends_only_with_its_annotation_or_a_newer_change() {
+    let first = input(1, "a");
+    let refused = with_rollback(9, first.clone());
+    let mut automatic = refused.clone();
+    automatic.observed.automatic_rollback = Some(1);
+    let edited = with_rollback(9, input(2, "b"));
+    // The kind of the last change, the rollback in force, and whether the refusal stands.
+    for (case, inputs, expected) in [
+        ("the same input", vec![&refused], (ChangeKind::Upgrade, None, true)),
+        ("set again", vec![&first, &refused], (ChangeKind::Rollback, Some(9), false)),
+        ("an edit", vec![&edited], (ChangeKind::Upgrade, None, false)),
+        ("an automatic rollback", vec![&automatic], (ChangeKind::Rollback, Some(1), false)),
+    ] {
+        let mut log = after_refusal(&[&first, &refused]);
+        for input in &inputs {
+            log.follow(input, true, NOW);
+        }
+        let last = inputs[inputs.len() - 1];
+        let in_force = log.without_expired(last).as_ref().unwrap_or(last).rollback_to();
+        assert_eq!((log.unfinished().unwrap().kind, in_force, log.refusal_of(9).is_some()), expected, "{case}");
+    }
+}
+
+#[test]
+fn an_edit_that_comes_with_a_refused_rollback_is_a_change_of_its_own() {
+    let (first, both) = (input(1, "a"), with_rollback(9, input(2, "b")));
+    let log = after_refusal(&[&first, &both]);
+    assert_ne!(log.unfinished().unwrap().id, after(&[&first]).current.unwrap().id);
+    assert_eq!((log.unfinished().unwrap().kind, log.refusal_of(9).is_some()), (ChangeKind::Upgrade, true));
+}

@@ -219,3 +219,20 @@ fn a_request_that_is_repeated_before_its_removal_was_seen_is_a_new_one() {
         assert_eq!(world.take_log().iter().filter(|it| *it == "Rollback").count(), 1);
     }
 }
+
+#[test]
+fn a_new_process_does_not_carry_out_a_rollback_that_was_refused() {
+    let mut world = installed();
+    let request = input_of("1.0.0").with_rollback(1);
+    world.observe(request.clone().in_maintenance());
+    world.settle();
+    world.observe(request.clone());
+    world.settle();
+
+    let changes = world.app.changes().clone();
+    let mut restarted = World { released: world.released, ..World::new() };
+    restarted.observe(request.edited(|it| it.observed.changes = changes));
+    restarted.settle();
+    assert!(!restarted.take_log().contains(&"Rollback".to_owned()));
+    assert_eq!(condition(&restarted, "RequestsAccepted"), Some("False InMaintenance".into()));
+}
