@@ -118,7 +118,8 @@ impl App {
 
     fn are_controllers_held(&self) -> bool {
         if self.is_removing() {
-            return self.input().is_some_and(|it| it.requests.skip_delete_hooks);
+            // The cleanup is that of the installed version, which may still have to be loaded.
+            return self.updating() || self.input().is_some_and(|it| it.requests.skip_delete_hooks);
         }
         let is_settled = self.lifecycle.is_empty() && self.changes().unfinished().is_none();
         matches!(self.runs.controllers.admission, Admission::Held(_)) && !is_settled

@@ -69,11 +69,16 @@ impl App {
         if let Some(ticket) = self.lifecycle.cancel_all(true) {
             out.push(Effect::Cancel { ticket, cause: Cause::RemovalStarted });
         }
-        // Hooks and the list of orphans are in the package; a process that begins here has to load it first.
-        if self.loaded.is_none() && step <= DeletionStep::Purge {
+        // Hooks and the list of orphans are in the package. A process that begins here has none, and an upgrade that has not
+        // succeeded has left its own. The objects of a frozen rollback may be of a package that is gone.
+        let is_installed = self.facts.version.is_some() && self.facts.held.is_none();
+        let has_other = is_installed && self.loaded.iter().chain(&self.candidate).any(|it| it.version != version);
+        if (self.loaded.is_none() || has_other) && step <= DeletionStep::Purge {
+            let switch = if self.loaded.is_none() { SwitchAt::Adopt } else { SwitchAt::Stop };
+
             self.push(Task::Deploy { version: version.clone() }, now);
             self.push(Task::Load { version }, now);
-            self.push(Task::Switch(SwitchAt::Adopt), now);
+            self.push(Task::Switch(switch), now);
         }
         self.push(Task::Remove { step, at: RemoveAt::Persist }, now);
     }

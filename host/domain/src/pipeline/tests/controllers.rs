@@ -137,3 +137,18 @@ fn the_upgrade_that_follows_a_refused_rollback_holds_it() {
     world.send(Event::Answered(ticket, Answer::Refused(Failure::new("NoSuchRevision", "there is none"))));
     assert!(!runs_during(&mut world, "Apply"));
 }
+
+#[test]
+fn an_uninstall_after_a_failed_upgrade_runs_that_of_the_installed_version() {
+    let mut world = running();
+    world.digest = "d2".into();
+    world.observe(input_of("2.0.0"));
+    assert!(!runs_during(&mut world, "Apply"));
+    world.fail("RetriesExceeded");
+
+    world.observe(input_of("2.0.0").deleted());
+    reach(&mut world, "Uninstall");
+    assert!(!world.take_log().contains(&RUN.to_owned()));
+    assert_eq!(world.app.loaded().unwrap().version, "1.0.0");
+    assert!(runs_during(&mut world, "Uninstall"));
+}
