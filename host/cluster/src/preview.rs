@@ -16,6 +16,7 @@ use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledF
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::rejection::{self, Cause, Rejection};
 use barbless_domain::release::spec::is_create_only;
+use barbless_domain::release::string_data::with_edited_keys_as_data;
 use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Plan, ReleaseObject, ResourcePolicy, check_definition, defined_by,
@@ -326,7 +327,8 @@ impl Look<'_> {
     async fn apply(&self, at: &Target<'_>, object: &Value, mut seen: Foreseen) -> Result<Foreseen, Error> {
         let is_imported = seen.before.as_ref().is_some_and(|live| self.imports(at.object, live));
         let imported = Vec::from_iter(is_imported.then(|| conflict::take_object(at.object)));
-        let (mut object, mut force) = (object.clone(), false);
+        let mut object = with_edited_keys_as_data(&at.object.gvk, object, seen.before.as_ref(), MANAGER);
+        let mut force = false;
         for _ in 0..SETTLE_ROUNDS {
             let error = match self.cluster.apply_of_release(at, MANAGER, force, &object).await {
                 Ok(after) => {

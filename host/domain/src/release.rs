@@ -104,6 +104,7 @@ pub mod secret_edits;
 pub mod spec;
 pub mod stale;
 mod status;
+pub mod string_data;
 #[cfg(test)]
 mod tests;
 pub mod tracking;

@@ -82,16 +82,16 @@ async fn an_open_prompt_does_not_undo_or_remove_a_later_upgrade() {
         Prompt::open(&env, &upgrade("--set note=b")).await.confirm(0).await;
         assert_eq!(note(&env, release).await, "b");
 
-        let before_edit = Prompt::open(&env, &upgrade("--set note=c")).await;
+        let before_edit = Prompt::open(&env, &upgrade("--set note=c --force-conflicts")).await;
         let edit = json!({"stringData": {"password": "an-edited-one"}});
         env.send("PATCH", "api/v1", &format!("secrets/{release}"), &edit).await.unwrap();
         let refused = before_edit.confirm(1).await;
         assert!(refused.contains("would also change the key password"), "{refused}");
 
-        let slow = Prompt::open(&env, &upgrade("--set note=c")).await;
+        let slow = Prompt::open(&env, &upgrade("--set note=c --force-conflicts")).await;
         let uninstall = format!("uninstall {release} --operator-namespace {}", env.api.namespace());
         let removal = Prompt::open(&env, &uninstall).await;
-        let later = run(&env, &upgrade("--set password=the-second-one,disk=true --yes"), 0).await;
+        let later = run(&env, &upgrade("--set password=the-second-one,disk=true --force-conflicts --yes"), 0).await;
         assert!(later.contains(&format!("Secret keys that change\n  Secret/{release}: password\n")), "{later}");
         let secret = env.object("v1", "Secret", release).await;
 

@@ -183,3 +183,18 @@ async fn the_manifests_for_git_have_their_secret_values_in_a_file_of_their_own()
     env.ready("web").await;
     assert_eq!(password(&fixture).await, "canary-given");
 }
+
+in_both_modes!(an_edit_of_a_secret_conflicts_with_string_data);
+
+async fn an_edit_of_a_secret_conflicts_with_string_data(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[LOGIN]).await;
+    fixture.upgrade("--set password=the-first-one", 0).await;
+    let edit = json!({"stringData": {"password": "an-edited-one"}});
+    fixture.env.send("PATCH", "api/v1", "secrets/login?fieldManager=kubectl", &edit).await.unwrap();
+    assert!(fixture.upgrade("--reuse-values --set a=1", 1).await.contains("FieldConflict"));
+    assert_eq!(password(&fixture).await, "an-edited-one");
+    fixture.upgrade("--set password=the-second-one --force-conflicts", 0).await;
+    assert_eq!(password(&fixture).await, "the-second-one");
+    fixture.upgrade("--set password=the-third-one", 0).await;
+    assert_eq!(password(&fixture).await, "the-third-one");
+}

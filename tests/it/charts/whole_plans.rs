@@ -2,7 +2,7 @@
 
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::package::PackageSource;
-use barbless_domain::request::{CONFIRMED_PLAN, ROLLBACK_TO};
+use barbless_domain::request::{CONFIRMED_PLAN, FIELD_CONFLICTS, ROLLBACK_TO};
 use serde_json::{Value, json};
 
 use super::confirmation::Prompt;
@@ -273,6 +273,8 @@ async fn an_approval_shows_what_it_loses_and_holds_only_for_that_plan() {
     env.publish(&shop("2.0.0", "made-up-new", "permissions: [{apiGroups: [''], kinds: [Secret], verbs: [watch]}]"));
     let _operator = cli.operator().await;
     env.install("web", "shop", json!({})).await;
+    let rule = "[{object: Secret/key, field: .data.b, do: take}]";
+    env.cluster.annotate_application(&env.id("web"), FIELD_CONFLICTS, Some(rule)).await.unwrap();
     cli.shows("approve web --yes", &["applicationapproval/"]).await;
     env.ready("web").await;
     env.change("web", json!({"packageVersion": "2.0.0"})).await;

@@ -7,6 +7,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::{self, Settled};
 use barbless_domain::release::is_kept;
 use barbless_domain::release::spec::is_create_only;
+use barbless_domain::release::string_data::with_edited_keys_as_data;
 use barbless_domain::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
     check_definition, is_permanent, maintenance, repair, secret_edits, stale, volumes, without_foreign_conversion,
@@ -268,7 +269,8 @@ impl Run<'_> {
         let manager = &self.options.manager;
         let mut lost_races = 0;
         // What is applied: without what is left to others, and only over the state that the decision was made about.
-        let mut wanted = object.clone();
+        let body = |object: &Value, live: Option<&Value>| with_edited_keys_as_data(&target.gvk, object, live, manager);
+        let mut wanted = body(object, before);
         let mut force = false;
         let mut is_stale = before.is_some_and(|live| {
             // In a take-over, `before` was read while Helm still owned the fields.
@@ -315,7 +317,8 @@ impl Run<'_> {
                             return Ok((outcome(live), live.clone()));
                         }
                     }
-                    (checked, wanted, force) = (live.map(Cow::Owned), Value::clone(&marked), false);
+                    (wanted, force) = (body(&marked, live.as_ref()), false);
+                    checked = live.map(Cow::Owned);
                     continue;
                 }
             }
@@ -326,7 +329,7 @@ impl Run<'_> {
                     break;
                 }
                 // The state is another; what is taken of it is decided again.
-                (wanted, force) = (Value::clone(&marked), false);
+                (wanted, force) = (body(&marked, checked.as_deref()), false);
             } else if let Some(conflict) = error.field_conflict(target) {
                 (wanted, force) = self.settle(&at, &conflict, &wanted).await?;
             } else if let (Some(live), true) = (checked.as_deref(), is_immutable(&error)) {
