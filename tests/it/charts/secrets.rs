@@ -198,3 +198,22 @@ async fn an_edit_of_a_secret_conflicts_with_string_data(mode: Mode) {
     fixture.upgrade("--set password=the-third-one", 0).await;
     assert_eq!(password(&fixture).await, "the-third-one");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_generated_password_in_a_config_map_is_not_replaced_beside_a_volume() {
+    let objects = r#"{apiVersion: v1, kind: ConfigMap, metadata: {name: db}, data: {
+  password: "{{ randAlpha (.Values.length | default 12 | int) }}", banner: "{{ randAlpha (.Values.banner | default 9 | int) }}"} }
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, annotations: {werf.io/track-termination-mode: NonBlocking} },
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi} } } }"#;
+    let fixture = ReleaseFixture::start(Mode::Standalone, &[("templates/db.yaml", objects)]).await;
+    let password = async || fixture.env.config_map("db").await["data"]["password"].take();
+    fixture.upgrade("", 0).await;
+    let first = password().await;
+    fixture.upgrade("--set banner=20", 0).await;
+    let refusal = fixture.upgrade("--set length=24", 1).await;
+    assert!(refusal.contains("ConfigMap/db: password"), "{refusal}");
+    assert_eq!(password().await, first);
+    fixture.upgrade("--set length=24 --allow-data-loss", 0).await;
+    assert_eq!(password().await.as_str().unwrap().len(), 24);
+}

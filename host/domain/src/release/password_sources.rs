@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use crate::sensitive::is_secret_variable_name;
+
 #[cfg(test)]
 mod tests;
 
@@ -28,6 +30,22 @@ pub fn same_object<'a>(manifests: &[&'a Value], other: &Value) -> Option<&'a Val
 #[must_use]
 pub fn literal_values<'a>(workload: &'a Value, name: &str) -> Vec<&'a str> {
     of_containers(workload, "env").filter(|it| it["name"] == name).filter_map(|it| it["value"].as_str()).collect()
+}
+
+/// Whether a random text outside a Secret is a password, by the name of its field or the word before it. The name of a Secret
+/// can be random too.
+#[must_use]
+pub fn names_password(field: &str, label: &str) -> bool {
+    let is_reference = |name: &str| name == "secret" || name.ends_with("PullSecret");
+    [field, label].into_iter().any(|it| is_secret_variable_name(it) && !is_reference(it))
+}
+
+/// The strings that an object has in fields of this name, at any depth.
+#[must_use]
+pub fn field_values<'a>(object: &'a Value, name: &str) -> Vec<&'a str> {
+    let own = object.get(name).into_iter().flat_map(|it| items(it).chain([it])).filter_map(Value::as_str);
+    let children = object.as_object().into_iter().flat_map(|it| it.values()).chain(items(object));
+    own.chain(children.flat_map(|it| field_values(it, name))).collect()
 }
 
 /// Whether a variable of `after` may have had a value in `before`, which is one of the `old` manifests.

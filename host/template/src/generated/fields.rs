@@ -64,6 +64,12 @@ impl Field {
         Some(self.path.strip_suffix("]/value")?.rsplit_once("/env[")?.1)
     }
 
+    /// The last key of its path.
+    pub(super) fn name(&self) -> &str {
+        let last = self.path.rsplit('/').next().unwrap_or_default();
+        last.split('[').next().unwrap_or_default()
+    }
+
     /// Whether it is an annotation of a Pod template, also in a custom resource.
     pub(super) fn is_pod_annotation(&self) -> bool {
         const PARENTS: [&str; 4] = [

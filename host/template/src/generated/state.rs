@@ -29,23 +29,32 @@ pub struct GeneratedValues {
     pub(super) replacements: Vec<Replacement>,
 }
 
-/// Internal. A generated string in a key of a Secret or a variable of a container. It has no `Debug`, because it is secret.
+/// Internal. A generated string in a field of an object. It has no `Debug`, because it is secret.
 #[doc(hidden)]
 pub struct Password<'a> {
     /// The kind of the object.
     pub kind: &'a str,
     /// The name of the object.
     pub object: &'a str,
-    /// The key, or the name of the variable.
+    /// The key, or the name of the variable or the field.
     pub key: &'a str,
+    /// Whether it is in a Secret or a variable of a container. Elsewhere, only a name tells that it is a password.
+    pub is_in_usual_place: bool,
     /// Whether the earlier values did not have it for this key.
     pub is_new: bool,
-    label: &'a str,
+    /// The word before it in the field.
+    pub label: &'a str,
+    value: &'a str,
     /// `None` if the key has it in another form, such as a hash.
     text: Option<&'a str>,
 }
 
 impl Password<'_> {
+    /// Whether both come from one generated value.
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.value == other.value
+    }
+
     /// Whether the earlier values had it for this key, and `other` is the same password in a key that had it unchanged.
     pub fn is_known_from(&self, other: &Self, content_of_other: impl FnOnce() -> Option<Vec<u8>>) -> bool {
         let same = self.text.filter(|it| !self.is_new && other.text == Some(it));
@@ -149,7 +158,7 @@ impl GeneratedValues {
         self.entries.iter().flat_map(Entry::field_names).filter_map(Field::secret_key)
     }
 
-    /// Internal. The random strings in Secrets and variables. `earlier` are the values of the deployed revision.
+    /// Internal. The random strings in objects. `earlier` are the values of the deployed revision.
     #[doc(hidden)]
     pub fn passwords<'a>(&'a self, earlier: &Self) -> Vec<Password<'a>> {
         let is_password =
@@ -158,13 +167,15 @@ impl GeneratedValues {
         for entry in self.entries.iter().filter(is_password).filter(|it| !is_trigger(it)) {
             let Output::Text(text) = &entry.value else { continue };
             for landing in entry.landings() {
-                let Some(key) = landing.field.password_name() else { continue };
+                let usual_name = landing.field.password_name();
                 let had_it =
                     |it: &Entry| it.value == entry.value && it.field_names().any(|field| *field == landing.field);
                 passwords.push(Password {
                     kind: &landing.field.object.kind,
                     object: &landing.field.object.name,
-                    key,
+                    key: usual_name.unwrap_or_else(|| landing.field.name()),
+                    is_in_usual_place: usual_name.is_some(),
+                    value: text,
                     label: &landing.label,
                     text: landing.verbatim.then_some(text),
                     is_new: !earlier.entries.iter().any(had_it),

@@ -25,3 +25,19 @@ fn a_password_is_redirected_only_if_it_had_another_source() {
         assert_eq!(is_redirected(&[&old, &other], &[&new], "new", "LOGIN"), expected, "{old} to {new}");
     }
 }
+
+#[test]
+fn a_password_outside_a_secret_is_known_by_its_name() {
+    for (field, label, expected) in [
+        ("adminPassword", "", true),
+        ("DB_PASS", "", true),
+        ("app.conf", "password", true),
+        ("args", "--token", true),
+        ("name", "job-", false),
+        ("secret", "", false),
+    ] {
+        assert_eq!(names_password(field, label), expected, "{field} {label}");
+    }
+    let object = json!({"spec": {"users": [{"password": "a"}, {"password": ["b", "c"]}], "name": "d"}});
+    assert_eq!(field_values(&object, "password"), ["a", "b", "c"]);
+}

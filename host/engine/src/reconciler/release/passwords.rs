@@ -6,7 +6,9 @@ use barbless_cluster::Record;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::lost_values::{declares_claims, has_data_of, would_use};
-use barbless_domain::release::password_sources::{had_variable, is_redirected, literal_values, same_object};
+use barbless_domain::release::password_sources::{
+    field_values, had_variable, is_redirected, literal_values, names_password, same_object,
+};
 use barbless_domain::release::rendering::secret_data;
 use barbless_domain::release::{Plan, ReleaseStatus};
 use barbless_template::Password;
@@ -85,7 +87,13 @@ impl<'a> Earlier<'a> {
     }
 }
 
-/// The keys of Secrets and variables that get a generated password which existing data does not know. A rotation is not among them.
+/// Whether a password that `after` has in an ordinary field takes the place of another.
+fn loses_field(before: &Value, after: &Value, password: &Password<'_>) -> bool {
+    let new = field_values(after, password.key);
+    field_values(before, password.key).iter().any(|it| password.replaces(it.as_bytes()) && !new.contains(it))
+}
+
+/// The keys of Secrets, variables and other fields that get a generated password which existing data does not know. A rotation is not among them.
 pub(super) async fn replaced(
     env: &Environment,
     plan: &Plan,
@@ -103,6 +111,19 @@ pub(super) async fn replaced(
     for password in passwords.iter().filter(|it| !rotated.contains(&(it.object, it.key))) {
         let object = planned.iter().find(|(it, _)| it.gvk.kind == password.kind && it.name == password.object);
         let Some((&target, manifest)) = object else { continue };
+        if !password.is_in_usual_place {
+            // The Secret or variable decides for a password that is in one too, also about its rotation.
+            let is_copy = || passwords.iter().any(|it| it.is_in_usual_place && it.is_same(password));
+            let is_lost = |before: &Value| loses_field(before, manifest, password);
+            if names_password(password.key, password.label)
+                && !is_copy()
+                && same_object(&earlier.manifests, manifest).is_some_and(is_lost)
+                && env.cluster.get(target).await.map_err(cluster_failure)?.as_ref().is_none_or(is_lost)
+            {
+                replaced.push((target, password.key));
+            }
+            continue;
+        }
         if !target.gvk.is_core("Secret") {
             match same_object(&earlier.manifests, manifest) {
                 Some(before) if earlier.loses_variable(before, manifest, password) => {
