@@ -141,6 +141,20 @@ async fn no_delete_hook_runs_against_the_release_of_another_application() {
     assert!(env.config_map("web-config").await.is_object());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_uninstall_leaves_an_unmarked_object_that_has_replaced_its_own() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    write_chart(&env);
+    run(&env, "install web shop --yes --no-operator", 0).await;
+    env.send("DELETE", "api/v1", "configmaps/theirs", &json!({})).await.unwrap();
+    let restored = env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "theirs"}})).await.unwrap();
+
+    let said = run(&env, "uninstall web --yes --no-operator", 0).await;
+    assert!(said.contains("left alone ConfigMap/theirs"), "{said}");
+    assert_eq!(env.config_map("theirs").await["metadata"]["uid"], restored["metadata"]["uid"]);
+}
+
 /// A purge would delete the marks that delete hooks leave.
 fn without_purge(source: PackageSource) -> PackageSource {
     source.with("values.yaml", "{}")

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::grant::{INSTANCE_LABEL, other_owner};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::helm_marks::{RELEASE_NAME, RELEASE_NAMESPACE};
+use barbless_domain::release::helm_marks::{MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     APPLICATION_ANNOTATION, CREATOR_ANNOTATION, Directives, Ownership, belongs_to_host, defined_by,
@@ -65,10 +65,24 @@ pub(crate) fn owner_by_label(
     None
 }
 
-/// Whose a live object is that a record lists for deletion. No grant is asked for a deletion, so outside of its namespace an
-/// application deletes only what it has applied itself: Helm's marks are not enough.
+/// Whose a live object is that a record lists for deletion. The record alone is not enough, because somebody may have put another
+/// object in its place. No grant is asked for a deletion, so outside of its namespace an application deletes only what it has
+/// applied itself: Helm's marks are not enough there.
 pub(crate) fn owner_before_deletion(application: &ApplicationId, target: &ObjectRef, live: &Value) -> Option<String> {
-    foreign_owner(application, target, live, application.is_module() || target.namespace == application.namespace())
+    let is_inside = application.is_module() || target.namespace == application.namespace();
+    let is_marked = helm_marks(live).is_some_and(|marks| marks.are_of(application));
+    foreign_owner(application, target, live, is_inside && is_marked).or_else(|| other_tool(live))
+}
+
+/// The tool that somebody has named in place of Helm on an object with Helm's annotations.
+fn other_tool(live: &Value) -> Option<String> {
+    annotation(live, RELEASE_NAME)?;
+    let tool = label(live, MANAGED_BY).filter(|it| *it != "Helm")?;
+    let field = format!("f:{MANAGED_BY}");
+    let mut entries = live["metadata"]["managedFields"].as_array().into_iter().flatten();
+    let is_rendered =
+        entries.any(|it| it["manager"] == MANAGER && it["fieldsV1"]["f:metadata"]["f:labels"].get(&field).is_some());
+    (!is_rendered).then(|| format!("the tool {tool:?}"))
 }
 
 /// The other release that Helm's marks on a live object name. `helm install --take-ownership` rewrites the marks and leaves

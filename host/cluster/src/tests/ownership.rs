@@ -94,3 +94,24 @@ fn helms_marks_allow_no_deletion_outside_the_namespace() {
         assert_eq!(crate::release::owner_before_deletion(&application, &target, &live).is_none(), is_deleted);
     }
 }
+
+#[test]
+fn only_an_object_with_the_marks_of_the_release_is_deleted() {
+    const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+    let application = barbless_domain::identity::ApplicationId::new("shop", "web").unwrap();
+    let of_helm = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
+    for (labels, annotations, is_deleted) in [
+        (json!({}), json!({}), false),
+        (json!({MANAGED_BY: "Helm"}), json!({}), false),
+        (json!({INSTANCE_LABEL: "web"}), json!({}), true),
+        (json!({INSTANCE_LABEL: "web", MANAGED_BY: "shop"}), json!({}), true),
+        (json!({MANAGED_BY: "Helm"}), of_helm.clone(), true),
+        (json!({INSTANCE_LABEL: "web", MANAGED_BY: "kustomize"}), of_helm, false),
+    ] {
+        let metadata = json!({"name": "data", "namespace": "shop", "labels": labels, "annotations": annotations});
+        let live = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata});
+        let target = barbless_domain::identity::ObjectRef::of(&live).unwrap();
+        let owner = crate::release::owner_before_deletion(&application, &target, &live);
+        assert_eq!(owner.is_none(), is_deleted, "{live}");
+    }
+}
