@@ -238,7 +238,7 @@ async fn a_rollback_shows_what_it_loses_and_holds_only_for_that_plan() {
     assert_eq!(status, 200, "{result}");
     let waiting = env.wait_for_application("web", "waiting", |it| it["status"]["pendingDeletion"].is_object()).await;
     assert!(waiting["metadata"]["annotations"][CONFIRMED_PLAN].is_string(), "{waiting}");
-    cli.shows("approve web", &["approved"]).await;
+    cli.shows("approve web --yes", &["approved"]).await;
     env.shows("web", "version", json!("1.0.0")).await;
     env.wait_for_application("web", "settled", |it| it["metadata"]["annotations"][CONFIRMED_PLAN].is_null()).await;
 }

@@ -36,7 +36,7 @@ async fn cli(env: &OperatorEnv, arguments: &[&str]) -> (bool, String) {
 }
 
 async fn approve(env: &OperatorEnv, name: &str) {
-    let (succeeded, said) = cli(env, &["approve", name]).await;
+    let (succeeded, said) = cli(env, &["approve", name, "--yes"]).await;
     assert!(succeeded && said.contains("would delete"), "{said}");
 }
 
@@ -127,6 +127,8 @@ async fn upgrades_and_rollbacks_wait_and_an_approval_is_used_once() {
     let stale = json!({"metadata": {"annotations": {APPROVE_DELETION: requested_id(&first)}}, "spec": {"settings": {"word": "none"}}});
     env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &stale).await.unwrap();
     assert_ne!(waits(&env, "data").await, first);
+    let (succeeded, said) = cli(&env, &["approve", "web"]).await;
+    assert!(!succeeded && said.contains("ConfirmationRequired"), "{said}");
     approve(&env, "web").await;
     has_claims(&env, 0).await;
     applied(&env).await;

@@ -1,7 +1,5 @@
 //! `barbless approve`: approves the permissions or the deletion that an application waits for.
 
-use std::io::IsTerminal as _;
-
 use barbless_cluster::crd::PendingApproval;
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::grant::Permission;
@@ -192,10 +190,8 @@ pub(super) async fn command(args: &Approve) -> Result<Exit, Report> {
             }
         }
     }
-    // Released scripts approve a deletion without a flag, and have no terminal.
     if let Review::Deletion(review) = &document
         && !(args.dry_run || args.yes || args.id.is_some())
-        && std::io::stdin().is_terminal()
     {
         output::tell(&printable(&review.request, false));
         review.objects.iter().for_each(|it| output::tell(&format!("  {}", printable(it, false))));
