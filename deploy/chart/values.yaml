@@ -35,7 +35,7 @@ config:
   # modules: []
   # Limits of hooks and their compiler, such as {memory: 128Mi, cpuTime: 30s} (docs/reference/limits.md).
   limits: {}
-  # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without approval
+  # Let suspensions, module removals and upgrades delete PVCs, Namespaces and CRDs without a request
   # (docs/operating/deletion.md).
   unattendedDeletion: false
 

@@ -54,6 +54,7 @@ async fn a_deletion_goes_on_in_another_process_at_the_step_that_was_written_down
         let engine = TestEngine::new().await;
         let first = installed(&engine, json!({"adminName": "ada"})).await;
         let reached = |app: &App| app.is_finished() || app.status().deletion_step >= Some(step);
+        engine.cluster.patch_application(&first.id, &json!({"deletionPolicy": "Delete"})).await.unwrap();
         engine.cluster.delete_application(&first.id).await.unwrap();
         first.wait("on its way", reached).await;
         first.handle.stop();

@@ -62,7 +62,7 @@ class Player:
                 sources = stack.enter_context(repository.serve(self.plane, chart))
             elif is_privileged:
                 flags.append("--pod-security=privileged")
-            program = Program(str(path), self.plane.barbless_kubeconfig, sources, flags, ["--yes"])
+            program = Program(str(path), self.plane.barbless_kubeconfig, sources, flags, ["--yes", "--allow-data-loss"])
             recording = self.play(chart, program, steps)
         inventory.remove_all(self.client, self.builtin)
         return recording

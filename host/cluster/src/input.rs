@@ -8,7 +8,6 @@ use barbless_domain::application::{ApplicationInput, OtherOwner, Retention, Uncl
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::release::{RemovalInput, plan_removal};
 use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use k8s_openapi::jiff::Timestamp;
 use serde::Deserialize as _;
@@ -101,7 +100,7 @@ impl Cluster {
         match is_orphaned {
             Ok(true) => Ok(Some(Retention::Cascade)),
             _ if self.is_definition_terminating().await? => Ok(Some(Retention::DefinitionDeleted)),
-            Err(error) if !is_refusal(&error) || Box::pin(self.needs_explicit_policy(seen)).await? => Err(error),
+            Err(error) if !is_refusal(&error) => Err(error),
             _ => Box::pin(self.retention_of_earlier_release(seen)).await,
         }
     }
@@ -215,25 +214,6 @@ impl Cluster {
             is_deletion_requested: application.spec.deletion_policy == Some(DeletionPolicy::Delete),
         };
         Ok(release.retention())
-    }
-
-    /// Whether a deletion that may have been requested with `--cascade=orphan` would destroy data that nobody gave up.
-    async fn needs_explicit_policy(&self, seen: &SeenApplication) -> Result<bool, Error> {
-        let is_decided = seen.application.spec.deletion_policy.is_some() || seen.deletion_step().is_some();
-        if is_decided || self.is_namespace_terminating(&seen.id).await.unwrap_or(false) {
-            return Ok(false);
-        }
-        let history = self.release_history(&seen.id).await?;
-        let Some(last) = history.last() else { return Ok(false) };
-        let plan = plan_removal(&RemovalInput {
-            application: &seen.id,
-            package: &last.package.0,
-            inventory: &self.inventory_for_removal(&history).await?,
-            defined: &last.defined(),
-            hooks: &last.hooks(),
-            skip_hooks: false,
-        });
-        Ok(!self.endangered_by(&plan, &[]).await?.is_empty())
     }
 
     async fn is_definition_terminating(&self) -> Result<bool, Error> {

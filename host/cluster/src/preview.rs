@@ -20,7 +20,7 @@ use barbless_domain::release::string_data::with_edited_keys_as_data;
 use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Plan, ReleaseObject, ResourcePolicy, check_definition, defined_by,
-    is_kept, is_permanent, maintenance, stale, why_kept, without_foreign_conversion,
+    is_kept, is_permanent, maintenance, stale, without_foreign_conversion,
 };
 use futures::future::BoxFuture;
 use futures::lock::Mutex;
@@ -128,7 +128,7 @@ impl Cluster {
             look.object(it, Role::Object, managed).boxed()
         });
         let prune = plan.prune.iter().map(|target| look.dropped(target).boxed());
-        let kept = plan.kept.iter().map(|target| look.kept(target).boxed());
+        let kept = plan.kept.iter().map(|target| look.kept(target, plan.why_kept(target)).boxed());
         // Collected before they are polled: the compiler cannot prove that a stream of borrowing closures is `Send`.
         let work: Vec<Work<'_>> = definitions.chain(hooks).chain(objects).chain(prune).chain(kept).collect();
         let foreseen = futures::stream::iter(work).buffered(PARALLEL);
@@ -508,13 +508,9 @@ impl Look<'_> {
         Ok(seen)
     }
 
-    async fn kept(&self, target: &ObjectRef) -> Result<Foreseen, Error> {
+    async fn kept(&self, target: &ObjectRef, why: &str) -> Result<Foreseen, Error> {
         let seen = self.dropped(target).await?;
-        Ok(Foreseen {
-            role: Role::Kept,
-            outlook: PlannedChange::Left(why_kept(self.application, target).to_owned()),
-            ..seen
-        })
+        Ok(Foreseen { role: Role::Kept, outlook: PlannedChange::Left(why.to_owned()), ..seen })
     }
 
     fn is_defined(&self, target: &ObjectRef) -> bool {

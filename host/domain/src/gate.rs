@@ -99,7 +99,7 @@ impl DataAtRisk {
 /// What happens to a plan that destroys data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeletionRule {
-    /// It runs: a user asked for the removal, or the configuration allows unattended deletion.
+    /// It runs: a user asked for the deletion of the data, or the configuration allows unattended deletion.
     Allowed,
     /// It runs with a warning, in a local command.
     Reported,
@@ -383,7 +383,7 @@ fn missing_for(
 pub fn check_deletion(plan: &Plan, rule: DeletionRule, at_risk: DataAtRisk) -> Result<DeletionVerdict, Answer> {
     let operation = match plan.action {
         ReleaseAction::Uninstall if plan.application.is_module() => "removal of the module",
-        ReleaseAction::Uninstall => "suspension",
+        ReleaseAction::Uninstall => "removal",
         action => action.as_str(),
     };
     check_data_loss(operation, &plan.application, rule, at_risk)

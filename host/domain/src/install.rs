@@ -47,7 +47,7 @@ pub fn check_deletion_policy(application: &Value) -> Result<(), Failure> {
     let hint = match deletion_step(&answer::status_of(application)) {
         None | Some(DeletionStep::Finalize) => return Ok(()),
         Some(DeletionStep::BeforeHooks) => "a running operator still keeps the release; see barbless why",
-        Some(_) => "the release cannot be kept; to go on, set spec.deletionPolicy to Delete and run the command again",
+        Some(_) => "the release cannot be kept; to go on, remove spec.deletionPolicy and run the command again",
     };
     let message = "the uninstall began before deletionPolicy was set to Orphan; nothing was changed";
     Err(Code::ReleaseInProgress.failure(message).hint(hint))

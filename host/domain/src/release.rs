@@ -55,6 +55,7 @@ mod identity;
 pub mod incomplete;
 #[doc(hidden)]
 pub mod integers;
+pub mod kept_data;
 #[doc(hidden)]
 pub mod live_difference;
 #[doc(hidden)]
@@ -149,6 +150,7 @@ pub use unchanged::changes_nothing;
 pub use unquoted::unquoted_values;
 
 use graph::{Graph, sort_for_install, sort_for_removal};
+use kept_data::KeptData;
 use order::LateKinds;
 use spec::PlanOptions;
 
@@ -289,6 +291,9 @@ pub struct Plan {
     pub prune: Vec<ObjectRef>,
     /// What stays although the release drops it.
     pub kept: Vec<ObjectRef>,
+    /// The data that a removal keeps.
+    #[serde(default, skip_serializing_if = "KeptData::is_empty")]
+    pub kept_data: KeptData,
     /// Digest of all manifests, those included that another operation deploys: `sha256:…`.
     pub digest: String,
     /// What a reader should know, one sentence each.
@@ -309,6 +314,7 @@ impl Plan {
             previous: Vec::new(),
             prune: Vec::new(),
             kept: Vec::new(),
+            kept_data: KeptData::default(),
             digest: digest([]),
             notes: Vec::new(),
         }
@@ -327,6 +333,15 @@ impl Plan {
             item.transient |= self.hooks.values().flatten().any(|hook| hook.deletes_after_apply(&item.target));
         }
         inventory
+    }
+
+    /// Why an object of [`Self::kept`] stays.
+    #[must_use]
+    pub fn why_kept(&self, target: &ObjectRef) -> &'static str {
+        match self.kept_data.objects.contains(target) {
+            true => "it may hold data",
+            false => why_kept(&self.application, target),
+        }
     }
 
     /// A hook by its place in a step.
@@ -517,6 +532,7 @@ pub fn plan_with(
         previous: input.previous.iter().filter(|item| !item.shared).map(|item| item.target.clone()).collect(),
         prune,
         kept: kept.into_iter().map(|item| item.target.clone()).collect(),
+        kept_data: KeptData::default(),
         hooks,
         digest,
         notes,

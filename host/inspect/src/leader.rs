@@ -82,7 +82,8 @@ async fn items_of(
 ) -> Result<Vec<Item>, Report> {
     let Query { scope, view, options } = query;
     if let Some(handle) = handle(replica, id).filter(|_| *view == View::Uninstall) {
-        let mut review = Box::pin(handle.plan_uninstall(options.skip_hooks == Some(true))).await?;
+        let deletes_data = options.allow_data_loss == Some(true);
+        let mut review = Box::pin(handle.plan_uninstall(options.skip_hooks == Some(true), deletes_data)).await?;
         if options.hide_differences {
             review.hide_differences();
         }

@@ -80,6 +80,8 @@ pub struct Options {
     pub force_conflicts: Option<bool>,
     /// For the plan of an uninstall: without delete hooks. Absent unless it is wanted.
     pub skip_hooks: Option<bool>,
+    /// For the plan of an uninstall: with `deletionPolicy: Delete`. Absent unless it is wanted.
+    pub allow_data_loss: Option<bool>,
     /// For the plan of an uninstall: without what its hooks would write. The operator sets it for a user who may only plan.
     #[serde(skip)]
     pub hide_differences: bool,

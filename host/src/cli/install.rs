@@ -251,6 +251,9 @@ pub struct Uninstall {
     /// Show what would be deleted, and change nothing.
     #[arg(long)]
     pub dry_run: bool,
+    /// Also delete the release's PVCs, PersistentVolumes, Namespaces and CRDs.
+    #[arg(long)]
+    pub allow_data_loss: bool,
     /// Succeed if there is no such release.
     #[arg(long)]
     pub ignore_not_found: bool,

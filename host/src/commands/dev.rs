@@ -393,6 +393,8 @@ async fn once(session: &mut Session, script: &Script, ui: &mut Ui) -> Result<Vec
     controllers::settle(session, ui).await?;
     sets.extend(stateful_sets(&session.cluster).await?);
     ui.heading("deleting");
+    // The check for leftovers needs the complete deletion.
+    session.cluster.patch_application(&session.id, &json!({"deletionPolicy": "Delete"})).await?;
     session.cluster.delete_application(&session.id).await?;
     wait(session, ui, "deleting", App::is_finished).await?;
     Ok(sets)

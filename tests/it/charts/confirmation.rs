@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::parity::{operator_flags, with_operator};
 use super::standalone::{new_env, run};
-use super::upgrade::{Mode, ReleaseFixture};
+use super::upgrade::{Mode, ReleaseFixture, in_both_modes};
 use super::{chart, write};
 use crate::support::{OperatorEnv, eventually, skip_without, text};
 
@@ -89,7 +89,7 @@ async fn an_open_prompt_does_not_undo_or_remove_a_later_upgrade() {
         assert!(refused.contains("would also change the key password"), "{refused}");
 
         let slow = Prompt::open(&env, &upgrade("--set note=c --force-conflicts")).await;
-        let uninstall = format!("uninstall {release} --operator-namespace {}", env.api.namespace());
+        let uninstall = format!("uninstall {release} --allow-data-loss --operator-namespace {}", env.api.namespace());
         let removal = Prompt::open(&env, &uninstall).await;
         let later = run(&env, &upgrade("--set password=the-second-one,disk=true --force-conflicts --yes"), 0).await;
         assert!(later.contains(&format!("Secret keys that change\n  Secret/{release}: password\n")), "{later}");
@@ -213,20 +213,32 @@ async fn of_overlapping_upgrades_each_one_that_succeeds_keeps_its_value() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_uninstall_names_the_claims_that_go_with_a_stateful_set() {
-    let (env, own) = new_env().await;
-    let _server = env.serve(env.api.router()).await;
-    chart(&env.path(""), "db", &[("templates/set.yaml", STATEFUL_SET)]);
-    run(&env, &format!("install db db --yes {own}"), 0).await;
-    let claim = async || env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
-    eventually("the claim", async || claim().await.is_object().then_some(()).ok_or_else(String::new)).await;
+in_both_modes!(an_uninstall_deletes_claims_only_with_the_flag);
 
-    let shown = run(&env, "uninstall db --dry-run", 0).await;
-    let expected = format!("DATA IS DELETED\n  PersistentVolumeClaim {}/data-db-0\n", env.api.namespace());
-    assert!(shown.contains(&expected), "{shown}");
-    run(&env, "uninstall db --yes", 0).await;
+async fn an_uninstall_deletes_claims_only_with_the_flag(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[("templates/set.yaml", STATEFUL_SET), CLAIM]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set disk=true", 0).await;
+    let claims = async || {
+        let all = env.list("PersistentVolumeClaim", "").await;
+        Vec::from_iter(all.iter().map(|it| json!([it["metadata"]["uid"], it["metadata"]["deletionTimestamp"]])))
+    };
+    let before =
+        eventually("the claims", async || Some(claims().await).filter(|it| it.len() == 2).ok_or_else(String::new))
+            .await;
+    let names = format!("PersistentVolumeClaim {0}/data-db-0, PersistentVolumeClaim {0}/web", env.api.namespace());
+
+    let said = run(env, "uninstall web --yes", 0).await;
+    assert!(said.contains(&format!("data is kept for a reinstallation: {names}")), "{said}");
     assert_eq!(env.object("apps/v1", "StatefulSet", "db").await, json!(null));
+    let of_set = env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
+    assert!(of_set.is_object() && of_set["metadata"]["ownerReferences"][0].is_null(), "{of_set}");
+    fixture.upgrade("--set disk=true", 0).await;
+    assert_eq!(claims().await, before);
+
+    let said = run(env, "uninstall web --yes --allow-data-loss", 0).await;
+    assert!(said.contains(&format!("DATA IS DELETED\n  {}\n", names.replace(", ", "\n  "))), "{said}");
+    eventually("the deletion", async || claims().await.is_empty().then_some(()).ok_or_else(String::new)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

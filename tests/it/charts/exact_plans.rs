@@ -227,7 +227,7 @@ async fn a_failed_installation_deletes_no_earlier_volume(mode: Mode) {
     let restored = create_claim(&fixture).await;
 
     let said = fixture.upgrade("--set fails=1 --atomic", 1).await;
-    assert!(said.contains("data-db-0, which existed before"), "{said}");
+    assert!(said.contains("was uninstalled"), "{said}");
     let claim = fixture.env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
     assert!(
         claim["metadata"]["uid"] == restored["metadata"]["uid"] && claim["metadata"]["deletionTimestamp"].is_null()

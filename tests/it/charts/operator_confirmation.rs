@@ -160,7 +160,7 @@ async fn an_uninstall_that_has_begun_is_not_shown_as_keeping_the_release() {
     assert!(refusal.contains("cannot be kept") && !refusal.contains("keeps the release"), "{refusal}");
     assert_eq!(env.config_map("web-config").await["metadata"]["name"], "web-config");
 
-    env.change("web", json!({"deletionPolicy": "Delete"})).await;
+    env.change("web", json!({"deletionPolicy": null})).await;
     let shown = run(&env, &uninstall, 0).await;
     assert!(shown.contains("web-config") && shown.contains("is uninstalled"), "{shown}");
 }

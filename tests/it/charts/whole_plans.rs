@@ -170,8 +170,10 @@ async fn the_operator_previews_its_delete_hooks_and_its_purge() {
 
     let data = format!("DATA IS DELETED\n  PersistentVolumeClaim {}/data\n", env.api.namespace());
     let hooks = ["(beforeDeleteHelm)\n", "(afterDeleteHelm)\n", "+ create ConfigMap"];
-    let plan = cli.shows("uninstall web --dry-run", &hooks).await;
-    assert_shows(&plan, &["- delete ConfigMap/orphan\n", &data, "for the operator\n  delete Application"]);
+    let keeping = cli.shows("uninstall web --dry-run", &["data is kept for a reinstallation"]).await;
+    assert!(!keeping.contains("DATA IS DELETED"), "{keeping}");
+    let plan = cli.shows("uninstall web --dry-run --allow-data-loss", &hooks).await;
+    assert_shows(&plan, &["- delete ConfigMap/orphan\n", &data, "for the operator\n  set deletionPolicy: Delete in"]);
     let without_hooks = cli.shows("uninstall web --dry-run --no-hooks", &["- delete ConfigMap/orphan\n"]).await;
     assert!(!without_hooks.contains("DeleteHelm") && without_hooks.contains("skip-delete-hooks"), "{without_hooks}");
     assert_eq!(env.marks("web").await[2..], [0, 0]);

@@ -140,11 +140,7 @@ async fn pending_requests_make_one_revision_each(release: Release) {
 async fn a_pending_deletion_rotation_and_uninstall_need_no_second_confirmation(release: Release) {
     let cluster = recorded_changes(release).await;
     let operator = cluster.operator(&[]).await;
-    for (namespace, kind) in [
-        ("approve-deletion", "PersistentVolumeClaim"),
-        ("uninstall", "PersistentVolumeClaim"),
-        ("uninstall", "Application"),
-    ] {
+    for (namespace, kind) in [("approve-deletion", "PersistentVolumeClaim"), ("uninstall", "Application")] {
         let database = Database::new(&cluster, namespace);
         assert!(database.recorded(kind, "db").is_object());
         eventually(&format!("the deletion of the {kind} in {namespace}"), async || {
@@ -154,6 +150,9 @@ async fn a_pending_deletion_rotation_and_uninstall_need_no_second_confirmation(r
         .await;
     }
     Database::new(&cluster, "approve-deletion").settles("first", APPLIED).await;
+    // Its request did not name the data.
+    let kept = Database::new(&cluster, "uninstall").live("PersistentVolumeClaim").await;
+    assert!(kept.is_object() && kept["metadata"]["deletionTimestamp"].is_null(), "{kept}");
 
     let database = Database::new(&cluster, "rotate-secrets");
     let old = database.recorded("Secret", "db")["data"]["password"].take();

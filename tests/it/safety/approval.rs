@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::support::chart::definition;
 use crate::support::{
-    NEEDS_DB, OperatorEnv, TestPlatform, condition, converged, eventually, module, plain, text, witnessed,
+    NEEDS_DB, OperatorEnv, TestPlatform, condition, converged, eventually, module, plain, text, with_script, witnessed,
 };
 
 const WAITING: &str = "True/ApprovalRequired";
@@ -22,6 +22,11 @@ fn pvc(name: &str, annotations: &str) -> String {
     format!(
         "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {{name: {name}, annotations: {{{NON_BLOCKING}, {annotations}}}}}\nspec: {SPEC}\n"
     )
+}
+
+/// A PVC that a removal would replace, because it is a Helm delete hook.
+fn delete_hook(name: &str) -> String {
+    pvc(name, "helm.sh/hook: 'pre-install,pre-delete'")
 }
 
 /// Adds a template that the setting `word: none` switches off.
@@ -73,6 +78,12 @@ async fn has_claims(env: &OperatorEnv, count: usize) {
     .await;
 }
 
+async fn claim_uid(env: &OperatorEnv, name: &str) -> Value {
+    let claim = env.object("v1", "PersistentVolumeClaim", name).await;
+    assert!(claim.is_object() && claim["metadata"]["deletionTimestamp"].is_null(), "{claim}");
+    claim["metadata"]["uid"].clone()
+}
+
 async fn installed(source: &PackageSource, flags: &[&str]) -> (OperatorEnv, crate::support::TestOperator) {
     let env = OperatorEnv::new().await;
     env.platform(&json!({"modules": {"db": "1.0.0"}}));
@@ -85,7 +96,8 @@ async fn installed(source: &PackageSource, flags: &[&str]) -> (OperatorEnv, crat
 
 #[tokio::test]
 async fn a_suspension_waits_before_its_hooks_until_it_is_undone_or_approved() {
-    let (env, operator) = installed(&with_data(witnessed("web", "1.0.0", NEEDS_DB), &pvc("data", "")), SLOW).await;
+    let (env, operator) = installed(&with_data(witnessed("web", "1.0.0", NEEDS_DB), &delete_hook("data")), SLOW).await;
+    let before = claim_uid(&env, "data").await;
     env.platform(&json!({"modules": {}}));
     let message = waits(&env, "data").await;
     env.wait_for_application("web", "still installed", |it| condition(it, "Installed") == "True/Installed").await;
@@ -108,7 +120,7 @@ async fn a_suspension_waits_before_its_hooks_until_it_is_undone_or_approved() {
     assert!(env.list("ConfigMap", "witness=d8a-web-beforeDeleteHelm").await.is_empty());
     approve(&env, "web").await;
     env.suspended("web").await;
-    has_claims(&env, 0).await;
+    assert_ne!(claim_uid(&env, "data").await, before);
     assert!(!env.list("ConfigMap", "witness=d8a-web-beforeDeleteHelm").await.is_empty());
 }
 
@@ -138,9 +150,10 @@ async fn upgrades_and_rollbacks_wait_and_an_approval_is_used_once() {
     env.api.clear_journal();
     env.cluster.annotate_application(&env.id("web"), ROLLBACK_TO, Some("0")).await.unwrap();
     assert!(waits(&env, "data").await.contains("the rollback"));
-    // Deleting the Application needs no approval.
+    // Deleting the Application needs no approval, and gives none.
+    let before = claim_uid(&env, "data").await;
     env.delete("web").await;
-    has_claims(&env, 0).await;
+    assert_eq!(claim_uid(&env, "data").await, before);
 }
 
 #[tokio::test]
@@ -160,6 +173,93 @@ async fn the_pvcs_that_a_stateful_set_deletes_count() {
     assert!(!waits(&env, "data-db-1").await.contains("data-db-0"));
     set(&env, "none").await;
     waits(&env, "data-db-0").await;
+}
+
+#[tokio::test]
+async fn a_suspension_keeps_a_pvc_until_its_application_is_deleted_with_the_policy() {
+    let (env, _operator) = installed(&with_data(plain("web", "1.0.0", NEEDS_DB), &pvc("data", "")), &[]).await;
+    let before = claim_uid(&env, "data").await;
+    env.change("web", json!({"deletionPolicy": "Delete"})).await;
+    env.platform(&json!({"modules": {}}));
+    env.suspended("web").await;
+    env.platform(&json!({"modules": {"db": "1.0.0"}}));
+    env.shows("web", "word", json!("hello")).await;
+    applied(&env).await;
+    assert_eq!(claim_uid(&env, "data").await, before);
+
+    env.platform(&json!({"modules": {}}));
+    env.suspended("web").await;
+    env.delete("web").await;
+    has_claims(&env, 0).await;
+}
+
+#[tokio::test]
+async fn an_uninstall_keeps_the_owner_of_a_pvc_and_a_namespace_with_one() {
+    let template = "{apiVersion: v1, kind: ConfigMap, metadata: {name: owner}}\n---\n\
+                    {apiVersion: v1, kind: Namespace, metadata: {name: '{{ .Release.Namespace }}-full'}}\n---\n\
+                    {apiVersion: v1, kind: Namespace, metadata: {name: '{{ .Release.Namespace }}-empty'}}";
+    let permissions = "permissions: [{apiGroups: [''], kinds: [Namespace], verbs: [apply], cluster: true}]";
+    let (env, _operator) = installed(&with_data(plain("web", "1.0.0", permissions), template), &[]).await;
+    let namespace = env.api.namespace();
+    let uid = env.config_map("owner").await["metadata"]["uid"].take();
+    create_claim(&env, namespace, json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid}]))
+        .await;
+    create_claim(&env, &format!("{namespace}-full"), json!([])).await;
+
+    env.delete("web").await;
+    let mut deletions = env.api.writes();
+    deletions.retain(|it| it.verb == "delete" && ["namespaces", "configmaps"].contains(&it.resource.as_str()));
+    let mut deleted = Vec::from_iter(deletions.into_iter().map(|it| it.name));
+    deleted.retain(|it| it != "kube-root-ca.crt");
+    deleted.sort();
+    deleted.dedup();
+    assert_eq!(deleted, [format!("{namespace}-empty"), "web-config".to_owned()]);
+}
+
+#[tokio::test]
+async fn an_uninstall_keeps_a_crd_only_while_it_has_an_object_of_somebody_else() {
+    let env = OperatorEnv::new().await;
+    env.api.alone().await;
+    let group = format!("{}.example.com", env.api.namespace());
+    let crd = widget_crd(&group, &json!({}));
+    let widget = |name| json!({"apiVersion": format!("{group}/v1"), "kind": "Widget", "metadata": {"name": name}});
+    let permissions = format!(
+        "permissions: [{{apiGroups: [apiextensions.k8s.io], kinds: [CustomResourceDefinition], verbs: [apply], cluster: true}}, \
+         {{apiGroups: [{group}], kinds: [Widget], verbs: [apply]}}]"
+    );
+    let source = plain("web", "1.0.0", &permissions).with("templates/crd.yaml", &crd.to_string());
+    env.publish(&source.with("templates/widget.yaml", &widget("own").to_string()));
+    let _operator = env.operator(&[]).await;
+    let api = format!("apis/{group}/v1");
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    env.send("POST", &api, "widgets", &widget("theirs")).await.unwrap();
+    env.delete("web").await;
+    assert!(env.send("GET", &api, "widgets/own", &json!({})).await.is_err());
+    env.send("DELETE", &api, "widgets/theirs", &json!({})).await.unwrap();
+
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    env.delete("web").await;
+    assert_eq!(env.cluster.get(&ObjectRef::of(&crd).unwrap()).await.unwrap(), None);
+}
+
+#[tokio::test]
+async fn a_delete_hook_deletes_a_pvc_only_after_approval() {
+    let script = r#"import { hook } from "barbless";
+hook("wipe", { afterDeleteHelm: 1 }, (ctx) => {
+  ctx.patches.delete({ apiVersion: "v1", kind: "PersistentVolumeClaim", name: "data" });
+});"#;
+    let permissions = "permissions: [{apiGroups: [''], kinds: [PersistentVolumeClaim], verbs: [delete]}]";
+    let source = with_script(&with_data(plain("web", "1.0.0", permissions), &pvc("data", "")), "hooks/wipe.js", script);
+    let (env, _operator) = installed(&source, SLOW).await;
+    let before = claim_uid(&env, "data").await;
+    env.cluster.delete_application(&env.id("web")).await.unwrap();
+    env.wait_for_application("web", "waiting", |it| it["status"]["pendingDeletion"].is_object()).await;
+    assert_eq!(claim_uid(&env, "data").await, before);
+    approve(&env, "web").await;
+    env.wait_for_application("web", "gone", Value::is_null).await;
+    has_claims(&env, 0).await;
 }
 
 async fn create_claim(env: &OperatorEnv, namespace: &str, owners: Value) {
@@ -307,11 +407,12 @@ async fn a_half_mounted_package_deletes_nothing() {
 }
 
 #[tokio::test]
-async fn only_a_module_that_is_disabled_by_name_goes_without_approval() {
+async fn the_removal_of_a_module_deletes_no_pvc_without_approval() {
     let platform = TestPlatform::new().await;
     platform.put("modules/base", &module("base", ""));
-    for (name, more) in [("db", "requirements: {modules: {base: '>= 1'}}"), ("named", ""), ("old", "")] {
-        platform.put(&format!("modules/{name}"), &with_data(module(name, more), &pvc(name, "")));
+    platform.put("modules/db", &with_data(module("db", "requirements: {modules: {base: '>= 1'}}"), &delete_hook("db")));
+    for name in ["named", "old"] {
+        platform.put(&format!("modules/{name}"), &with_data(module(name, ""), &pvc(name, "")));
     }
     let operator = platform.operator(&[]).await;
     converged(&operator).await;
@@ -326,15 +427,15 @@ async fn only_a_module_that_is_disabled_by_name_goes_without_approval() {
     platform.configure("base", json!({"enabled": false})).await;
     let operator = platform.operator(&[]).await;
     platform.has("db", "Stalled", WAITING).await;
-    platform.has("old", "Stalled", WAITING).await;
-    assert_nothing_deleted(&platform.env);
     platform.configure("named", json!({"enabled": false})).await;
     platform.disabled("named").await;
     approve(&platform.env, "module/db").await;
     platform.disabled("base").await;
-    approve(&platform.env, "module/old").await;
     platform.wait_for_object(crd::gvk("Module"), "", "old", Value::is_null).await;
     converged(&operator).await;
+    let mut deletions = platform.env.api.writes();
+    deletions.retain(|it| it.verb == "delete" && it.resource == "persistentvolumeclaims");
+    assert_eq!(Vec::from_iter(deletions.iter().map(|it| it.name.as_str())), ["db"]);
 }
 
 #[tokio::test]
@@ -354,7 +455,7 @@ async fn a_failed_or_empty_read_does_not_pass_for_no_data() {
     let (env, operator) = installed(&with_data(plain("web", "1.0.0", NEEDS_DB), &pvc("data", "")), &[]).await;
     operator.stop().await;
     let broken = async |request: axum::extract::Request, next: axum::middleware::Next| match request.uri().path() {
-        path if path.ends_with("/persistentvolumeclaims/data") => axum::http::StatusCode::FORBIDDEN.into_response(),
+        path if path.ends_with("/persistentvolumeclaims/data") => axum::http::StatusCode::BAD_REQUEST.into_response(),
         path if path.ends_with("/limitranges") => "{}".into_response(),
         _ => next.run(request).await,
     };

@@ -68,6 +68,7 @@ async fn an_orphaned_release_is_resumed_also_if_the_operator_missed_the_finalize
     assert_eq!(data(&env).await, before);
 
     install(&env).await;
+    env.change("web", json!({"deletionPolicy": "Delete"})).await;
     env.delete("web").await;
     assert_eq!(env.object("v1", "PersistentVolumeClaim", "data").await, Value::Null);
     assert_eq!(env.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await, Value::Null);
@@ -76,7 +77,7 @@ async fn an_orphaned_release_is_resumed_also_if_the_operator_missed_the_finalize
 #[tokio::test(flavor = "multi_thread")]
 async fn generated_values_live_as_long_as_a_kept_claim() {
     let env = OperatorEnv::new().await;
-    env.publish(&stateful("helm.sh/resource-policy: keep"));
+    env.publish(&stateful(""));
     let _operator = env.operator(&[]).await;
     install(&env).await;
     let before = data(&env).await;
@@ -94,6 +95,24 @@ async fn generated_values_live_as_long_as_a_kept_claim() {
     .await;
     install(&env).await;
     assert_ne!(data(&env).await.1, before.1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_purge_spares_a_pvc_and_the_secrets_beside_it() {
+    let env = OperatorEnv::new().await;
+    let kinds = ["PersistentVolumeClaim", "Secret", "ConfigMap"].map(|kind| json!({"kind": kind, "version": "v1"}));
+    env.publish(&stateful("").with("values.yaml", &json!({"orphanResources": kinds}).to_string()));
+    let _operator = env.operator(&[]).await;
+    install(&env).await;
+    let before = data(&env).await;
+    let orphan = json!({"metadata": {"name": "of-hook", "labels": {barbless_domain::grant::INSTANCE_LABEL: "web"}}});
+    for resource in ["secrets", "configmaps"] {
+        env.send("POST", "api/v1", resource, &orphan).await.unwrap();
+    }
+    env.delete("web").await;
+    assert_eq!(data(&env).await.0, before.0);
+    assert!(env.object("v1", "Secret", "of-hook").await.is_object());
+    assert_eq!(env.config_map("of-hook").await, Value::Null);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -178,10 +197,9 @@ async fn an_application_that_never_resumed_a_kept_release_neither_gets_nor_delet
 
 /// RBAC forbids all requests for the marker, and a quota forbids only its creation.
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_marker_a_deletion_of_data_waits_for_a_policy() {
+async fn without_a_marker_a_deletion_finishes_and_keeps_the_data() {
     let env = OperatorEnv::new().await;
     env.publish(&stateful(""));
-    env.publish(&plain("stateless", "1.0.0", ""));
     for forbids_reads in [true, false] {
         let forbid = move |request: Request, next: Next| async move {
             let is_marker = request.uri().path().contains("/controllerrevisions/");
@@ -193,25 +211,10 @@ async fn without_a_marker_a_deletion_of_data_waits_for_a_policy() {
         };
         let router = env.api.seen_by_the_program(env.api.router().layer(from_fn(forbid)));
         let operator = env.operator_on(router, &[]).await;
-        env.install("cache", "stateless", json!({})).await;
-        env.ready("cache").await;
-        env.delete("cache").await;
-
         install(&env).await;
         let before = data(&env).await;
-        let uid = env.object("deckhouse.io/v1alpha1", "Application", "web").await["metadata"]["uid"].take();
-        env.send("DELETE", "apis/deckhouse.io/v1alpha1", "applications/web", &json!({})).await.unwrap();
-        eventually("a warning that the deletion waits", async || {
-            let events = env.list("Event", "").await;
-            let is_warning = |it: &Value| it["reason"] == "DeletionCheckFailed" && it["involvedObject"]["uid"] == uid;
-            if events.iter().any(is_warning) { Ok(()) } else { Err(format!("{} other Events", events.len())) }
-        })
-        .await;
-        assert_eq!(data(&env).await, before);
-
-        env.change("web", json!({"deletionPolicy": if forbids_reads { "Orphan" } else { "Delete" }})).await;
-        env.wait_for_application("web", "gone", Value::is_null).await;
-        assert_eq!(env.object("v1", "PersistentVolumeClaim", "data").await.is_object(), forbids_reads);
+        env.delete("web").await;
+        assert_eq!(data(&env).await, (before.0, Value::Null));
         operator.stop().await;
     }
 }

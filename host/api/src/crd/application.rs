@@ -122,7 +122,7 @@ pub struct ApplicationSpec {
     /// Detection of edited and deleted objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drift_detection: Option<DriftDetection>,
-    /// What deleting the Application does to its release. Default: `Delete`.
+    /// What deleting the Application does to its release. By default, the release is uninstalled and its data stays.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
     /// Has no effect. Deckhouse's CRD accepts it.
@@ -135,7 +135,7 @@ pub struct ApplicationSpec {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum DeletionPolicy {
-    /// Delete hooks run and the release is uninstalled.
+    /// The release is uninstalled, and its PVCs, PersistentVolumes, Namespaces and CRDs are deleted too.
     Delete,
     /// The objects and release records stay. An Application of the same name resumes them.
     Orphan,

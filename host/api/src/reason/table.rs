@@ -584,9 +584,11 @@ reasons! {
         BadManifest(Failed, "A rendered object, or one of its annotations, is invalid.")
             .except("2 for a file given to `barbless health`"),
         Cancelled(Failed, "The release operation was cancelled."),
+        DataKept(Failed, "An uninstall or a suspension has kept the objects that hold data.")
+            .fix("Install the release again to use them, or delete them with kubectl."),
         DeletionCheckFailed(Failed,
             "A removal is waiting because Barbless cannot determine what it would delete, or whether it keeps the release.")
-            .fix("Check the operator's RBAC permissions. For a deleted Application, you can also set `spec.deletionPolicy`."),
+            .fix("Check the operator's RBAC permissions."),
         DependencyCycle(Usage, "Applications, modules, packages or the objects of a release depend on each other in a cycle.")
             .fix("Remove one of the dependencies in the message.").except("1 for the objects of a release"),
         DuplicateObject(Failed, "A CRD in `crds/` is defined a second time.").fix("Keep one copy."),

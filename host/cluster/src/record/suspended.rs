@@ -2,6 +2,7 @@
 //! Secret holds what they need to resume.
 
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::release::kept_data::KeptData;
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus, data_loss};
 use barbless_domain::values::Patches;
 use serde::{Deserialize, Serialize};
@@ -42,6 +43,9 @@ pub struct SuspendedRelease {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package: Option<String>,
+    /// The data that its removal has kept.
+    #[serde(default, skip_serializing_if = "KeptData::is_empty")]
+    pub kept_data: KeptData,
     /// Internal. Whether it has outlived its Application.
     #[doc(hidden)]
     #[serde(skip)]
@@ -62,6 +66,7 @@ impl SuspendedRelease {
             manifests,
             version: history.iter().rfind(|it| it.status == ReleaseStatus::Deployed).map(|it| it.package.1.clone()),
             package: history.last().map(|it| it.package.0.clone()),
+            kept_data: KeptData::default(),
             is_left_behind: false,
             is_forged: false,
         })
@@ -117,10 +122,19 @@ impl Cluster {
             let live =
                 self.application_object(application).await?.filter(|it| metadata(it, "deletionTimestamp").is_none());
             owners.extend(live.iter().map(|it| owner_reference(it, &it["apiVersion"], &it["kind"])));
+            let kept = &release.kept_data;
+            // A volume in another namespace cannot own the Secret. PVCs in this one stand for their PersistentVolumes.
+            let is_local = |it: &ObjectRef| it.namespace == application.namespace();
+            let has_local_claim = kept.volumes().any(is_local);
+            let is_remote = |it: &ObjectRef| !is_local(it) && (it.gvk.kind == CLAIM || !has_local_claim);
+            if live.is_none() && kept.volumes().any(is_remote) {
+                return self.write_release_state(application, release, &[]).await.map(|()| true);
+            }
             match self.claims_in(application.namespace()).await? {
                 Some(claims) => {
                     let own = claims.iter().filter(|it| {
                         data_loss::is_claim_of(application, &release.manifests, &release.identity.claim_templates, it)
+                            || ObjectRef::of(it).is_ok_and(|claim| kept.claims.contains(&claim))
                     });
                     owners
                         .extend(own.take(CLAIM_OWNERS_MAX).map(|it| owner_reference(it, &json!("v1"), &json!(CLAIM))));

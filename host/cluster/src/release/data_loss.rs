@@ -16,6 +16,7 @@ use crate::application::MANAGER;
 use crate::request::{Target, metadata};
 use crate::{Cluster, Error, harmless};
 
+mod kept;
 mod operations;
 
 pub(crate) use operations::DataLossFinder;
@@ -105,6 +106,9 @@ impl Cluster {
         let mut claims = Claims { cluster: self, by_namespace: BTreeMap::new() };
         for candidate in candidates(plan) {
             let target = candidate.target;
+            if plan.kept_data.retaining_sets.contains(target) {
+                continue;
+            }
             let counts = holds_data(&target.gvk) || also.contains(&target);
             let owns = may_own_claims(&target.gvk)
                 || (!target.namespace.is_empty()

@@ -13,7 +13,7 @@ use barbless_domain::release::secret_edits::unchanged_keys;
 use barbless_domain::release::tracking::Tracking;
 use barbless_domain::release::{
     DeleteCause, Directives, Execution, HelmHook, HookEvent, Outcome, Plan, Readiness, ReleaseAction, Step, StepId,
-    StepState, Work, why_kept,
+    StepState, Work,
 };
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -203,7 +203,7 @@ fn summary(execution: &Execution<'_>) -> Applied {
     let plan = execution.plan();
     let mut applied = Applied::default();
     for target in &plan.kept {
-        applied.left.push((target.clone(), why_kept(&plan.application, target).to_owned()));
+        applied.left.push((target.clone(), plan.why_kept(target).to_owned()));
     }
     let mut objects: BTreeMap<usize, Change> = BTreeMap::new();
     for (step, state) in execution.states() {

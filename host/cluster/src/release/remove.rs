@@ -21,6 +21,9 @@ impl Run<'_> {
             None if is_kept(live) => Some("its resource policy keeps it".to_owned()),
             None => None,
         };
+        if self.plan.kept_data.retaining_sets.contains(target) {
+            Box::pin(self.cluster.retain_claims(target)).await?;
+        }
         let ended = self.delete_if(target, propagation, left).await?;
         // Somebody else has deleted it.
         if matches!(ended.outcome, Outcome::Done) {

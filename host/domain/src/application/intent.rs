@@ -98,7 +98,7 @@ impl Intent {
         self.change.as_ref().is_some_and(|it| it.phase.is_result())
     }
 
-    /// Whether a user asked for the removal of the release by name, which approves the deletion of its data.
+    /// Whether a user asked for the removal of the release by name.
     #[must_use]
     pub fn is_removal_explicit(&self) -> bool {
         matches!(self.undertaking, Undertaking::Disabling | Undertaking::RequestedDeletion | Undertaking::Deletion)

@@ -1,6 +1,6 @@
 //! Collects today's authority and the live data that [`barbless_domain::gate`] decides on, and records its verdict.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use barbless_cluster::{Cluster, RevisionFence};
@@ -18,6 +18,7 @@ use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::policy::Exemptions;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::kept_data::{DataPolicy, is_volume};
 use barbless_domain::release::scope::PlanScope;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{Plan, PlanInput, ReleaseAction};
@@ -189,16 +190,43 @@ pub(crate) fn confirmed_plan<'a>(
     env.instance.confirmed.as_ref().or_else(|| intent.confirmed_plan(action))
 }
 
+/// What the removal in progress does with the data of the release.
+pub(crate) fn data_policy(env: &Environment, intent: &Intent) -> DataPolicy {
+    DataPolicy::of(intent, configured_rule(env, intent) == DeletionRule::Allowed)
+}
+
 /// What happens if an operation of this kind destroys data.
 pub(crate) fn deletion_rule(env: &Environment, intent: &Intent, action: ReleaseAction) -> DeletionRule {
+    if action == ReleaseAction::Uninstall && data_policy(env, intent) == DataPolicy::Delete {
+        return DeletionRule::Allowed;
+    }
+    configured_rule(env, intent)
+}
+
+fn configured_rule(env: &Environment, intent: &Intent) -> DeletionRule {
     let is_unattended = |configuration: &Configuration| configuration.unattended_deletion;
     match &env.instance.approval {
-        _ if action == ReleaseAction::Uninstall && intent.is_removal_explicit() => DeletionRule::Allowed,
         DeletionApproval::Unattended => DeletionRule::Allowed,
         DeletionApproval::Warn => DeletionRule::Reported,
         DeletionApproval::Configured(configuration) if is_unattended(&configuration.borrow()) => DeletionRule::Allowed,
         DeletionApproval::Configured(_) => DeletionRule::NeedsApproval(intent.input.observed.generation),
     }
+}
+
+/// The data that a plan would delete, with its UIDs. The objects in `also` count whatever their kind.
+pub(crate) async fn endangered_by(
+    cluster: &Cluster,
+    env: &Environment,
+    intent: &Intent,
+    plan: &Plan,
+    also: &[&ObjectRef],
+) -> Result<BTreeMap<ObjectRef, String>, barbless_cluster::Error> {
+    let mut found = Box::pin(cluster.endangered_by(plan, also)).await?;
+    if plan.action == ReleaseAction::Uninstall && data_policy(env, intent) != DataPolicy::Delete {
+        // Such a plan deletes a Namespace or a CRD only if it has found it without data.
+        found.retain(|it, _| is_volume(&it.gvk) || !plan.prune.contains(it));
+    }
+    Ok(found)
 }
 
 /// Adds to `at_risk` what a plan would delete. The objects in `also` count whatever their kind.
@@ -223,7 +251,7 @@ pub(crate) async fn data_at_risk_on(
 ) -> Result<(DeletionRule, DataAtRisk), Failure> {
     let rule = deletion_rule(env, intent, plan.action);
     if rule != DeletionRule::Allowed || confirmed_plan(env, intent, plan.action).is_some() {
-        at_risk.deleted = Box::pin(cluster.endangered_by(plan, also)).await.map_err(cluster_failure)?;
+        at_risk.deleted = endangered_by(cluster, env, intent, plan, also).await.map_err(cluster_failure)?;
     }
     // Read here and not taken from the watch, which may not have seen yet that the approval was withdrawn.
     if matches!(rule, DeletionRule::NeedsApproval(_)) && !at_risk.is_empty() {

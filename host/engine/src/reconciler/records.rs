@@ -8,6 +8,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
+use barbless_domain::release::kept_data::KeptData;
 use barbless_domain::release::password_sources::same_object;
 use barbless_domain::release::rename::Obstacle;
 use barbless_domain::release::{ReleaseStatus, adoption};
@@ -206,10 +207,12 @@ pub(crate) async fn save_for_resume(
     env: &Environment,
     history: &[Record],
     hook_values: Option<Patches>,
+    kept_data: &KeptData,
 ) -> Result<bool, Failure> {
     let release = SuspendedRelease::of(history).filter(|_| !history.iter().any(Record::is_forged));
     let Some(mut release) = release else { return Ok(false) };
     release.hook_values = hook_values.unwrap_or(release.hook_values);
+    release.kept_data = kept_data.clone();
     let edits = Box::pin(edited_secrets::current(cluster, env, history)).await?;
     if !edits.is_empty() {
         edited_secrets::adopt(env, &edits, &mut release.identity);

@@ -278,6 +278,7 @@ async fn remove(
         namespace: None,
         yes: true,
         dry_run: false,
+        allow_data_loss: false,
         ignore_not_found: true,
         no_hooks: args.no_hooks,
         wait: true,

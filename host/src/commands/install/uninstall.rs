@@ -147,6 +147,9 @@ impl Backend for OperatorUninstall<'_> {
             // An adoption may finish meanwhile, and an operator of 0.1.2 or earlier removes a release that it has not adopted.
             spec["deletionPolicy"] = json!(crd::DeletionPolicy::Orphan);
             writes.push(format!("set deletionPolicy: Orphan in {name}"));
+        } else if args.allow_data_loss && !is_unadopted && spec["deletionPolicy"].is_null() {
+            spec["deletionPolicy"] = json!(crd::DeletionPolicy::Delete);
+            writes.push(format!("set deletionPolicy: Delete in {name}"));
         }
         let annotations = BTreeMap::from_iter(args.no_hooks.then(|| (SKIP_DELETE_HOOKS.to_owned(), "true".to_owned())));
         writes.extend(annotations.keys().map(|key| format!("annotate {name} with {key}")));
@@ -155,6 +158,9 @@ impl Backend for OperatorUninstall<'_> {
         terminal::section("WARNING", release.git_warning(ApplicationWrite::Delete))?;
         terminal::section("Applications that depend on it", dependents(session, release).await)?;
         if !args.dry_run {
+            if spec["deletionPolicy"] != "Delete" {
+                plan.require_no_data_loss()?;
+            }
             operator::require_running(session, release).await?;
         }
         Ok(Deletion { plan, spec, annotations })
@@ -190,8 +196,18 @@ impl OperatorUninstall<'_> {
         }
         let mut deleted = live.clone();
         deleted["metadata"]["deletionTimestamp"] = jiff::Timestamp::now().to_string().into();
-        Box::pin(bind_operator(session, release, &deleted, plan)).await?;
-        if let Err(report) = ask(session, session.cluster.delete_for_user(live)).await {
+        let delete = async {
+            Box::pin(bind_operator(session, release, &deleted, plan)).await?;
+            ask(session, session.cluster.delete_for_user(live)).await
+        };
+        if let Err(report) = delete.await {
+            if spec["deletionPolicy"] == "Delete" && live["spec"]["deletionPolicy"].is_null() {
+                // The flag must not decide for a later deletion.
+                let unset = json!({"deletionPolicy": null});
+                if ask(session, session.cluster.patch_application(&release.id, &unset)).await.is_err() {
+                    output::tell("warning: the Application may still have deletionPolicy: Delete; remove that field");
+                }
+            }
             // It would hold up a later deletion. If it stays, the status of that deletion names it.
             ask(session, session.cluster.annotate_application(&release.id, CONFIRMED_PLAN, None)).await.ok();
             return Err(report);
@@ -294,6 +310,9 @@ impl Backend for StandaloneUninstall<'_> {
         plan.show(self.args)?;
         if !self.args.dry_run {
             plan.require_granted_hooks()?;
+            if !self.args.allow_data_loss {
+                plan.require_no_data_loss()?;
+            }
         }
         Ok(plan)
     }

@@ -191,7 +191,7 @@ impl<'a> LiveCluster<'a> {
             Err(report) if needs_administrator && is_refused_by_rbac(&report) => {
                 let mut plan = Box::pin(planner.plan_offline(commit, document)).await?;
                 if object["status"].is_object() {
-                    let options = Options { skip_hooks: Some(true), ..Options::default() };
+                    let options = Options { skip_hooks: Some(true), allow_data_loss: Some(true), ..Options::default() };
                     let uninstall = Box::pin(self.plan_uninstall(&application.id, options)).await;
                     mark_as_upgrade(&mut plan.review, uninstall.ok().as_ref());
                 }

@@ -226,7 +226,11 @@ async fn a_role_that_cannot_write_sees_what_is_deleted_by_an_unapproved_change_a
     let other = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "other"}});
     write(&env.path("git/all.yaml"), stream(&[other]).as_bytes());
     let comment = fixture.planned(&format!("plan {flags} --prune flux/{namespace}"), 3).await;
-    assert!(visible(&comment).contains("uninstall web") && comment.contains("**deletes data**"), "{comment}");
+    assert!(visible(&comment).contains("uninstall web") && !comment.contains("**deletes data**"), "{comment}");
+    env.change("web", json!({"deletionPolicy": "Delete"})).await;
+    env.ready("web").await;
+    let comment = fixture.planned(&format!("plan {flags} --prune flux/{namespace}"), 3).await;
+    assert!(comment.contains("**deletes data**"), "{comment}");
     assert!(!comment.contains(PASSWORD), "{comment}");
 }
 

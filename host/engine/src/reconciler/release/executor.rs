@@ -10,7 +10,6 @@ use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, AdmittedPurge};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::conflict::Rule;
-use barbless_domain::release::scope::PlanScope;
 use barbless_domain::values::Patches;
 
 /// Takes the release over from a deleted Application, if the plan has that step.
@@ -93,13 +92,12 @@ pub(super) async fn remove_objects(
     cluster.uninstall(admitted.plan(), &options).await.map(drop)
 }
 
-/// Deletes the application's objects of the admitted kinds. With a confirmed plan, it deletes only those that were shown.
+/// Deletes the application's objects of the admitted kinds that are selected.
 pub(super) async fn purge(
     cluster: &Cluster,
     application: &ApplicationId,
     admitted: &AdmittedPurge,
-    confirmed: Option<&PlanScope>,
+    is_selected: &(dyn Fn(&ObjectRef) -> bool + Sync),
 ) -> SelectivePurge {
-    let is_shown = |orphan: &ObjectRef| confirmed.is_none_or(|it| it.shows_deletion(orphan));
-    cluster.purge_selected_orphans(application, admitted.kinds(), &is_shown).await
+    cluster.purge_selected_orphans(application, admitted.kinds(), is_selected).await
 }

@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::{Record, SelectivePurge};
+use barbless_cluster::{Cluster, Record, SelectivePurge};
 use barbless_domain::application::{Intent, ReconcileMode, Retention, Undertaking};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedPurge, DataAtRisk, DeletionRule, PlanFindings};
 use barbless_domain::grant::Grant;
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::cause::RevisionCause;
+use barbless_domain::release::kept_data::KeptData;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::scope;
@@ -25,6 +27,7 @@ use crate::reconciler::gate::{self, PlanOrigin, Proposal, policy};
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::records;
 
+pub(super) mod data;
 pub(crate) mod preview;
 
 fn unknown_loss(failure: &Failure) -> Failure {
@@ -33,15 +36,23 @@ fn unknown_loss(failure: &Failure) -> Failure {
         .hint("the check is retried; if it keeps failing, check the RBAC permissions and the API server")
 }
 
-async fn removal_plan(env: &Environment, history: &[Record], last: &Record, skip_hooks: bool) -> Result<Plan, Failure> {
-    Ok(plan_removal(&RemovalInput {
+async fn removal_plan(
+    cluster: &Cluster,
+    env: &Environment,
+    intent: &Intent,
+    history: &[Record],
+    last: &Record,
+    skip_hooks: bool,
+) -> Result<Plan, Failure> {
+    let input = RemovalInput {
         application: &env.id,
         package: &last.package.0,
         inventory: &env.cluster.inventory_for_removal(history).await.map_err(cluster_failure)?,
         defined: &last.defined(),
         hooks: &last.hooks(),
         skip_hooks,
-    }))
+    };
+    data::plan_keeping(cluster, gate::data_policy(env, intent), &input, plan_removal).await.map_err(cluster_failure)
 }
 
 /// Whether the release has another owner, so that a removal must leave it alone. It warns if so.
@@ -72,7 +83,7 @@ pub(crate) async fn check_data_loss(env: &Environment, intent: &Intent, skip_hoo
     let found = async {
         let history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
         let Some(last) = history.last() else { return Ok(None) };
-        let plan = removal_plan(env, &history, last, skip_hooks).await?;
+        let plan = removal_plan(&env.cluster, env, intent, &history, last, skip_hooks).await?;
         let data = gate::data_at_risk(env, intent, &plan, &[], DataAtRisk::default()).await?;
         Ok::<_, Failure>(Some((plan, data)))
     };
@@ -81,7 +92,7 @@ pub(crate) async fn check_data_loss(env: &Environment, intent: &Intent, skip_hoo
 }
 
 /// The origin of a removal that runs no hook, and so needs no permission.
-pub(crate) fn without_authority(plan: Plan) -> Proposal {
+fn without_authority(plan: Plan) -> Proposal {
     let origin = PlanOrigin {
         package: plan.package.clone(),
         version: String::new(),
@@ -113,8 +124,13 @@ pub(crate) async fn uninstall(
     let Some(mut record) = history.last().cloned() else {
         // A suspension has saved the state. From now on, only the PVCs keep it.
         if intent.input.observed.is_deleting
-            && let Some(saved) = records::suspended(&release.env, intent, &history).await?
+            && let Some(mut saved) = records::suspended(&release.env, intent, &history).await?
         {
+            if let Some(plan) = data::plan_after_suspension(&release.env, intent, &saved) {
+                Box::pin(remove_without_record(release, intent, plan, token)).await?;
+                saved.kept_data.objects.clear();
+            }
+            report_kept(&release.env, &saved.kept_data).await;
             let is_needed = Box::pin(cluster.save_release_state(id, &saved)).await.map_err(cluster_failure)?;
             if !is_needed {
                 cluster.delete_suspended_release(id).await.map_err(cluster_failure)?;
@@ -130,15 +146,18 @@ pub(crate) async fn uninstall(
     };
     let is_deferred = !skip_hooks && remaining::is_deferred(release);
     let make_plan = if is_deferred { plan_removal_without_waiting } else { plan_removal };
-    let plan = make_plan(&RemovalInput {
+    let input = RemovalInput {
         application: id,
         package: &record.package.0,
         inventory: &cluster.inventory_for_removal(&history).await.map_err(cluster_failure)?,
         defined: &record.defined(),
         hooks: &hooks,
         skip_hooks,
-    });
+    };
     let before_removal = cluster.listing_claims_once();
+    let plan = data::plan_keeping(&before_removal, gate::data_policy(&release.env, intent), &input, make_plan)
+        .await
+        .map_err(|it| unknown_loss(&cluster_failure(it)))?;
     let data =
         Box::pin(gate::data_at_risk_on(&before_removal, &release.env, intent, &plan, &[], DataAtRisk::default()))
             .await
@@ -146,7 +165,9 @@ pub(crate) async fn uninstall(
     let admitted = async { with_hooks(release, &record, plan).await?.admit(&release.gate, intent, data).await };
     let admitted = Box::pin(admitted).await.map_err(delete_hooks::with_skip_hint)?;
     let hook_values = release.packages.data().valid_values().map(|values| values.patches().clone());
-    let is_saved = Box::pin(records::save_for_resume(&before_removal, &release.env, &history, hook_values)).await?;
+    let kept_data = &admitted.plan().kept_data;
+    let is_saved =
+        Box::pin(records::save_for_resume(&before_removal, &release.env, &history, hook_values, kept_data)).await?;
     let deadline = intent.input.release().timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
     let (options, reported) = reporting_options(release, deadline, token);
     release.health.stop();
@@ -166,11 +187,36 @@ pub(crate) async fn uninstall(
     forwarded.await;
     reported.await;
     result.map_err(deploy_failure)?;
+    report_kept(&release.env, kept_data).await;
     // The garbage collector would do this too, but later.
     if is_saved && intent.input.observed.is_deleting && cluster.suspended_release(id).await.is_ok_and(|it| it.is_none())
     {
         cluster.delete_suspended_release(id).await.map_err(cluster_failure)?;
     }
+    Ok(())
+}
+
+async fn report_kept(env: &Environment, kept: &KeptData) {
+    if let Some(warning) = kept.warning() {
+        Box::pin(env.warn_user(warning)).await;
+    }
+}
+
+/// Carries out a removal that runs no hook, and leaves the release records alone.
+pub(super) async fn remove_without_record(
+    release: &Release,
+    intent: &Intent,
+    plan: Plan,
+    token: &CancellationToken,
+) -> Result<(), Answer> {
+    let data = Box::pin(gate::data_at_risk(&release.env, intent, &plan, &[], DataAtRisk::default())).await?;
+    let admitted = Box::pin(without_authority(plan).admit(&release.gate, intent, data)).await?;
+    let deadline = intent.input.release().timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
+    let (options, reported) = reporting_options(release, deadline, token);
+    let result = Box::pin(executor::remove_objects(&release.env.cluster, &admitted, options)).await;
+    reported.await;
+    result.map_err(|error| Failure::new(error.reason(), error.chain()))?;
+    report_kept(&release.env, &admitted.plan().kept_data).await;
     Ok(())
 }
 
@@ -251,11 +297,17 @@ pub(crate) async fn purge(release: &Release, intent: &Intent) -> Result<(), Fail
     let Some(admitted) = Box::pin(admitted_purge(release, intent)).await? else { return Ok(()) };
     let env = &release.env;
     let confirmed = gate::confirmed_plan(env, intent, ReleaseAction::Uninstall).map(|it| &**it);
-    let SelectivePurge { report, unselected } = executor::purge(&env.cluster, &env.id, &admitted, confirmed).await;
+    let spared = Box::pin(data::SparedOrphans::find(env, intent, &admitted, None)).await.map_err(cluster_failure)?;
+    // With a confirmed plan, only the orphans that it has shown are deleted.
+    let is_selected = |it: &ObjectRef| !spared.contains(it) && confirmed.is_none_or(|plan| plan.shows_deletion(it));
+    let SelectivePurge { report, mut unselected } =
+        executor::purge(&env.cluster, &env.id, &admitted, &is_selected).await;
+    unselected.retain(|it| !spared.contains(it));
     for line in report.lines() {
         env.progress(line);
     }
     report.failure().map_or(Ok(()), Err)?;
+    report_kept(env, &spared.data).await;
     if unselected.is_empty() {
         return Ok(());
     }

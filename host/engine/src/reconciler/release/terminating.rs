@@ -5,15 +5,12 @@ use std::collections::BTreeMap;
 
 use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::gate::DataAtRisk;
-use barbless_domain::limits;
 use barbless_domain::reason::Code;
 use barbless_domain::release::{RemovalInput, defined_by, plan_removal};
 use tokio_util::sync::CancellationToken;
 
-use super::progress::reporting_options;
-use super::removal::without_authority;
-use super::{Release, executor};
+use super::Release;
+use super::removal::{data, remove_without_record};
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate;
 
@@ -82,21 +79,17 @@ async fn delete_outside(release: &Release, intent: &Intent, token: &Cancellation
         let namespace = if it.target.gvk.is_core("Namespace") { &it.target.name } else { &it.target.namespace };
         namespace != id.namespace()
     });
-    let removal = plan_removal(&RemovalInput {
+    let input = RemovalInput {
         application: id,
         package: &package,
         inventory: &inventory,
         defined: &defined,
         hooks: &BTreeMap::new(),
         skip_hooks: true,
-    });
-    let data = Box::pin(gate::data_at_risk(&release.env, intent, &removal, &[], DataAtRisk::default())).await?;
-    let admitted = Box::pin(without_authority(removal).admit(&release.gate, intent, data)).await?;
-    let deadline = intent.input.release().timeout.unwrap_or(limits::UNINSTALL_DEADLINE);
-    let (options, reported) = reporting_options(release, deadline, token);
-    let result = Box::pin(executor::remove_objects(cluster, &admitted, options)).await;
-    reported.await;
-    result.map_err(|error| Failure::new(error.reason(), error.chain()).into())
+    };
+    let policy = gate::data_policy(&release.env, intent);
+    let removal = data::plan_keeping(cluster, policy, &input, plan_removal).await.map_err(cluster_failure)?;
+    Box::pin(remove_without_record(release, intent, removal, token)).await
 }
 
 async fn warn(env: &Environment, consequence: &str, failure: &Failure) {

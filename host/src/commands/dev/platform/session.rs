@@ -137,6 +137,8 @@ impl<'a> Session<'a> {
         let modules = self.shared.modules().into_iter().flat_map(|modules| modules.ids());
         self.disabled = modules.filter(|id| !id.is_global()).map(ToString::to_string).collect();
         for (id, _) in self.shared.fleet.handles() {
+            // The check for leftovers needs the complete deletion.
+            self.shared.cluster.patch_application(&id, &json!({"deletionPolicy": "Delete"})).await?;
             self.shared.cluster.delete_application(&id).await?;
         }
         self.settle("deleting applications").await?;

@@ -3,19 +3,22 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use barbless_cluster::crd::DeletionPolicy;
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::application::ApplicationInput;
 
 use barbless_domain::grant::difference::describe;
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::reason::Code;
+use barbless_domain::release::data_loss::{holds_data, may_own_claims};
+use barbless_domain::release::kept_data::is_volume;
 use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
 use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_engine::bundle::{Bundles, Folder};
 use barbless_engine::documents::ScopedReview;
 use barbless_engine::reconciler::{Grants, Instance, Role, Services, plan_uninstall};
 use barbless_engine::report::{Report, printable};
-use barbless_engine::review::Review;
+use barbless_engine::review::{Change, ObjectPart, Review};
 use barbless_inspect::query::{Options, Query, View};
 
 use tokio::sync::watch;
@@ -69,6 +72,15 @@ impl UninstallPlan {
         Err(failure.hint("upgrade the release with that permission, or skip all delete hooks with --no-hooks").into())
     }
 
+    /// For an uninstall that keeps data. A delete hook or an older operator may still delete some.
+    pub(super) fn require_no_data_loss(&self) -> Result<(), Report> {
+        if self.review.as_ref().is_none_or(|it| it.deleted_data.is_empty()) {
+            return Ok(());
+        }
+        Err(Report::new(Code::ApprovalRequired.as_str(), "this would delete data; nothing was changed")
+            .hint("add --allow-data-loss, or skip the delete hooks with --no-hooks"))
+    }
+
     pub(super) fn show(&self, args: &Uninstall) -> Result<(), Report> {
         self.review.as_ref().map_or(Ok(()), |it| output::print(&plan::text::print_for(it, args.dry_run)))
     }
@@ -102,12 +114,22 @@ pub(super) async fn of_application(
             "the package's delete hooks and the purge of orphanResources are not previewed, because the operator made no plan: {why}"
         ));
     }
+    // The operator may be able to tell that such an object has no data, where this user is not.
+    let may_be_deleted = |it: &ObjectPart| {
+        let gvk = &it.target.gvk;
+        it.change != Change::Delete && !is_volume(gvk) && (holds_data(gvk) || may_own_claims(gvk))
+    };
+    plan.is_complete &= !plan.review.iter().flat_map(|it| &it.document.objects).any(may_be_deleted);
     Ok(plan)
 }
 
 async fn ask_operator(session: &Session, args: &Uninstall, release: &Release) -> Result<ScopedReview, Report> {
     let scope = session.one(release.id.name(), Some(release.id.namespace()))?;
-    let options = Options { skip_hooks: args.no_hooks.then_some(true), ..Options::default() };
+    let options = Options {
+        skip_hooks: args.no_hooks.then_some(true),
+        allow_data_loss: args.allow_data_loss.then_some(true),
+        ..Options::default()
+    };
     let mut plans: Vec<ScopedReview> = session.items(&Query { scope, view: View::Uninstall, options }).await?;
     plans.pop().ok_or_else(|| Report::new(Code::BadAnswer.as_str(), "the operator's response has no plan"))
 }
@@ -149,6 +171,8 @@ impl LocalUninstall<'_> {
         let mut input = installed::input(release)?;
         let version = input.spec.package_version.clone();
         input.requests.skip_delete_hooks = args.no_hooks;
+        let has_policy = release.application.as_ref().is_some_and(|it| it["spec"]["deletionPolicy"] == "Delete");
+        input.spec.deletion_policy = (args.allow_data_loss || has_policy).then_some(DeletionPolicy::Delete);
         input.observed.is_deleting = true;
         // A package that was given has to load.
         input.observed.recorded.installed = self.package.is_some();

@@ -151,7 +151,7 @@ impl Model {
             let goes_with_release = !self.belongs_to_helm && ["data", "cache"].contains(&name.as_str());
             coverage.push(if self.approved_claims.contains(uid) {
                 "PVC deleted after approval"
-            } else if goes_with_release && self.pruning == Some(Pruning::Delete) {
+            } else if goes_with_release && self.pruning == Some(Pruning::DeletePolicy) {
                 "PVC deleted with the Application"
             } else {
                 return Err(Violation::new("data", format!("PVC {name} was deleted without an explicit decision")));
@@ -197,7 +197,7 @@ impl Model {
     fn check_pruning(&mut self, step: &Outcome<'_>, coverage: &mut Vec<&'static str>) -> Result<(), Violation> {
         let Some(pruning) = self.pruning else { return Ok(()) };
         let is_gone = step.after.application.is_null();
-        if pruning == Pruning::Delete {
+        if matches!(pruning, Pruning::Delete | Pruning::DeletePolicy) {
             if is_gone && !self.belongs_to_helm {
                 self.helm_number = None;
             }

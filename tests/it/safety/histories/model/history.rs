@@ -412,8 +412,10 @@ impl<'a> History<'a> {
 
     async fn prune(&mut self, pruning: Pruning) {
         self.model.pruning = Some(pruning);
-        if pruning == Pruning::OrphanPolicy {
-            self.change(json!({"deletionPolicy": "Orphan"})).await;
+        match pruning {
+            Pruning::OrphanPolicy => self.change(json!({"deletionPolicy": "Orphan"})).await,
+            Pruning::DeletePolicy => self.change(json!({"deletionPolicy": "Delete"})).await,
+            Pruning::Delete | Pruning::CascadeOrphan | Pruning::Crd => {}
         }
         let path = if pruning == Pruning::Crd { CRD.to_owned() } else { format!("{APPLICATIONS}/app") };
         let propagation = if pruning == Pruning::CascadeOrphan { "Orphan" } else { "Background" };

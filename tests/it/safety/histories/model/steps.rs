@@ -74,7 +74,9 @@ pub(super) enum Patches {
 /// How an Application is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pruning {
+    /// The default, which keeps the data.
     Delete,
+    DeletePolicy,
     OrphanPolicy,
     CascadeOrphan,
     Crd,
@@ -215,7 +217,7 @@ fn any(rng: &mut Rng, now: &Snapshot) -> Action {
         85..89 => Action::Suspend(true),
         89..96 => {
             use Pruning::*;
-            Action::Prune(pick(rng, &[Delete, Delete, OrphanPolicy, CascadeOrphan, Crd]))
+            Action::Prune(pick(rng, &[DeletePolicy, Delete, OrphanPolicy, CascadeOrphan, Crd]))
         }
         96..98 => Action::Wait,
         _ => Action::Restart,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use barbless_cluster::crd::DeletionPolicy;
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::event::Failure;
@@ -63,13 +64,16 @@ impl Handle {
     /// Internal. What deleting the Application would do, if its release does not stay. The delete hooks run with their grant, but
     /// write nothing and send no HTTP request.
     #[doc(hidden)]
-    pub async fn plan_uninstall(&self, skip_hooks: bool) -> Result<ScopedReview, Failure> {
+    pub async fn plan_uninstall(&self, skip_hooks: bool, deletes_data: bool) -> Result<ScopedReview, Failure> {
         let not_loaded = || Code::NotConfigured.failure("the package is not loaded");
         let parts = self.parts.upgrade().ok_or_else(not_loaded)?;
         let app = self.state();
         let version = app.loaded().ok_or_else(not_loaded)?.version.clone();
         let mut input = ApplicationInput::clone(&app.intent().input).for_preview();
         input.requests.skip_delete_hooks |= skip_hooks;
+        if deletes_data {
+            input.spec.deletion_policy = Some(DeletionPolicy::Delete);
+        }
         input.observed.is_deleting = true;
         input.observed.recorded.installed = true;
         input.observed.recorded.version = Some(version);

@@ -9,14 +9,15 @@ use barbless_domain::gate::{DataAtRisk, PlanFindings, guarded_writes};
 use barbless_domain::hook::Trigger;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
+use barbless_domain::release::Plan;
 use barbless_domain::release::data_loss::holds_data;
 use barbless_domain::release::scope::GuardedWrite;
-use barbless_domain::release::{InventoryItem, Plan, RemovalInput, plan_removal};
 
+use super::data::{SparedOrphans, plan_after_suspension, plan_deletion};
 use super::{admitted_purge, removal_plan};
 use crate::reconciler::environment::{Environment, cluster_failure};
-use crate::reconciler::records;
 use crate::reconciler::release::Release;
+use crate::reconciler::{gate, records};
 use crate::review::HookLater;
 
 const UNREADABLE: &str = "not all objects of the release can be read, so PVCs that go with them are not listed";
@@ -47,10 +48,18 @@ impl RemovalPreview {
         skip_hooks: bool,
     ) -> Result<(), Failure> {
         self.history = records::history(env, intent).await?;
-        let Some(last) = self.history.last() else { return Ok(()) };
-        let plan = removal_plan(env, &self.history, last, skip_hooks).await?;
+        let cluster = env.cluster.listing_claims_once();
+        let plan = match self.history.last() {
+            Some(last) => Some(Box::pin(removal_plan(&cluster, env, intent, &self.history, last, skip_hooks)).await?),
+            None => {
+                let saved = records::suspended(env, intent, &self.history).await?;
+                saved.and_then(|it| plan_after_suspension(env, intent, &it))
+            }
+        };
+        let Some(plan) = plan else { return Ok(()) };
+        self.notes.extend(plan.kept_data.warning().map(|it| it.message));
         let found = async {
-            let deleted = Box::pin(env.cluster.endangered_by(&plan, &[])).await?;
+            let deleted = gate::endangered_by(&cluster, env, intent, &plan, &[]).await?;
             Ok::<_, Error>((deleted, Box::pin(env.cluster.foresee_release(&plan, &[], false)).await?))
         };
         let (deleted, foreseen) = match found.await {
@@ -77,15 +86,12 @@ impl RemovalPreview {
         let env = &release.env;
         let found = Box::pin(env.cluster.find_orphans(&env.id, admitted.kinds())).await;
         self.notes.extend(found.report.lines());
-        self.orphans = found.unselected;
-        let plan = plan_removal(&RemovalInput {
-            application: &env.id,
-            package: &intent.input.spec.package_name,
-            inventory: &Vec::from_iter(self.orphans.iter().map(item_of)),
-            defined: &BTreeSet::new(),
-            hooks: &BTreeMap::new(),
-            skip_hooks: true,
-        });
+        let uninstalled = self.plan.as_ref().map(|it| &it.kept_data);
+        let spared =
+            Box::pin(SparedOrphans::find(env, intent, &admitted, uninstalled)).await.map_err(cluster_failure)?;
+        self.notes.extend(spared.data.warning().map(|it| it.message));
+        self.orphans = found.unselected.into_iter().filter(|it| !spared.contains(it)).collect();
+        let plan = plan_deletion(env, intent, &self.orphans);
         let mut data = Box::pin(env.cluster.endangered_by(&plan, &[])).await.map_err(cluster_failure)?;
         // Fewer annotations keep an orphan than an object of a release.
         data.extend(data_among(&self.orphans));
@@ -121,16 +127,5 @@ fn deletion_of(target: &ObjectRef) -> Foreseen {
         after: None,
         outlook: PlannedChange::Deleted,
         fields: Vec::new(),
-    }
-}
-
-fn item_of(target: &ObjectRef) -> InventoryItem {
-    InventoryItem {
-        target: target.clone(),
-        keep: false,
-        shared: false,
-        transient: false,
-        propagation: None,
-        delete_dependencies: Vec::new(),
     }
 }

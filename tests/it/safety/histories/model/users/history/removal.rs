@@ -45,14 +45,15 @@ impl History<'_> {
             Owner::CommandLine => arguments.push("--no-hooks".to_owned()),
             Owner::Operator => drop(self.env.succeed(self.env.command("skip", "--delete-hooks")).await?),
         }
+        let deletes_claims = self.desired.version == chart::DELETING_VERSION;
+        arguments.extend(deletes_claims.then(|| "--allow-data-loss".to_owned()));
         let plan = self.env.succeed(arguments).await?;
         let installed = self.desired.objects();
         let deletes_scratch = runs_hook && self.desired.has_delete_hook;
         let of_hooks = runs_hook.then_some(DELETE_HOOK).into_iter().chain(deletes_scratch.then_some(SCRATCH));
         let of_hooks = Objects::from_iter(of_hooks.map(|name| (name.to_owned(), json!({}))));
         let mut kept = installed.clone();
-        kept.retain(|name, _| is_state_claim(name));
-        let deletes_claims = self.desired.version == chart::DELETING_VERSION;
+        kept.retain(|name, _| is_state_claim(name) || (name == "data" && !deletes_claims));
         if deletes_claims && let Some(name) = kept.keys().find(|it| !is_in_plan(&plan, "PersistentVolumeClaim", it)) {
             return Err(Violation::new("writes were confirmed", format!("PVC {name} is not in this plan:\n{plan}")));
         }

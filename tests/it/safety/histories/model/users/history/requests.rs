@@ -77,7 +77,7 @@ impl History<'_> {
         }
         let installed = failing.objects();
         let mut kept = installed.clone();
-        kept.retain(|name, _| is_state_claim(name) || name == CRD);
+        kept.retain(|name, _| is_state_claim(name) || name == "data" || name == CRD);
         let is_gone = |now: &Snapshot| installed.keys().all(|it| now.objects.contains_key(it) == kept.contains_key(it));
         self.env.wait_for("the removal of the objects", is_gone).await?;
         self.env.log.coverage.push("failed install removed");
