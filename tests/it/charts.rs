@@ -7,6 +7,7 @@ mod confirmation;
 mod controllers;
 mod crds;
 mod edited_passwords;
+mod empty_volumes;
 mod exact_plans;
 mod for_git;
 mod helm_flags;

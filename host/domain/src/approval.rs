@@ -13,6 +13,7 @@ use crate::failure::Failure;
 use crate::grant::Permission;
 use crate::identity::{ApplicationId, ObjectRef};
 use crate::reason::Code;
+use crate::release::claim_use::VolumeRisk;
 
 #[cfg(test)]
 mod tests;
@@ -94,6 +95,8 @@ pub struct DeletionRequest {
     tokens: BTreeMap<ObjectRef, String>,
     /// The fields that each CRD in `tokens` loses, unless it is deleted.
     narrowed: BTreeMap<ObjectRef, Vec<String>>,
+    /// What happens to each PVC in `tokens` that is not deleted.
+    volumes: BTreeMap<ObjectRef, VolumeRisk>,
 }
 
 impl DeletionRequest {
@@ -101,7 +104,7 @@ impl DeletionRequest {
     #[must_use]
     pub fn new(operation: &'static str, generation: i64, objects: BTreeMap<ObjectRef, String>) -> Self {
         let tokens = objects.into_iter().map(|(it, uid)| (it, hash(&format!("{operation}/{generation}/{uid}"))));
-        Self { operation, tokens: tokens.collect(), narrowed: BTreeMap::new() }
+        Self { operation, tokens: tokens.collect(), narrowed: BTreeMap::new(), volumes: BTreeMap::new() }
     }
 
     /// Adds CRDs that lose schema fields, each with its UID and those fields.
@@ -117,10 +120,26 @@ impl DeletionRequest {
         self
     }
 
+    /// Adds PVCs that are missing or replaced, unless they are deleted.
+    pub(crate) fn with_volumes(mut self, generation: i64, mut volumes: BTreeMap<ObjectRef, VolumeRisk>) -> Self {
+        volumes.retain(|claim, _| !self.tokens.contains_key(claim));
+        for (claim, risk) in &volumes {
+            // Not the new PVC's name: after an interruption, another one may be the first that is still to be created.
+            let what = match risk {
+                VolumeRisk::Missing => "missing",
+                VolumeRisk::Replaced(_) => "replaced",
+            };
+            self.tokens.insert(claim.clone(), hash(&format!("{}/{generation}/{claim}/{what}", self.operation)));
+        }
+        Self { volumes, ..self }
+    }
+
     /// Cluster-scoped objects first: they destroy the most, and the list may be cut.
     fn objects(&self) -> impl Iterator<Item = &ObjectRef> {
         let mut objects = Vec::from_iter(self.tokens.keys());
-        objects.sort_by_key(|it| (!self.narrowed.contains_key(*it), !it.namespace.is_empty()));
+        objects.sort_by_key(|it| {
+            (!self.narrowed.contains_key(*it), !self.volumes.contains_key(*it), !it.namespace.is_empty())
+        });
         objects.into_iter()
     }
 
@@ -148,6 +167,10 @@ impl DeletionRequest {
                 return format!("{text} and {} more", self.tokens.len() - index);
             }
             text += if index == 0 { "" } else { ", " };
+            if let Some(risk) = self.volumes.get(object) {
+                text += &risk.describe(object);
+                continue;
+            }
             match self.narrowed.get(object) {
                 Some(keys) if !object.gvk.is_definition() => {
                     text += &format!(
@@ -160,7 +183,7 @@ impl DeletionRequest {
                     let more = if rest.is_empty() { String::new() } else { format!(" and {} more fields", rest.len()) };
                     text += &format!("drop {}{more} from the schema and all objects of {object}", shown.join(", "));
                 }
-                None if index == self.narrowed.len() => text += &format!("delete {object}"),
+                None if index == self.narrowed.len() + self.volumes.len() => text += &format!("delete {object}"),
                 None => text += &object.to_string(),
             }
         }

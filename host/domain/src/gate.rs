@@ -18,6 +18,7 @@ use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
 use crate::grant::{self, Grant};
 use crate::identity::{ApplicationId, ObjectRef};
 use crate::reason::Code;
+use crate::release::claim_use::{ClaimUse, VolumeRisk};
 use crate::release::prune_protection::PruneProtection;
 use crate::release::rename::Rename;
 use crate::release::scope::{self, GuardedWrite, PlanScope};
@@ -65,6 +66,8 @@ pub struct PlanFindings {
     pub secret_changes: BTreeSet<GuardedWrite>,
     /// The first step, if the plan continues the release of a deleted Application.
     pub rename: Option<Rename>,
+    /// The PVCs of the deployed revision.
+    pub deployed_claims: ClaimUse,
 }
 
 /// How the inputs of a plan relate to the records of its release.
@@ -84,6 +87,8 @@ pub struct DataAtRisk {
     pub deleted: BTreeMap<ObjectRef, String>,
     /// The shared CRDs that lose schema fields and the Secrets that lose passwords, each with its identity and those fields or keys.
     pub narrowed: BTreeMap<ObjectRef, (String, Vec<String>)>,
+    /// The PVCs whose data the release would no longer have, although they are not deleted.
+    pub volumes: BTreeMap<ObjectRef, VolumeRisk>,
     /// The value of [`crate::approval::APPROVE_DELETION`], read after the objects.
     pub annotation: String,
 }
@@ -92,7 +97,13 @@ impl DataAtRisk {
     /// Whether nothing would be destroyed.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.deleted.is_empty() && self.narrowed.is_empty()
+        self.deleted.is_empty() && self.narrowed.is_empty() && self.volumes.is_empty()
+    }
+
+    /// A line of a plan for each of [`Self::volumes`] that is not deleted.
+    pub fn describe_volumes(&self) -> impl Iterator<Item = String> {
+        let staying = self.volumes.iter().filter(|(claim, _)| !self.deleted.contains_key(*claim));
+        staying.map(|(claim, risk)| format!("this would {}", risk.describe(claim)))
     }
 }
 
@@ -396,8 +407,12 @@ fn check_data_loss(
     at_risk: DataAtRisk,
 ) -> Result<DeletionVerdict, Answer> {
     let is_empty = at_risk.is_empty();
-    let DataAtRisk { deleted, narrowed, annotation: given } = at_risk;
-    let request = |generation| DeletionRequest::new(operation, generation, deleted).with_narrowed(generation, narrowed);
+    let DataAtRisk { deleted, narrowed, volumes, annotation: given } = at_risk;
+    let request = |generation| {
+        DeletionRequest::new(operation, generation, deleted)
+            .with_narrowed(generation, narrowed)
+            .with_volumes(generation, volumes)
+    };
     match rule {
         _ if is_empty => Ok(DeletionVerdict::Unrestricted),
         DeletionRule::Allowed => Ok(DeletionVerdict::Unrestricted),

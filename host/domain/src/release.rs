@@ -24,6 +24,7 @@ pub mod access_changes;
 pub mod adoption;
 #[doc(hidden)]
 pub mod cause;
+pub mod claim_use;
 #[doc(hidden)]
 pub mod claims;
 pub(crate) mod comparison;

@@ -218,13 +218,21 @@ async fn a_commit_that_was_rolled_back_and_reverted_can_land_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_repair_of_a_chart_makes_no_revision_and_warns_of_an_empty_volume() {
+async fn the_repair_of_a_chart_makes_no_revision_and_an_empty_volume_needs_approval() {
     let fixture = installed(Mode::Operator, &[MIGRATION, CLAIM]).await;
     let env = &fixture.env;
     fixture.upgrade("--set migration=succeed", 0).await;
     let revision = fixture.deployed_revision().await;
     env.send("DELETE", "api/v1", "persistentvolumeclaims/data", &json!({})).await.unwrap();
+    eventually("the deletion", async || {
+        env.list("PersistentVolumeClaim", "").await.is_empty().then_some(()).ok_or_else(String::new)
+    })
+    .await;
     env.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
+    let message = env.stalled("web", "ApprovalRequired").await;
+    assert!(message.contains("again without its data"), "{message}");
+    assert_eq!(env.object("v1", "PersistentVolumeClaim", "data").await, Value::Null);
+    run(env, "approve web --yes", 0).await;
     eventually("the PVC and its Event", async || {
         let events = Value::from(env.list("Event", "").await).to_string();
         let claim = env.object("v1", "PersistentVolumeClaim", "data").await;

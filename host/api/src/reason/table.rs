@@ -578,7 +578,7 @@ reasons! {
         ApplyTimedOut(Failed, "The objects of the release did not become ready in time.")
             .fix("Check the events and logs of the objects in the message, or raise `spec.release.timeout`.")
             .except("4 in commands that change a release"),
-        ApprovalRequired(Failed, "A deletion that could lose data is waiting for approval.")
+        ApprovalRequired(Failed, "A change that could lose data, or start on an empty volume, is waiting for approval.")
             .fix("Review it with `barbless why`, then run `barbless approve`."),
         BadFieldConflicts(Failed, "The `packages.deckhouse.io/field-conflicts` annotation is invalid."),
         BadManifest(Failed, "A rendered object, or one of its annotations, is invalid.")

@@ -18,6 +18,7 @@ use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::policy::Exemptions;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::claim_use::ClaimUse;
 use barbless_domain::release::kept_data::{DataPolicy, is_volume};
 use barbless_domain::release::scope::PlanScope;
 use barbless_domain::release::spec::PlanOptions;
@@ -32,6 +33,7 @@ pub(crate) mod attachments;
 pub(crate) mod permissions;
 pub(crate) mod policy;
 mod test_hooks;
+mod volumes;
 
 /// What the gate remembers of one application.
 pub(crate) struct Gate {
@@ -238,6 +240,21 @@ pub(crate) async fn data_at_risk(
     at_risk: DataAtRisk,
 ) -> Result<(DeletionRule, DataAtRisk), Failure> {
     data_at_risk_on(&env.cluster, env, intent, plan, also, at_risk).await
+}
+
+/// As [`data_at_risk`], for a plan that applies objects: it may also lead to empty volumes.
+pub(crate) async fn data_at_risk_in_apply(
+    env: &Environment,
+    intent: &Intent,
+    plan: &Plan,
+    deployed: &ClaimUse,
+    also: &[&ObjectRef],
+    mut at_risk: DataAtRisk,
+) -> Result<(DeletionRule, DataAtRisk), Failure> {
+    if deletion_rule(env, intent, plan.action) != DeletionRule::Allowed {
+        at_risk.volumes = Box::pin(volumes::at_risk(&env.cluster, deployed, plan)).await.map_err(cluster_failure)?;
+    }
+    data_at_risk(env, intent, plan, also, at_risk).await
 }
 
 /// As [`data_at_risk`], on a connection that may keep its lists of PVCs.

@@ -83,6 +83,8 @@ pub struct DryRun {
     pub attachments: Vec<Resolved>,
     /// The loss of data that the apply would wait for.
     pub pending_deletion: Option<PendingDeletion>,
+    /// What the plan says about missing and replaced PVCs.
+    pub emptied_volumes: Vec<String>,
     /// The writes that the gate compares with a confirmed plan, of each apply.
     pub guarded_writes: BTreeSet<GuardedWrite>,
 }
@@ -192,6 +194,7 @@ pub async fn dry_run(services: Arc<Services>, instance: Instance, input: Applica
         let admission = async {
             let assessment = planned.assess(&parts.release, &intent).await?;
             result.guarded_writes.extend(planned.guarded_writes(&assessment.at_risk));
+            result.emptied_volumes.extend(assessment.at_risk.describe_volumes());
             planned.admit(&parts.release, &intent, assessment.rule, assessment.at_risk).await
         };
         let refusal = if result.applies { Box::pin(admission).await.err() } else { None };

@@ -215,6 +215,7 @@ impl Prediction {
             };
             review.deleted_data.extend(keys.iter().map(describe));
         }
+        review.deleted_data.extend(run.emptied_volumes.iter().cloned());
         review.changes =
             Some(ObjectChanges::of(foreseen.iter().filter(|it| run.applies || run.corrected.contains(&it.target))));
         let live = foreseen.iter().filter_map(|it| Some((&it.target, it.before.as_ref()?)));

@@ -25,6 +25,7 @@ use super::repair::preview::RepairPreview;
 use crate::reconciler::environment::cluster_failure;
 use crate::reconciler::gate::{self, Proposal};
 use crate::reconciler::package::{ChartValues, load};
+use crate::reconciler::records;
 
 mod planner;
 
@@ -186,8 +187,15 @@ impl Planned {
                 at_risk.narrowed.insert(definition.target.clone(), (uid, dropped));
             }
         }
+        let mut claims = self.proposal.findings.deployed_claims.clone();
+        if self.resumes {
+            // After an uninstall, deleting a kept PVC is the way to start without its data.
+            let saved = Box::pin(records::suspended(&release.env, intent, &[])).await?.filter(|it| !it.is_left_behind);
+            claims.add_kept(saved.into_iter().flat_map(|it| it.kept_data.objects));
+        }
         let (rule, at_risk) =
-            Box::pin(gate::data_at_risk(&release.env, intent, &self.plan, &incomplete, at_risk)).await?;
+            Box::pin(gate::data_at_risk_in_apply(&release.env, intent, &self.plan, &claims, &incomplete, at_risk))
+                .await?;
         Ok(Assessment { identity, rule, at_risk })
     }
 

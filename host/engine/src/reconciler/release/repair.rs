@@ -149,6 +149,14 @@ impl DeployedRevision {
     }
 }
 
+fn is_claim(target: &ObjectRef) -> bool {
+    target.gvk.is_core("PersistentVolumeClaim")
+}
+
+fn is_secret(target: &ObjectRef) -> bool {
+    target.gvk.is_core("Secret")
+}
+
 /// A hook may prepare the change by deleting or scaling down an object, and wait for the result.
 pub(super) fn is_written_by_hook(release: &Release, target: &ObjectRef) -> bool {
     release.packages.data().written_by_hooks.contains(target)
@@ -186,7 +194,9 @@ pub(crate) async fn correct(
         return Ok(Correction::RenderChanged);
     };
     let admitted = deployed.admit(release, intent).await?;
-    let is_complete = Box::pin(recreate(release, intent, &admitted, &deployed.missing)).await?;
+    // The reconciliation that follows asks for the approval of an empty PVC.
+    let (claims, others): (Vec<_>, Vec<_>) = deployed.missing.iter().cloned().partition(is_claim);
+    let is_complete = Box::pin(recreate(release, intent, &admitted, &others)).await? && claims.is_empty();
     let rules = intent.drift_rules(admitted.plan())?;
     for edit in &edits {
         if Box::pin(executor::undo_edit(&env.cluster, &admitted, &rules, edit)).await.map_err(cluster_failure)? {
@@ -202,7 +212,9 @@ pub(super) async fn before_hooks(release: &Release, intent: &Intent, plan: &Plan
     if !has_early_hook(plan) || intent.mode == ReconcileMode::Once {
         return Ok(());
     }
-    for_hooks(release, intent, plan, None, |_| true).await
+    // The gate has admitted the missing PVCs of the plan, and no others.
+    let is_admitted = |target: &ObjectRef| !is_claim(target) || plan.objects.iter().any(|it| it.target == *target);
+    for_hooks(release, intent, plan, None, &is_admitted).await
 }
 
 /// Drives an attempt, and recreates missing Secrets when the loop asks for that. A running hook may have deleted other objects on
@@ -221,7 +233,7 @@ pub(super) async fn during_hooks<T>(
             () = release.repair_due.notified() => {}
         }
         let applied = Some(progress.borrow()).filter(|it| it.has_applied_objects).and_then(|it| it.revision);
-        let repair = Box::pin(for_hooks(release, intent, plan, applied, |it| it.gvk.is_core("Secret")));
+        let repair = Box::pin(for_hooks(release, intent, plan, applied, &is_secret));
         // The next request tries again.
         if !matches!(tokio::time::timeout(INTERRUPTION_MAX, repair).await, Ok(Ok(()))) {
             tracing::warn!(application = %release.env.id, "cannot look for missing Secrets while an attempt waits");
@@ -234,7 +246,7 @@ async fn for_hooks(
     intent: &Intent,
     plan: &Plan,
     applied: Option<u32>,
-    is_wanted: fn(&ObjectRef) -> bool,
+    is_wanted: &(dyn Fn(&ObjectRef) -> bool + Sync),
 ) -> Result<(), Answer> {
     let repair = async {
         let history = records::history(&release.env, intent).await?;

@@ -126,7 +126,10 @@ async fn pass_gate(
     for record in records {
         release.env.instance.redactor.add_record(record, None);
     }
-    let data = Box::pin(gate::data_at_risk(&release.env, intent, &proposal.plan, &[], DataAtRisk::default())).await?;
+    let claims = &proposal.findings.deployed_claims;
+    let data =
+        Box::pin(gate::data_at_risk_in_apply(&release.env, intent, &proposal.plan, claims, &[], DataAtRisk::default()))
+            .await?;
     let admitted = Box::pin(proposal.admit(&release.gate, intent, data)).await?;
     check_rbac(release, &proposal.plan, token).await?;
     Ok(admitted)
@@ -319,6 +322,7 @@ async fn prepare_rollback<'a>(
     .await?;
     proposal.findings.secret_changes =
         Box::pin(edited_secrets::changed_keys(&release.env, history, &proposal.plan)).await?;
+    proposal.findings.deployed_claims = stored::deployed_claims(history);
     let stored = Vec::from_iter(history.iter().map(Record::stored));
     let cause = cause::of_rollback(intent, &stored, maintenance);
     let hook_policy = HelmHookPolicy::of(intent, identity.as_ref().map(|it| it.helm_hook_defaults).unwrap_or_default());

@@ -6,6 +6,7 @@ use std::time::Duration;
 use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
+use barbless_domain::release::claim_use::ClaimUse;
 use barbless_domain::release::revision::{self, Lineage};
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus, integers, revisions};
 use barbless_template::ReleaseState;
@@ -107,4 +108,9 @@ pub(super) fn deployed(history: &[Record]) -> Option<&Record> {
 pub(super) fn last_applied(history: &[Record]) -> Option<&Record> {
     let stored = Vec::from_iter(history.iter().map(Record::stored));
     history.get(revisions::last_applied(&stored, |index| history[index].hook_journal().objects)?)
+}
+
+/// The PVCs of the deployed revision.
+pub(super) fn deployed_claims(history: &[Record]) -> ClaimUse {
+    deployed(history).map(|it| ClaimUse::of(&it.objects)).unwrap_or_default()
 }

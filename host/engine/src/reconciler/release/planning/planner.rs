@@ -179,6 +179,7 @@ impl Planner<'_> {
             Box::pin(propose(&release.gate, package.origin(), input, options, take(&mut made.missing))).await;
         let mut proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
         proposal.findings.secret_changes = Box::pin(edited_secrets::changed_keys(env, history, &proposal.plan)).await?;
+        proposal.findings.deployed_claims = stored::deployed_claims(history);
         if !proposal.findings.violations.is_empty() {
             proposal.findings.inputs = self.inputs(history, &proposal.plan);
         }

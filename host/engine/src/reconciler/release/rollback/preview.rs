@@ -42,7 +42,10 @@ pub(crate) async fn foresee(
     let PreparedRollback { proposal, last, maintenance_rules, mut notes, .. } =
         Box::pin(prepare_rollback(release, intent, history, revision, super::Purpose::Revision)).await?;
     let plan = Arc::clone(&proposal.plan);
-    let (rule, mut at_risk) = Box::pin(gate::data_at_risk(env, intent, &plan, &[], DataAtRisk::default())).await?;
+    let claims = &proposal.findings.deployed_claims;
+    let (rule, mut at_risk) =
+        Box::pin(gate::data_at_risk_in_apply(env, intent, &plan, claims, &[], DataAtRisk::default())).await?;
+    notes.extend(at_risk.describe_volumes());
     // A deletion that needs no approval is shown too.
     if rule == DeletionRule::Allowed {
         at_risk.deleted = Box::pin(env.cluster.endangered_by(&plan, &[])).await.map_err(cluster_failure)?;
