@@ -4,7 +4,7 @@ use barbless_domain::application::RollbackOnFailure;
 use barbless_domain::install::ApplicationWrite;
 use barbless_domain::install::answer::status_of;
 use barbless_domain::install::recovery::Recovery;
-use barbless_domain::outage::is_silence;
+use barbless_domain::outage::is_unserved;
 use barbless_domain::reason::Code;
 use barbless_domain::request::TAKE_OVER;
 use barbless_engine::format::list;
@@ -171,7 +171,7 @@ impl<'a> Backend for OperatorApply<'a> {
         secret_settings::create(session, release, draft).await?;
         let result = Box::pin(self.submit_and_wait(plan)).await;
         // A write without a response can still take effect, and a rollback on failure needs the earlier Secret until here.
-        if !result.as_ref().is_err_and(|it| is_silence(&it.code)) {
+        if !result.as_ref().is_err_and(|it| is_unserved(&it.code)) {
             Box::pin(secret_settings::delete_replaced(session, release, draft)).await;
         }
         result
