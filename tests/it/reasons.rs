@@ -22,7 +22,7 @@ const OTHER_WORDS: &[&str] = &[
      CSIStorageCapacity LeaseCandidate LocalSubjectAccessReview PodCertificateRequest ResourceClaim \
      ResourceClaimTemplate SecretProviderClass HTTPRoute ListenerSet RegularExpression Class VolumeAttributesClass \
      SelfSubjectAccessReview SelfSubjectReview SelfSubjectRulesReview ExecCredential Complete \
-     HelmRelease IgnoreExtraneous PackageVersion \
+     HelmRelease IgnoreExtraneous PackageVersion Retain \
      SecretList ClusterRoleList ClusterRoleBindingList RoleList RoleBindingList True False Normal Warning Success \
      Failure All Apply Update FieldsV1 RollingUpdate Recreate OnDelete Stale Established NamesAccepted Added Modified \
      Deleted In NotIn Exists DoesNotExist Equals NotEquals None NoneOnDryRun Fail Ignore Equivalent Webhook JSONPatch \

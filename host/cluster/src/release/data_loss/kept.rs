@@ -219,7 +219,7 @@ impl Cluster {
         let claims = Claims { cluster: self, by_namespace: BTreeMap::new() }.list(&target.namespace).await?;
         let owned = BTreeSet::from_iter(references(claims.iter().filter(|it| disown(it).is_some())));
         for claim in owned {
-            self.protect_object(&claim, &disown).await?;
+            self.protect_object(&claim, disown).await?;
         }
         Ok(())
     }
