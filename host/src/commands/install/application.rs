@@ -9,6 +9,7 @@ use barbless_domain::install::answer::status_of;
 use barbless_domain::install::application_name;
 use barbless_domain::install::rollback_status::reports_rollback;
 use barbless_domain::reason::Code;
+use barbless_domain::release::scope::{InputDigests, options_digest};
 use barbless_domain::request::{
     COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_CLEARED, ROLLBACK_TO, TAKE_OVER, UPGRADE,
 };
@@ -133,6 +134,9 @@ impl Draft {
             object["metadata"]["annotations"] = all_annotations.into();
         }
         let mut draft = Self { object, annotations, secret: None };
+        if release.application.is_none() && args.crds.is_none() && !args.skip_crds {
+            draft.follow_saved_crd_policy(request)?;
+        }
         if reconciler == Reconciler::Operator {
             secret_settings::separate(&mut draft, request, release)?;
         }
@@ -140,6 +144,22 @@ impl Draft {
             Some(refused) => Err(Report::from(refused.failure).at(refused.place).exit(Exit::Usage)),
             None => Ok(draft),
         }
+    }
+
+    /// Up to 0.1.5, a plan without `--crds` left existing CRDs alone. Applying it does the same.
+    fn follow_saved_crd_policy(&mut self, request: &Request<'_>) -> Result<(), Report> {
+        let Some(saved) = &request.saved_plan else { return Ok(()) };
+        let mut earlier = self.clone();
+        earlier.object["spec"]["release"]["crds"] = "Create".into();
+        let options = options_digest(&earlier.seen()?.input());
+        let mut inputs = InputDigests { options, ..InputDigests::default() };
+        if request.args.no_hooks {
+            inputs.skip_helm_hooks();
+        }
+        if saved.has_options_of(&inputs) {
+            *self = earlier;
+        }
+        Ok(())
     }
 
     /// The Secret that has to be written with it.

@@ -5,7 +5,7 @@ use std::path::Path;
 use barbless_domain::grant::difference::describe;
 use barbless_domain::reason::Code;
 use barbless_domain::release::scope::with_changes;
-use barbless_domain::release::scope::{PlanScope, outdated};
+use barbless_domain::release::scope::{InputDigests, PlanScope, outdated};
 use barbless_engine::report::{Exit, Report};
 use serde_json::{Value, json};
 
@@ -35,6 +35,10 @@ pub(super) struct SavedPlan {
 }
 
 impl SavedPlan {
+    pub(super) fn has_options_of(&self, inputs: &InputDigests) -> bool {
+        self.scope.inputs.options == inputs.options
+    }
+
     /// Fails unless it covers the plan that would be applied now.
     pub(super) async fn check(&self, session: &Session, release: &Release, preview: &Preview) -> Result<(), Report> {
         let mut current = preview.scope.clone();
