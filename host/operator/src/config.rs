@@ -57,6 +57,8 @@ pub struct Config {
     pub intervals: Intervals,
     /// Bytes of all run records.
     pub run_records_bytes: usize,
+    /// Whether `dev` runs it for the author of its packages.
+    pub is_development: bool,
 }
 
 impl Config {
@@ -96,6 +98,7 @@ impl Config {
                 restoration: args.restoration_interval,
             },
             run_records_bytes: usize::from(args.run_records_mib) << 20,
+            is_development: false,
         })
     }
 }

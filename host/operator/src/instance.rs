@@ -36,6 +36,7 @@ pub(crate) fn launch(
         auto_grant: shared.auto_grant(&seen.application.spec.package_name),
     });
     Instance::launch(role, seen.id.clone(), bundles, Grants::Configured(trust))
+        .in_development(shared.config.is_development)
 }
 
 pub(crate) fn uses_approvals(trust: &Trust) -> bool {

@@ -236,7 +236,8 @@ impl<'a> Conductor<'a> {
             intervals: Intervals { lifecycle: backoff, hooks: backoff, ..self.shared.config.intervals },
             auto_grant: self.shared.auto_grant(id.name()),
         });
-        (services, Instance::launch(role, id.clone(), Arc::new(bundle), Grants::Configured(trust)))
+        let instance = Instance::launch(role, id.clone(), Arc::new(bundle), Grants::Configured(trust));
+        (services, instance.in_development(self.shared.config.is_development))
     }
 
     /// The modules stay loaded until the result is dropped.

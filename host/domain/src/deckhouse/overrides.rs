@@ -46,17 +46,12 @@ pub fn compute(package: &Package, mut given: Map<String, Value>) -> Result<Compu
     Ok(computed)
 }
 
-/// Whether the platform asks for example values in place of hooks that cannot run, as that of `dev` does.
-#[must_use]
-pub fn uses_examples(platform: &Platform) -> bool {
-    platform.values.get(super::assumptions::USE_EXAMPLES) == Some(&Value::Bool(true))
-}
-
 /// Fills missing values below `internal` with the first of their `x-examples`, in place of hooks that cannot run.
 /// Does nothing unless the platform has `useExampleValues: true`. Returns their paths.
 pub fn fill_examples(package: &Package, platform: &Platform, values: &mut Value) -> Vec<String> {
     let mut filled = Vec::new();
-    if !uses_examples(platform) || super::ignored::hooks(package).next().is_none() {
+    let is_on = platform.values.get(super::assumptions::USE_EXAMPLES) == Some(&Value::Bool(true));
+    if !is_on || super::ignored::hooks(package).next().is_none() {
         return filled;
     }
     let schema = package.values_schema.as_ref().map(|it| &it.document()["properties"]["internal"]);

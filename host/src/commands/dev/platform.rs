@@ -179,7 +179,7 @@ fn config(
         health: args.health.clone(),
         ..defaults
     };
-    Config::new(&operator, NAMESPACE)
+    Ok(Config { is_development: true, ..Config::new(&operator, NAMESPACE)? })
 }
 
 async fn prepare(cluster: &Cluster, namespace: &str) -> Result<(), Report> {

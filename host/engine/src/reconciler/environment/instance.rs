@@ -105,6 +105,8 @@ pub struct Instance {
     pub grants: Grants,
     /// Who runs it.
     pub(super) runner: Runner,
+    /// See [`Self::in_development`].
+    pub(super) is_development: bool,
     /// The HTTP fields of `grant` in dev.yaml, which add to [`Grants::AsAsked`].
     pub(super) dev_grant: Option<Trust>,
     /// Where its extensions come from, unless they ship with Barbless.
@@ -185,6 +187,7 @@ impl Instance {
             attachment_limits: None,
             confirmed: None,
             runner: Runner::User,
+            is_development: false,
             approval: DeletionApproval::default(),
             approval_source: None,
             pruned_approvals: None,

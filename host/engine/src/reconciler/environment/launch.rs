@@ -207,7 +207,13 @@ impl Instance {
 
     /// Whether it deploys a release or previews that, as opposed to trying or rendering a package.
     pub(crate) fn is_for_deployment(&self) -> bool {
-        matches!(self.runner, Runner::Operator) || self.approval_source.is_some()
+        !self.is_development && (matches!(self.runner, Runner::Operator) || self.approval_source.is_some())
+    }
+
+    /// For the operator, which `dev` also runs to try the packages of a platform.
+    #[must_use]
+    pub fn in_development(self, is_development: bool) -> Self {
+        Self { is_development, ..self }
     }
 
     /// Internal. For a plan, which is the same for the same input. The release itself gets a seed that nobody knows.
@@ -304,6 +310,7 @@ impl Instance {
 
     fn sibling(&self, grants: Grants) -> Self {
         Self::with_redactor(self.id.clone(), Arc::clone(&self.bundles), grants, Arc::clone(&self.redactor))
+            .in_development(self.is_development)
     }
 
     /// The state with which its loop begins.

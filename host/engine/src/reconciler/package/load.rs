@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
-use barbless_domain::deckhouse::{ignored, overrides};
+use barbless_domain::deckhouse::ignored;
 use barbless_domain::event::{Answer, Failure, Loaded};
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
@@ -186,9 +186,8 @@ fn check_foreign_hooks(
         [] => intent.input.observed.recorded.version.as_ref() == Some(&version),
         _ => history.iter().any(is_of_package),
     };
-    let is_exempt_module = env.id.is_module()
-        && (env.id.name() == ApplicationId::GLOBAL || overrides::uses_examples(&env.services.platform.borrow()));
-    if has_run || is_exempt_module || intent.is_uninstalling() || !env.instance.is_for_deployment() {
+    let is_global = env.id.is_module() && env.id.name() == ApplicationId::GLOBAL;
+    if has_run || is_global || intent.is_uninstalling() || !env.instance.is_for_deployment() {
         return Ok(());
     }
     ignored::refuse_foreign_hooks(package, &intent.input.requests.skip_hooks)
