@@ -130,7 +130,7 @@ export interface PatchOptions {
 export interface ApplyOptions extends PatchOptions {
   /** Takes the fields of other managers instead of failing. It needs the verb `patch` too. */
   force?: boolean;
-  /** A field manager beside the one that all hooks of the release share. */
+  /** A field manager in place of the hook's own. Applies that name the same one share their fields. */
   fieldManager?: string;
 }
 

@@ -223,7 +223,7 @@ declare module "barbless" {
   export interface ApplyOptions extends PatchOptions {
     /** Takes the fields of other managers instead of failing. It needs the verb `patch` too. */
     force?: boolean;
-    /** A field manager beside the one that all hooks of the release share. */
+    /** A field manager in place of the hook's own. Applies that name the same one share their fields. */
     fieldManager?: string;
   }
   /** Why a run has failed. */

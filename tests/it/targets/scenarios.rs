@@ -28,6 +28,7 @@ pub(super) const SCENARIOS: &[&str] = &[
 /// The scenarios that depend on how a real API server behaves: its admission, authorization, field ownership and controllers.
 /// The part `real` repeats only these, and `real-all` every scenario.
 pub(super) const NEED_A_REAL_SERVER: &[&str] = &[
+    "charts::controllers::a_hook_takes_over_its_fields",
     "hooks::evictions::",
     "hooks::patches::",
     "hooks::pod_security::",
