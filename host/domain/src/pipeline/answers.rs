@@ -51,6 +51,7 @@ impl App {
         }
         let reason = failure.reason.clone();
         self.task_failed(task, failure, now);
+        self.repair_without_attempt(now, out);
         if task.makes_revision() {
             self.report_failure(Some(reason), now);
         }

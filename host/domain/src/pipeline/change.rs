@@ -235,6 +235,10 @@ impl App {
             false => matches!(task, Task::Configure | Task::Run { .. } | Task::Rollback(_)),
         };
         let has_begun = failure.reason != APPROVAL_REQUIRED && failure.reason != Code::RetriesExceeded;
+        // The wait for a person must not use up the time of the attempt that follows it.
+        if is_attempt && !has_begun {
+            self.change.log.update(|change| change.deadline = None);
+        }
         if is_attempt && has_begun && !TRANSIENT.contains(&failure.reason.as_str()) {
             self.change.log.update(|change| {
                 change.failures = change.failures.saturating_add(1);

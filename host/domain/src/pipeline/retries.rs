@@ -42,6 +42,14 @@ impl App {
         }
     }
 
+    /// Each attempt brings back missing objects first. Once none follows, a check does not wait for its regular time.
+    pub(super) fn repair_without_attempt(&mut self, now: Time, out: &mut Vec<Effect>) {
+        let failure = self.current_operation().and_then(|it| it.failure.as_ref());
+        if failure.is_some_and(|it| it.reason == Code::RetriesExceeded) {
+            self.objects_touched(now, out);
+        }
+    }
+
     /// Only a user ends the wait after the last retry, and may have done so while the attempt ran.
     pub(super) fn stop_retrying_if_exceeded(&mut self, now: Time) {
         let is_retried = self.change.counted_retry != self.requested_retry();

@@ -88,5 +88,7 @@ impl App {
             edits.state = State::Stored;
         }
         self.lifecycle.pop();
+        // The Secret may have been deleted.
+        self.repair_without_attempt(now, out);
     }
 }

@@ -98,3 +98,19 @@ fn a_new_process_continues_the_backoff() {
         assert_eq!(world.app.lifecycle().head().unwrap().not_before, world.now.after(Duration::from_secs(120)));
     }
 }
+
+#[test]
+fn the_wait_for_a_retry_delays_no_repair_and_does_not_shorten_the_next_attempt() {
+    let mut world = upgrading();
+    world.fail("RetriesExceeded");
+    world.take_log();
+    world.now = world.now.after(Duration::from_secs(2));
+    world.send(Event::Tick);
+    assert_eq!(world.take_log(), ["CheckDeployed"]);
+    while world.answer() {}
+
+    world.now = world.now.after(Duration::from_secs(3600));
+    world.observe(input_of("2.0.0").with_retry("1"));
+    run_until(&mut world, "Apply");
+    assert_eq!(world.app.intent().time_left, None);
+}
