@@ -26,6 +26,7 @@ const CLAIM: (&str, &str) = (
 );
 
 in_both_modes!(
+    an_uninstall_after_a_failed_upgrade_runs_the_hook_of_the_deployed_revision,
     an_uninstall_without_hooks_does_not_wait_for_one_that_hangs,
     a_migration_that_outlasts_its_command_runs_once,
     a_newer_change_does_not_replace_a_migration_that_has_outlasted_its_timeout,
@@ -396,6 +397,15 @@ async fn no_upgrade_follows_a_rollback_that_keeps_a_rotated_password() {
     fixture.upgrade("--set word=second", 0).await;
     fixture.upgrade(&format!("--annotation {ROTATE_SECRETS}=db/a@1"), 0).await;
     assert_eq!(env.object("v1", "Secret", "db").await["data"], rotated, "a tag rotates once");
+}
+
+async fn an_uninstall_after_a_failed_upgrade_runs_the_hook_of_the_deployed_revision(mode: Mode) {
+    let hook = "{apiVersion: v1, kind: ConfigMap, metadata: {name: bye, annotations: {helm.sh/hook: pre-delete}}, \
+                data: {word: '{{ .Values.word }}'}}";
+    let fixture = installed(mode, &[MIGRATION, ("templates/bye.yaml", hook)]).await;
+    fixture.upgrade("--set word=second,migration=fail", 1).await;
+    run(&fixture.env, "uninstall web --yes --wait", 0).await;
+    assert_eq!(fixture.env.config_map("bye").await["data"]["word"], "first");
 }
 
 async fn an_uninstall_without_hooks_does_not_wait_for_one_that_hangs(mode: Mode) {

@@ -133,6 +133,13 @@ impl Record {
         current.filter(|_| !history.iter().any(is_adopted))
     }
 
+    /// The revision whose hooks an uninstall runs. That of a failed upgrade counts only if no other has succeeded.
+    #[must_use]
+    pub fn installed(history: &[Self]) -> Option<&Self> {
+        let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed);
+        deployed.filter(|it| it.is_authentic() && !it.written_by_helm).or(history.last())
+    }
+
     /// The identity of the release with this history, oldest first; nothing if it is empty.
     #[must_use]
     pub fn identity_of(history: &[Self]) -> Option<ReleaseIdentity> {

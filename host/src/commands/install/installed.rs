@@ -38,13 +38,22 @@ pub(super) fn input(release: &Release) -> Result<ApplicationInput, Report> {
 
 /// The permissions that the last revision has requested.
 pub(super) fn permissions(release: &Release) -> Vec<Permission> {
-    release.history.last().and_then(Record::identity).and_then(|it| it.requested_permissions).unwrap_or_default()
+    permissions_of(release.history.last())
+}
+
+pub(super) fn permissions_of(revision: Option<&Record>) -> Vec<Permission> {
+    revision.and_then(Record::identity).and_then(|it| it.requested_permissions).unwrap_or_default()
 }
 
 pub(super) fn role(cluster: &Cluster, release: &Release) -> InstallRole {
-    let package = release.history.last().map_or("", |it| it.package.0.as_str());
+    role_of(cluster, release, release.history.last())
+}
+
+/// The role with the permissions that this revision has requested.
+pub(super) fn role_of(cluster: &Cluster, release: &Release, revision: Option<&Record>) -> InstallRole {
+    let package = revision.map_or("", |it| it.package.0.as_str());
     InstallRole {
-        approvals: approvals(&release.id, package, &permissions(release)),
+        approvals: approvals(&release.id, package, &permissions_of(revision)),
         deletion: confirmed_deletion(),
         repositories: AttachFlags::default().repositories(cluster),
         skips_helm_hooks: false,

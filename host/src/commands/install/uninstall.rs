@@ -46,13 +46,13 @@ pub(super) async fn remove(
 ) -> Result<(), Report> {
     release.require_known()?;
     let reconciler = release.reconciler(args.no_operator, false)?;
-    let done = match (&release.application, release.history.last()) {
+    let done = match (&release.application, Record::installed(&release.history)) {
         (Some(application), _) => {
             installed::refuse_login(&args.source)?;
             flow::run(&OperatorUninstall { session, args, release, live: application, spared }, consent(args)).await
         }
-        (None, Some(last)) if reconciler == Reconciler::ThisProcess => {
-            Box::pin(in_this_process(session, args, release, last, spared)).await
+        (None, Some(revision)) if reconciler == Reconciler::ThisProcess => {
+            Box::pin(in_this_process(session, args, release, revision, spared)).await
         }
         (None, Some(_)) => {
             Err(Report::new(Code::BadArguments.as_str(), "the release was kept when its Application was deleted")
@@ -267,15 +267,15 @@ async fn in_this_process(
     session: &Session,
     args: &Uninstall,
     release: &Release,
-    last: &Record,
+    revision: &Record,
     spared: &BTreeSet<ObjectRef>,
 ) -> Result<(), Report> {
-    let (name, version) = &last.package;
-    let identity = last.identity();
-    let package = Box::pin(installed::package(args.package.as_ref(), &args.source, last)).await?;
+    let (name, version) = &revision.package;
+    let identity = revision.identity();
+    let package = Box::pin(installed::package(args.package.as_ref(), &args.source, revision)).await?;
     // An operator's record does not say whether its package has delete hooks.
     let has_own_hooks = identity.as_ref().is_some_and(|it| it.uninstall_needs_package || !it.is_standalone);
-    let has_hooks_outside = delete_hooks(last).any(|it| it.namespace != release.id.namespace());
+    let has_hooks_outside = delete_hooks(revision).any(|it| it.namespace != release.id.namespace());
     if package.is_none() && !args.no_hooks && (has_own_hooks || has_hooks_outside) {
         return Err(Report::new(
             Code::PackageNeeded.as_str(),
@@ -283,7 +283,7 @@ async fn in_this_process(
         )
         .hint("pass it with --package PACKAGE, or skip them with --no-hooks"));
     }
-    let runs_hooks = !args.no_hooks && (package.is_some() || delete_hooks(last).next().is_some());
+    let runs_hooks = !args.no_hooks && (package.is_some() || delete_hooks(revision).next().is_some());
     let local = LocalUninstall {
         reconciler: Reconciler::ThisProcess,
         package: package.as_ref(),

@@ -152,9 +152,9 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     }
     Box::pin(written_secrets::mark_generated(packages, &loaded, &mut hook_values)).await.map_err(transient)?;
     let mut data = packages.data();
-    data.released_settings = history
-        .iter()
-        .rfind(|it| it.is_authentic())
+    let installed = Record::installed(&history).filter(|it| intent.is_uninstalling() && it.is_authentic());
+    data.released_settings = installed
+        .or_else(|| history.iter().rfind(|it| it.is_authentic()))
         .map(|record| record.identity().and_then(|it| it.later_settings).unwrap_or_else(|| record.settings.clone()))
         .unwrap_or_default();
     data.helm_values = if intent.input.requests.resets_values { Map::new() } else { helm_values };

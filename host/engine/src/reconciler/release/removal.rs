@@ -49,7 +49,7 @@ async fn removal_plan(
         package: &last.package.0,
         inventory: &env.cluster.inventory_for_removal(history).await.map_err(cluster_failure)?,
         defined: &last.defined(),
-        hooks: &last.hooks(),
+        hooks: &Record::installed(history).unwrap_or(last).hooks(),
         skip_hooks,
     };
     data::plan_keeping(cluster, gate::data_policy(env, intent), &input, plan_removal).await.map_err(cluster_failure)
@@ -121,7 +121,7 @@ pub(crate) async fn uninstall(
         release.env.warn(owner.warning()).await;
         return Ok(());
     }
-    let Some(mut record) = history.last().cloned() else {
+    let Some(last) = history.last() else {
         // A suspension has saved the state. From now on, only the PVCs keep it.
         if intent.input.observed.is_deleting
             && let Some(mut saved) = records::suspended(&release.env, intent, &history).await?
@@ -138,11 +138,13 @@ pub(crate) async fn uninstall(
         }
         return Ok(());
     };
-    let mut hooks = record.hooks();
+    let mut record = last.clone();
+    let installed = Record::installed(&history).unwrap_or(last);
+    let mut hooks = installed.hooks();
     let verified = if skip_hooks {
         Vec::new()
     } else {
-        Box::pin(delete_hooks::verify(release, intent, &record, &mut hooks)).await?
+        Box::pin(delete_hooks::verify(release, intent, installed, &mut hooks)).await?
     };
     let is_deferred = !skip_hooks && remaining::is_deferred(release);
     let make_plan = if is_deferred { plan_removal_without_waiting } else { plan_removal };
@@ -162,7 +164,7 @@ pub(crate) async fn uninstall(
         Box::pin(gate::data_at_risk_on(&before_removal, &release.env, intent, &plan, &[], DataAtRisk::default()))
             .await
             .map_err(|it| unknown_loss(&it))?;
-    let admitted = async { with_hooks(release, &record, plan).await?.admit(&release.gate, intent, data).await };
+    let admitted = async { with_hooks(release, installed, plan).await?.admit(&release.gate, intent, data).await };
     let admitted = Box::pin(admitted).await.map_err(delete_hooks::with_skip_hint)?;
     let hook_values = release.packages.data().valid_values().map(|values| values.patches().clone());
     let kept_data = &admitted.plan().kept_data;

@@ -25,7 +25,7 @@ use tokio::sync::watch;
 
 use crate::cli::Uninstall;
 use crate::commands::debug::Session;
-use crate::commands::install::installed::{self, NoPackage, application, permissions};
+use crate::commands::install::installed::{self, NoPackage, application, permissions_of};
 use crate::commands::install::release::{self, Reconciler, Release};
 use crate::commands::install::{standalone, terminal};
 use crate::commands::plan;
@@ -161,7 +161,8 @@ impl LocalUninstall<'_> {
         let scoped = Box::pin(plan_uninstall(&services, instance, input, self.reconciler.into())).await;
         let mut plan = UninstallPlan::new(session, scoped.map_err(|it| standalone::with_flag(it.into()))?);
         if let Some(review) = plan.review.as_mut().filter(|_| self.runs_hooks) {
-            review.permissions = permissions(release).iter().map(|it| describe(&release.id, it)).collect();
+            let requested = permissions_of(Record::installed(&release.history));
+            review.permissions = requested.iter().map(|it| describe(&release.id, it)).collect();
             plan.scope.permissions = review.permissions.iter().cloned().collect();
         }
         Ok(plan)
@@ -169,7 +170,8 @@ impl LocalUninstall<'_> {
 
     pub(super) fn input(&self, args: &Uninstall, release: &Release) -> Result<ApplicationInput, Report> {
         let mut input = installed::input(release)?;
-        let version = input.spec.package_version.clone();
+        let version = Record::installed(&release.history).map(|it| it.package.1.clone()).unwrap_or_default();
+        input.spec.package_version.clone_from(&version);
         input.requests.skip_delete_hooks = args.no_hooks;
         let has_policy = release.application.as_ref().is_some_and(|it| it["spec"]["deletionPolicy"] == "Delete");
         input.spec.deletion_policy = (args.allow_data_loss || has_policy).then_some(DeletionPolicy::Delete);
@@ -185,7 +187,7 @@ impl LocalUninstall<'_> {
             Some(package) => Arc::new(Folder::new(&package.path)),
             None => Arc::new(NoPackage),
         };
-        let role = installed::role(cluster, release);
+        let role = installed::role_of(cluster, release, Record::installed(&release.history));
         let role = match self.reconciler {
             Reconciler::Operator => Role::OperatorPreview(role),
             Reconciler::ThisProcess => Role::Standalone(role),

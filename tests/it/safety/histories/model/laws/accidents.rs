@@ -46,8 +46,7 @@ const WITH_HOOKS: [(Action, &[&str]); 10] = [
     (Action::Accident(Accident::UpgradeLacksHookValue, 1), &["2 2 1"]),
     (Action::Accident(Accident::OrphanIsSetInTime, 1), &["1 1 1"]),
     (Action::UninstallWith(Complication::LateOrphan), &["1 0 0"]),
-    // As in Helm, the delete hooks are those of the last revision, even if that has failed.
-    (Action::UninstallWith(Complication::FailedUpgrade), &["1 1 0", "1 1 0"]),
+    (Action::UninstallWith(Complication::FailedUpgrade), &["1 1 0", "1 0 0"]),
 ];
 
 /// The last step shows whether the password is still known after the accident.
