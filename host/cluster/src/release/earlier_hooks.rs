@@ -139,7 +139,8 @@ impl Run<'_> {
         let mut seen = RunState::Running;
         while relation.while_waiting(seen.clone()) == RunState::Running {
             let is_late = Instant::now() >= self.until;
-            if is_late && !(outwaits && seen == RunState::Running) {
+            let is_worth_waiting = outwaits && seen == RunState::Running;
+            if is_late && !is_worth_waiting {
                 break;
             }
             show_wait(Some(target).filter(|_| is_late || !relation.is_same_work()));
