@@ -338,15 +338,15 @@ fn skipped(app: &App) -> Option<StatusCondition> {
     let named = Vec::from_iter(loaded.hook_names().filter(|name| skipped.iter().any(|it| it == name)));
     let foreign = Vec::from_iter(loaded.foreign_hooks.iter().filter(|it| !skipped.contains(it)).map(String::as_str));
     let groups = [
-        (Code::SkippedByOperator, format!("as long as the annotation {SKIP_HOOKS} names them"), named),
-        (Code::NotWebAssembly, "because they are not WebAssembly components".to_owned(), foreign),
+        (Code::SkippedByOperator.as_str(), format!("as long as the annotation {SKIP_HOOKS} names them"), named),
+        (Code::NotWebAssembly.as_str(), "because they are not WebAssembly components".to_owned(), foreign),
     ];
     let groups = Vec::from_iter(groups.into_iter().filter(|(.., names)| !names.is_empty()));
     let lines = groups.iter().map(|(_, why, names)| format!("these hooks do not run {why}: {}", names.join(", ")));
     Some(StatusCondition {
         kind: "HooksSkipped".to_owned(),
         status: "True".to_owned(),
-        reason: groups.first()?.0.as_str().to_owned(),
+        reason: groups.first()?.0.to_owned(),
         message: Vec::from_iter(lines).join("; "),
     })
 }
