@@ -373,9 +373,6 @@ pub struct Render {
     /// compute such passwords.
     #[arg(long)]
     pub repeatable: bool,
-    /// Draw new random values, which is the default.
-    #[arg(long, hide = true, conflicts_with = "repeatable")]
-    pub random: bool,
     #[command(flatten)]
     pub(crate) limits: barbless_engine::flags::Limits,
     /// Output format for the objects of a release. Default: a YAML stream.
@@ -408,14 +405,7 @@ impl Render {
     #[must_use]
     pub fn has_local_flags(&self) -> bool {
         let lists = [&self.api_versions, &self.show_only];
-        let switches = [
-            self.no_hooks,
-            self.skip_tests,
-            self.is_upgrade,
-            self.skip_schema_validation,
-            self.repeatable,
-            self.random,
-        ];
+        let switches = [self.no_hooks, self.skip_tests, self.is_upgrade, self.skip_schema_validation, self.repeatable];
         lists.iter().any(|list| !list.is_empty())
             || switches.contains(&true)
             || !self.value_flags().is_empty()

@@ -75,7 +75,7 @@ async fn data(env: &OperatorEnv, release: &str) -> Value {
 /// The standard output of `render`.
 async fn rendered(env: &OperatorEnv, flags: &str) -> Value {
     let mut program = env.program();
-    program.args(["render", "packages/web"]).args(flags.split_whitespace()).current_dir(env.path(""));
+    program.args(["render", "packages/web", "--repeatable"]).args(flags.split_whitespace()).current_dir(env.path(""));
     let output = program.output().await.unwrap();
     assert!(output.status.success(), "render {flags}: {}", text(&output.stderr));
     serde_saphyr::from_str(&text(&output.stdout)).unwrap()

@@ -11,7 +11,7 @@ use super::*;
 use crate::support::{async_barbless_command, operator_log};
 
 /// The reason codes that a release had, and the flags as `COMMAND FLAG`. The changelog has an upgrade step for each.
-const REMOVED: &[&str] = &["HookErasesFields", "HooksIgnored"];
+const REMOVED: &[&str] = &["barbless render --random", "HookErasesFields", "HooksIgnored"];
 
 /// The lines of a list, from all releases.
 fn lines(name: &str) -> BTreeSet<String> {
