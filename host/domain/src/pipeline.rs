@@ -537,7 +537,10 @@ impl App {
             return;
         }
         if new.rollback_to().is_none() {
-            self.facts.refused_rollback = self.stored_refusal();
+            // A failed version is still replaced, with the current settings.
+            let stays = self.is_automatic_rollback_stopped() && !new.is_version_rolled_back();
+            let automatic = self.facts.refused_rollback.take().filter(|_| stays);
+            self.facts.refused_rollback = self.stored_refusal().or(automatic);
         }
         let wanted = self.rollback.follow_request(old.as_ref().and_then(|old| old.rollback_to()), new.rollback_to());
         // A module that is not loaded finds the request at its first run.

@@ -372,7 +372,8 @@ fn unknown_hooks(app: &App) -> Option<Failure> {
 /// silence.
 fn requests(app: &App) -> Option<StatusCondition> {
     let input = app.input()?;
-    let rollback = app.facts().refused_rollback.as_ref().map(|failure| (ROLLBACK_TO, failure));
+    let requester = if app.is_automatic_rollback_stopped() { "spec.autoRollback" } else { ROLLBACK_TO };
+    let rollback = app.facts().refused_rollback.as_ref().map(|failure| (requester, failure));
     let unreadable = input.refused.iter().map(|refused| (refused.place.as_str(), &refused.failure));
     let unknown = unknown_hooks(app);
     let unknown = unknown.as_ref().map(|failure| (SKIP_HOOKS, failure));

@@ -241,7 +241,11 @@ async fn an_automatic_rollback_stops_at_a_password_that_the_failed_change_has_wr
     env.wait_for_application("web", "observed", |it| it["status"]["update"]["healthy"]["revision"] == revision).await;
 
     env.send("PATCH", "api/v1", "secrets/vault", &json!({"data": {"p": "Y3VycmVudA=="}})).await.unwrap();
-    let is_refused = |it: &Value| condition(it, "RequestsAccepted") == "False/RollbackUndoesRotation";
+    let is_refused = |it: &Value| {
+        condition(it, "RequestsAccepted") == "False/RollbackUndoesRotation"
+            && it["status"]["update"]["failedChange"]["revision"].is_null()
+            && it["status"]["conditions"].to_string().contains("to return to the earlier ones")
+    };
     env.wait_for_application("web", "refusing the rollback", is_refused).await;
     assert_eq!(password(env).await, "Y3VycmVudA==");
 

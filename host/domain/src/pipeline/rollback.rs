@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangeStatus};
+use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase, ChangeStatus};
 
 use super::{App, RollbackAt, Task};
 use crate::application::ReconcileMode;
@@ -73,6 +73,15 @@ impl App {
     /// Why the request in the annotation is not carried out, if that is stored.
     pub(super) fn stored_refusal(&self) -> Option<Failure> {
         self.changes().refusal_of(self.received_input()?.requests.rollback_to?).cloned()
+    }
+
+    /// Whether the current change is an automatic rollback that would have put back a password. Only a user can go on from there.
+    pub(crate) fn is_automatic_rollback_stopped(&self) -> bool {
+        self.changes().current.as_deref().is_some_and(|it| {
+            it.origin == ChangeOrigin::AutoRollback
+                && it.phase == ChangePhase::Refused
+                && it.reason.as_deref() == Some(Code::RollbackUndoesRotation.as_str())
+        })
     }
 
     /// Whether a command rolls the release back. There is no spec to reconcile afterwards.
