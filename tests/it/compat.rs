@@ -134,7 +134,21 @@ impl RecordedCluster {
         let operator_config = release.fixture(operator_config);
         let data_dir = Some(state.path("cluster/cluster").into());
         let server = DevCluster::start(barbless_devcluster::Config { data_dir, ..Default::default() }).await.unwrap();
-        Self { api: Cluster::new(barbless::app::client_of(&server)), server, state, release, operator_config }
+        let cluster =
+            Self { api: Cluster::new(barbless::app::client_of(&server)), server, state, release, operator_config };
+        cluster.let_demo_use_its_settings().await;
+        cluster
+    }
+
+    /// The upgrade step for an operator without its webhook.
+    async fn let_demo_use_its_settings(&self) {
+        if self.find("v1", "Secret", "default", "settings").await.is_none() {
+            return;
+        }
+        let metadata = json!({"name": "settings", "annotations": {barbless_domain::grant::policy::USABLE_BY: "demo"}});
+        let consent = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
+        self.api.apply_object("administrator", "default", &consent).await.unwrap();
+        self.server.clear_journal();
     }
 
     /// Serves the API on a port until the server is dropped. Also returns the path of a kubeconfig for it.

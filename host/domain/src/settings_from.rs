@@ -8,6 +8,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
+use crate::grant::policy::{USABLE_BY, is_usable_by};
+use crate::identity::ApplicationId;
 use crate::json::merge;
 use crate::package::document::{Document, join};
 use crate::reason::Code;
@@ -24,6 +26,32 @@ pub struct MergedSettings {
     pub settings: Value,
     /// JSON pointers of what Secrets supplied.
     pub secret_paths: Vec<String>,
+}
+
+/// What entitles an Application to the Secrets that it names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SourceAccess {
+    /// Its author may read them: the webhook has checked that, or they are read with the author's credentials.
+    OfAuthor,
+    /// Nothing has checked the author, so each Secret has to consent.
+    ByConsent,
+}
+
+impl SourceAccess {
+    /// Checks the object of a source.
+    ///
+    /// # Errors
+    /// `SettingsSourceForbidden`.
+    pub fn check(self, application: &ApplicationId, source: &SettingsSource, live: &Value) -> Result<(), Failure> {
+        let target = source.object(application.namespace());
+        if self == Self::OfAuthor || !source.is_secret() || is_usable_by(application, &target, live) {
+            return Ok(());
+        }
+        let problem = "the operator has no admission webhook that checks who may read it";
+        Err(source
+            .failure(Code::SettingsSourceForbidden.as_str(), problem)
+            .hint(format!("its owner can annotate the Secret with {USABLE_BY}={}", application.name())))
+    }
 }
 
 fn empty(source: &SettingsSource) -> Failure {

@@ -6,6 +6,7 @@ use barbless_cluster::SeenApplication;
 use barbless_domain::catalogue::LOCAL;
 use barbless_domain::configuration::Trust;
 use barbless_domain::requirement::AbsentModules;
+use barbless_domain::settings_from::SourceAccess;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::{ApprovalSource, Grants, Instance, OperatorRole, Role};
 use tokio::sync::watch;
@@ -24,6 +25,8 @@ pub(crate) fn launch(
         approvals: shared.approvals.subscribe(),
     });
     let config = &shared.config;
+    // A development cluster has one user.
+    let knows_authors = config.https.webhook_configuration.is_some() || config.is_development;
     let role = Role::Operator(OperatorRole {
         uid: seen.uid.clone(),
         configuration: shared.fleet.configuration(),
@@ -31,6 +34,7 @@ pub(crate) fn launch(
         repositories: Arc::new(shared.catalogue.clone()),
         attachment_limits: trust.of_attachments().limits(shared.services.sandbox.overrides()),
         in_operator_namespace: seen.id.namespace() == config.namespace && config.watch_namespace.is_none(),
+        source_access: if knows_authors { SourceAccess::OfAuthor } else { SourceAccess::ByConsent },
         absent_modules,
         intervals: config.intervals,
         auto_grant: shared.auto_grant(&seen.application.spec.package_name),

@@ -207,7 +207,7 @@ async fn a_rollback_does_not_restore_a_password_that_its_source_has_replaced() {
             .await;
         env.ready("web").await;
     };
-    env.send("POST", "api/v1", "secrets", &json!({"metadata": {"name": "vault"}, "data": {"p": "cmV0aXJlZA=="}}))
+    env.send("POST", "api/v1", "secrets", &json!({"metadata": {"name": "vault", "annotations": {"packages.deckhouse.io/usable-by": "web"}}, "data": {"p": "cmV0aXJlZA=="}}))
         .await
         .unwrap();
     let source = json!({"kind": "Secret", "name": "vault", "valuesKey": "p", "targetPath": "password"});
@@ -229,7 +229,7 @@ async fn an_automatic_rollback_stops_at_a_password_that_the_failed_change_has_wr
                   devcluster.barbless.dev/run: {{ if eq (toString .Values.password) \"current\" }}fail{{ else }}succeed{{ end }} }}}";
     let fixture = installed(&[("templates/check.yaml", broken)], "release: {helmHookRetries: 0}").await;
     let env = &fixture.env;
-    env.send("POST", "api/v1", "secrets", &json!({"metadata": {"name": "vault"}, "data": {"p": "cmV0aXJlZA=="}}))
+    env.send("POST", "api/v1", "secrets", &json!({"metadata": {"name": "vault", "annotations": {"packages.deckhouse.io/usable-by": "web"}}, "data": {"p": "cmV0aXJlZA=="}}))
         .await
         .unwrap();
     let source = json!({"kind": "Secret", "name": "vault", "valuesKey": "p", "targetPath": "password"});

@@ -1,5 +1,8 @@
 //! `spec.settingsFrom`: merging, watching, freezing and admission.
 
+use barbless_domain::grant::policy::USABLE_BY;
+use barbless_domain::identity::ApplicationId;
+use barbless_domain::settings_from::SourceAccess::{ByConsent, OfAuthor};
 use barbless_domain::settings_from::{SettingsSource, merge_sources};
 use base64::prelude::*;
 use serde_json::{Value, json};
@@ -50,7 +53,7 @@ fn a_password_that_a_missing_space_made_a_key_is_refused() {
 }
 
 async fn create_secret(env: &OperatorEnv, values: &str) {
-    let secret = json!({"metadata": {"name": "vault"}, "stringData": {"values.yaml": values}});
+    let secret = json!({"metadata": {"name": "vault", "annotations": {USABLE_BY: "web"}}, "stringData": {"values.yaml": values}});
     env.send("POST", "api/v1", "secrets", &secret).await.unwrap();
 }
 
@@ -108,6 +111,42 @@ async fn sources_are_followed_and_an_unusable_one_freezes() {
         it["status"].to_string().contains("RolledBack") && it["status"]["lastAppliedConfiguration"] == applied
     })
     .await;
+}
+
+#[test]
+fn a_secret_needs_to_consent_unless_the_author_was_checked() {
+    let id = ApplicationId::new("shop", "web").unwrap();
+    for (access, kind, metadata, is_allowed) in [
+        (OfAuthor, "Secret", json!({}), true),
+        (ByConsent, "ConfigMap", json!({}), true),
+        (ByConsent, "Secret", json!({}), false),
+        (ByConsent, "Secret", json!({"annotations": {USABLE_BY: "other"}}), false),
+        (ByConsent, "Secret", json!({"annotations": {USABLE_BY: "other, web"}}), true),
+        (ByConsent, "Secret", json!({"labels": {"packages.deckhouse.io/instance": "other"}}), false),
+        (ByConsent, "Secret", json!({"labels": {"packages.deckhouse.io/instance": "web"}}), true),
+    ] {
+        let source: SettingsSource = serde_json::from_value(json!({"kind": kind, "name": "a"})).unwrap();
+        let verdict = access.check(&id, &source, &json!({"metadata": metadata}));
+        assert_eq!(verdict.is_ok(), is_allowed, "{access:?} {kind} {metadata}");
+    }
+}
+
+#[tokio::test]
+async fn without_the_webhook_a_release_keeps_its_objects_until_the_secret_consents() {
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", ""));
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    let secret = json!({"metadata": {"name": "vault"}, "stringData": {"values.yaml": "word: theirs"}});
+    env.send("POST", "api/v1", "secrets", &secret).await.unwrap();
+    env.change("web", json!({"settingsFrom": [{"kind": "Secret", "name": "vault"}]})).await;
+    frozen(&env, "SettingsSourceForbidden").await;
+    assert_eq!(env.config_map("web-config").await["data"]["word"], "hello");
+
+    let consent = json!({"metadata": {"annotations": {USABLE_BY: "web"}}});
+    env.send("PATCH", "api/v1", "secrets/vault", &consent).await.unwrap();
+    env.shows("web", "word", json!("theirs")).await;
 }
 
 #[tokio::test]

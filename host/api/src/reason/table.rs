@@ -317,7 +317,7 @@ reasons! {
         SettingsSourceEmpty(Failed, "The key that a `settingsFrom` entry refers to is empty.")
             .fix("Give it a value, or remove the entry."),
         SettingsSourceForbidden(Failed,
-            "The user may not read a `settingsFrom` source, or it is a release record or a ServiceAccount token."),
+            "The user may not read a `settingsFrom` source, it is a release record or a ServiceAccount token, or it lacks `usable-by` and the operator has no webhook."),
         SettingsSourceInvalid(Failed, "A `settingsFrom` entry, or the content that it refers to, is invalid."),
         SettingsSourceNotFound(Failed, "The object or key that a `settingsFrom` entry refers to does not exist.")
             .fix("Create it, or correct the entry."),

@@ -569,6 +569,11 @@ pub fn is_hook_manager(application: &ApplicationId, manager: &str) -> bool {
     manager.strip_prefix(&hook_manager(application)).is_some_and(|own| own.is_empty() || own.starts_with('/'))
 }
 
+/// Whether an object belongs to the application, or its owner has allowed the application to use it.
+pub(crate) fn is_usable_by(application: &ApplicationId, target: &ObjectRef, live: &Value) -> bool {
+    is_own(application, target, live) || consents(application, target, live)
+}
+
 /// How [`USABLE_BY`] on this object names the application.
 fn consent_name(application: &ApplicationId, target: &ObjectRef) -> String {
     match Wanted::apply(application, target).place {

@@ -21,7 +21,7 @@ fn commit(colour: &str, team: &str) -> Vec<Value> {
     });
     vec![
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "files"}, "data": data}),
-        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "given"}, "stringData": {"it": PASSWORD}}),
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "given", "annotations": {"packages.deckhouse.io/usable-by": "web"}}, "stringData": {"it": PASSWORD}}),
         application("web", spec),
     ]
 }

@@ -55,6 +55,9 @@ async fn resolve_with_uids(
             Some(object) => object,
             None => read(cluster, instance, source).await?,
         };
+        if let Some(live) = &object {
+            instance.source_access.check(&instance.id, source, live)?;
+        }
         objects.insert(key, object.clone());
         pairs.push((source, object));
     }

@@ -25,6 +25,7 @@ use barbless_domain::reason::Code;
 use barbless_domain::release::scope::PlanScope;
 use barbless_domain::requirement::AbsentModules;
 use barbless_domain::run;
+use barbless_domain::settings_from::SourceAccess;
 use serde_json::Value;
 use tokio::sync::watch;
 
@@ -123,6 +124,8 @@ pub struct Instance {
     pub(crate) pruned_approvals: Option<watch::Receiver<Vec<Approval>>>,
     /// ConfigMaps and Secrets of `settingsFrom` and `scriptFrom` that a dry run reads in place of the cluster's.
     pub(super) draft_sources: Vec<Value>,
+    /// Which Secrets `settingsFrom` may name.
+    pub(crate) source_access: SourceAccess,
     /// Set by local commands that grant whatever else the package needs.
     pub auto_grant: Option<AutoGrant>,
     /// Whether the credentials are the operator's, and not a user's. Missing RBAC permissions have another remedy then.
@@ -192,6 +195,7 @@ impl Instance {
             approval_source: None,
             pruned_approvals: None,
             draft_sources: Vec::new(),
+            source_access: SourceAccess::OfAuthor,
             auto_grant: None,
             #[allow(deprecated, reason = "released programs set it")]
             is_operator: false,

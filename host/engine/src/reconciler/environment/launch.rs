@@ -17,6 +17,7 @@ use barbless_domain::queue::Time;
 use barbless_domain::release::rules::Actor;
 use barbless_domain::release::scope::PlanScope;
 use barbless_domain::requirement::AbsentModules;
+use barbless_domain::settings_from::SourceAccess;
 use tokio::sync::watch;
 
 use super::auto_grant::{AutoGrant, Purpose};
@@ -56,6 +57,7 @@ pub struct OperatorRole {
     pub attachment_limits: LimitOverrides,
     /// Whether it is in the namespace of an operator that also manages other namespaces.
     pub in_operator_namespace: bool,
+    pub source_access: SourceAccess,
     pub absent_modules: watch::Receiver<AbsentModules>,
     pub intervals: Intervals,
     pub auto_grant: Option<AutoGrant>,
@@ -146,6 +148,7 @@ impl Instance {
                 repositories: Some(role.repositories),
                 attachment_limits: Some(role.attachment_limits),
                 in_operator_namespace: role.in_operator_namespace,
+                source_access: role.source_access,
                 absent_modules: role.absent_modules,
                 intervals: role.intervals,
                 auto_grant: role.auto_grant,
@@ -303,6 +306,7 @@ impl Instance {
             in_operator_namespace: self.in_operator_namespace,
             absent_modules: self.absent_modules.clone(),
             draft_sources: self.draft_sources.clone(),
+            source_access: self.source_access,
             auto_grant: purpose.map(AutoGrant::new),
             ..self.sibling(grants)
         }
