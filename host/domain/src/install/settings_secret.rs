@@ -19,7 +19,7 @@ pub const SETTINGS_OF: &str = "barbless.dev/settings-of";
 const PREFIX: &str = "barbless-settings.";
 
 /// Settings in two parts, which merge into the whole.
-#[derive(Default, PartialEq)]
+#[derive(Default)]
 pub struct SplitSettings {
     /// For `spec.settings`.
     pub public: Map<String, Value>,
@@ -119,8 +119,8 @@ pub fn target(application: &ApplicationId, name: &str) -> ObjectRef {
 
 fn source(name: &str) -> SettingsSource {
     let mut source = SettingsSource::default();
-    source.kind = "Secret".to_owned();
-    source.name = name.to_owned();
+    "Secret".clone_into(&mut source.kind);
+    name.clone_into(&mut source.name);
     source
 }
 

@@ -182,7 +182,6 @@ impl Backend for OperatorUninstall<'_> {
             Err(_) if Submitted::new(&release.id, live).read(session).await.is_ok_and(|it| it.is_null()) => {}
             Err(report) => return Err(report),
         }
-        Box::pin(super::secret_settings::delete_all(session, release)).await;
         report_result(session, release, &deletion.plan).await
     }
 }
@@ -237,6 +236,9 @@ async fn report_result(session: &Session, release: &Release, plan: &UninstallPla
             "the Application is gone, but its release is not uninstalled",
         )
         .hint("to delete its objects, run the command again with --no-operator"));
+    }
+    if !is_kept {
+        Box::pin(super::secret_settings::delete_all(session, release)).await;
     }
     output::print(&match history {
         _ if is_kept => format!("\n{release}: the Application is deleted, and the release stays\n"),
