@@ -389,7 +389,7 @@ async fn a_hook_knows_the_transition_and_its_outputs_become_settings_of_a_depend
     env.shows("client", "word", json!("one")).await;
     let first = revision(&env).await;
 
-    env.change("web", json!({"packageVersion": "2.0.0", "settings": {"text": "two", "password": "second-password"}}))
+    env.change("web", json!({"packageVersion": "2.0.0", "settings": {"text": "two", "password": "first-password"}}))
         .await;
     output("before", r#""Upgrade" false {"text":"one"} "1.0.0""#).await;
     let upgraded = r#""Upgrade" true {"text":"one"} "1.0.0""#;

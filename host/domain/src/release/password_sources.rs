@@ -36,7 +36,7 @@ pub fn literal_values<'a>(workload: &'a Value, name: &str) -> Vec<&'a str> {
 /// can be random too.
 #[must_use]
 pub fn names_password(field: &str, label: &str) -> bool {
-    let is_reference = |name: &str| name == "secret" || name.ends_with("PullSecret");
+    let is_reference = |name: &str| name == "secret" || name.to_ascii_lowercase().ends_with("pullsecret");
     [field, label].into_iter().any(|it| is_secret_variable_name(it) && !is_reference(it))
 }
 
