@@ -425,9 +425,9 @@ spec:
                     nullable: true
                     type: string
                   helmHookRetries:
-                    description: >-
-                      How often a failed Helm hook is retried without a request. Defaults to what the
-                      package says, or no limit.
+                    description: |-
+                      How often a failed Helm hook is retried without a request. Defaults to what the package says. Otherwise, an upgrade
+                      or a rollback does not repeat a hook whose container has run, and there is no other limit.
                     format: int32
                     minimum: 0.0
                     nullable: true

@@ -182,11 +182,12 @@ async fn only_a_command_for_authors_runs_the_build_of_a_package_and_never_of_a_d
     assert!(!home.0.path().join("ran").exists());
 
     chart(home.0.path(), "local", &[("hooks/custom/barbless-build.yaml", &build)]);
+    std::fs::write(home.0.path().join("none.yaml"), "patches: []").unwrap();
     for command in [
         "permissions local",
         "lint local",
         "plan local --no-cluster",
-        "render local --attach image-mirror",
+        "render local --attach none.yaml",
         &format!("package push local {} --plain-http", server.host),
     ] {
         home.expect(command, 1, "run `barbless build local`").await;
