@@ -107,7 +107,11 @@ async fn a_component_of_the_package_judges_its_custom_resource() {
     let request = request.header("content-type", "application/json").body(definition.to_string().into_bytes());
     env.cluster.client().request::<Value>(request.unwrap()).await.unwrap();
     let database = json!({"apiVersion": format!("{group}/v1"), "kind": "Database", "metadata": {"name": "db"}});
-    let mut source = plain("site", "1.0.0", "permissions: [{apiGroups: [''], kinds: [Pod], verbs: [watch]}]")
+    let permissions = json!([
+        {"apiGroups": [""], "kinds": ["Pod"], "verbs": ["watch"]},
+        {"apiGroups": [group], "kinds": ["Database"], "verbs": ["apply"]},
+    ]);
+    let mut source = plain("site", "1.0.0", &format!("permissions: {permissions}"))
         .with("openapi/settings.yaml", "{type: object, properties: {replicas: {type: integer, default: 3}}}")
         .with("openapi/values.yaml", "{x-extend: {schema: settings.yaml}, type: object, properties: {internal: {type: object, default: {}, additionalProperties: true}}}")
         .with("templates/database.yaml", &database.to_string());

@@ -200,7 +200,7 @@ async fn a_release_from_before_a_rule_runs_and_rolls_back_and_a_change_needs_the
     configure(&env, json!({}));
     let _operator = env.operator(&[]).await;
     env.change("web", json!({"packageVersion": "3.0.0"})).await;
-    env.fails_with("web", "NotGranted").await;
+    env.fails_with("web", "PodSecurityNotGranted").await;
     runs("2.0.0").await;
     if !env.api.has_faults() {
         warns(&env, "PolicyNotEnforced", "StatefulSet 'second'").await;

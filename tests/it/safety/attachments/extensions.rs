@@ -99,7 +99,8 @@ async fn volumes_grow_and_keep_their_claims() {
         let volume = json!({"metadata": {"name": class}, "spec": spec});
         env.request("POST", "/api/v1/persistentvolumes", &volume).await.unwrap();
     }
-    let mut bound = json!({"metadata": {"name": "data-db-0"}, "spec": claim});
+    let labels = &set["spec"]["selector"]["matchLabels"];
+    let mut bound = json!({"metadata": {"name": "data-db-0", "labels": labels}, "spec": claim});
     (bound["spec"]["storageClassName"], bound["spec"]["volumeName"]) = (class.into(), class.into());
     let uid = env.send("POST", "api/v1", "persistentvolumeclaims", &bound).await.unwrap()["metadata"]["uid"].take();
     let status = json!({"status": {"phase": "Bound", "capacity": {"storage": "1Gi"}}});
