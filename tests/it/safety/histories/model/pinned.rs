@@ -90,9 +90,11 @@ fn a_restart_does_not_start_a_refused_rollback_during_a_suspension() {
     let steps = [
         (create, Disruption::None),
         (Action::Setting, Disruption::None),
+        // Maintenance defers the suspension until the rollback has been refused.
+        (Action::Maintenance(true), Disruption::None),
         (Action::Suspend(true), Disruption::None),
         (Action::Rollback(Some(1)), Disruption::None),
-        (Action::ApproveDeletion, Disruption::Killed(6)),
+        (Action::Maintenance(false), Disruption::Killed(6)),
         (Action::Rollback(None), Disruption::None),
         (Action::Suspend(false), Disruption::None),
     ];
