@@ -143,7 +143,7 @@ impl Run<'_> {
             if is_late && !is_worth_waiting {
                 break;
             }
-            show_wait(Some(target).filter(|_| is_late || !relation.is_same_work()));
+            show_wait((is_late || !relation.is_same_work()).then_some(target));
             // Only an Event shows that the Pods of a Job are refused. The time between two looks for one doubles.
             let next_look = Instant::now() + begun.elapsed().clamp(REFUSED_MAX, LOOK_INTERVAL_MAX);
             let _ =
