@@ -188,7 +188,7 @@ async fn only_a_command_for_authors_runs_the_build_of_a_package_and_never_of_a_d
         "lint local",
         "plan local --no-cluster",
         "render local --attach none.yaml",
-        &format!("package push local {} --plain-http", server.host),
+        &format!("package push local {}/packages --plain-http", server.host),
     ] {
         home.expect(command, 1, "run `barbless build local`").await;
         assert!(!home.0.path().join("ran").exists(), "{command}");
