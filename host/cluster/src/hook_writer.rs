@@ -148,7 +148,8 @@ impl HookWriter {
         after: &Value,
         jq: &dyn Jq,
     ) -> Option<Value> {
-        let (managers, shared) = (self.cluster.hook_managers.as_ref()?, hook_manager(application));
+        let managers = self.cluster.hook_managers.as_ref()?;
+        let shared = hook_manager(application);
         let predecessor = managers.predecessor(&shared, operation, before)?;
         let mut object = operation.action.object()?.clone();
         object["metadata"]["resourceVersion"] = after["metadata"]["resourceVersion"].clone();

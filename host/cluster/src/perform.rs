@@ -445,7 +445,8 @@ impl Work<'_> {
     /// Applies under the manager of the hook, and takes the fields that only other hooks of the application have. The object names
     /// the version of `live`, so nothing else is taken with them.
     async fn send_apply(&self, cluster: &Cluster, live: Option<&Value>, object: &Value) -> Result<Value, Error> {
-        let (target, subresource) = (self.target(), self.operation.subresource.map(Subresource::as_str));
+        let target = self.target();
+        let subresource = self.operation.subresource.map(Subresource::as_str);
         let manager = match &self.cluster.hook_managers {
             Some(managers) => managers.manager(self.manager, self.operation, live),
             None => self.operation.field_manager(self.manager),

@@ -43,7 +43,8 @@ impl Run<'_> {
         attempt: &ChangeAttempt,
         run: &JournalEntry,
     ) -> Result<(), ReleaseError> {
-        let (target, request) = (&run.target, &attempt.request);
+        let target = &run.target;
+        let request = &attempt.request;
         let relation = request.relation_to(run);
         let watch = Watch { waited: Duration::ZERO, is_overdue: self.is_overdue(attempt, run) };
         let (state, sighting) = match relation.at_first_look(self.state_of(run, watch).await?) {

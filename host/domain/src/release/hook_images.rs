@@ -56,30 +56,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::grant::Scope;
-    use crate::identity::ApplicationId;
-    use crate::release::{PlanInput, ReleaseAction, Rendered, plan};
+    use crate::release::hook_policy;
 
     /// The image of a workload, and the name, event and image of a hook.
     fn upgrade(image: &str, hook: Option<[&str; 3]>) -> Plan {
         let pod = |metadata: Value, image: &str| {
             let spec = json!({"containers": [{"name": "main", "image": image}]});
-            let object = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec});
-            Rendered { object, source: "all.yaml".to_owned() }
+            json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
         };
         let hook =
             hook.map(|[name, event, image]| pod(json!({"name": name, "annotations": {"helm.sh/hook": event}}), image));
-        let input = PlanInput {
-            application: &ApplicationId::new("demo", "web").unwrap(),
-            package: "web",
-            action: ReleaseAction::Upgrade,
-            rendered: hook.into_iter().chain([pod(json!({"name": "web"}), image)]).collect(),
-            definitions: Vec::new(),
-            previous: &[],
-            maintenance: false,
-            skip_hooks: false,
-        };
-        plan(input, |_| Some(Scope::Namespaced), |_| false).unwrap()
+        let workload = pod(json!({"name": "web"}), image);
+        hook_policy::tests::upgrade(&Vec::from_iter(hook.iter().chain([&workload])))
     }
 
     #[test]

@@ -101,7 +101,7 @@ pub fn retain_hooks(plan: &mut Plan, runs: impl Fn(&HelmHook) -> bool) {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use serde_json::{Value, json};
 
     use super::*;
@@ -137,7 +137,7 @@ mod tests {
         assert_eq!(limits(Some(2)), [Count(2); 3]);
     }
 
-    fn upgrade(objects: &[&Value]) -> Plan {
+    pub(in crate::release) fn upgrade(objects: &[&Value]) -> Plan {
         let rendered = objects.iter().map(|&it| Rendered { object: it.clone(), source: "all.yaml".to_owned() });
         let input = PlanInput {
             application: &ApplicationId::new("demo", "web").unwrap(),
