@@ -126,6 +126,13 @@ struct RecordedCluster {
 
 impl RecordedCluster {
     async fn start(release: Release) -> Self {
+        let cluster = Self::start_as_recorded(release).await;
+        cluster.let_demo_use_its_settings().await;
+        cluster
+    }
+
+    /// Without the upgrade steps.
+    async fn start_as_recorded(release: Release) -> Self {
         Self::start_from(release, "state.tar.gz", "operator.yaml").await
     }
 
@@ -134,10 +141,7 @@ impl RecordedCluster {
         let operator_config = release.fixture(operator_config);
         let data_dir = Some(state.path("cluster/cluster").into());
         let server = DevCluster::start(barbless_devcluster::Config { data_dir, ..Default::default() }).await.unwrap();
-        let cluster =
-            Self { api: Cluster::new(barbless::app::client_of(&server)), server, state, release, operator_config };
-        cluster.let_demo_use_its_settings().await;
-        cluster
+        Self { api: Cluster::new(barbless::app::client_of(&server)), server, state, release, operator_config }
     }
 
     /// The upgrade step for an operator without its webhook.

@@ -99,7 +99,7 @@ async fn the_cluster_store_and_release_records_are_read_in_full() {
         (V0_1_4, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
         (V0_1_5, json!([[1, settings("first"), 2, 1], [2, settings("first"), 2, 1], [3, settings("second"), 2, 1]])),
     ] {
-        let cluster = RecordedCluster::start(release).await;
+        let cluster = RecordedCluster::start_as_recorded(release).await;
         for old in cluster.state.json("objects.json")["items"].as_array().unwrap() {
             let field = |pointer| old.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
             let (namespace, name) = (field("/metadata/namespace"), field("/metadata/name"));
