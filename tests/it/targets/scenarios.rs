@@ -28,7 +28,7 @@ pub(super) const SCENARIOS: &[&str] = &[
 /// The scenarios that depend on how a real API server behaves: its admission, authorization, field ownership and controllers.
 /// The part `real` repeats only these, and `real-all` every scenario.
 pub(super) const NEED_A_REAL_SERVER: &[&str] = &[
-    "charts::controllers::a_hook_takes_over_its_fields",
+    "charts::controllers::a_hook_takes_over_its_fields_from_the_manager_that_all_hooks_once_shared",
     "hooks::evictions::",
     "hooks::patches::",
     "hooks::pod_security::",
@@ -68,7 +68,7 @@ pub(super) const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
     ("modules::plan::", "its kubeconfig has no credentials for the operator"),
     ("reference::", "generates a page of the docs from the metrics"),
     (
-        "release::hooks::a_failed_hook_says_how_its_pod_ended_and_what_it_said",
+        "release::hooks::a_failed_hook_says_how_its_pod_ended_but_not_what_it_said",
         "reads what a Pod has written, which only a kubelet has",
     ),
     (
