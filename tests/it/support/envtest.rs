@@ -11,7 +11,6 @@
 mod kubelet;
 
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
@@ -283,14 +282,19 @@ pub(crate) struct Programs {
     etcd: u16,
     peer: u16,
     api: u16,
+    /// Keeps these ports until the servers listen.
+    _reserved: [tokio::net::TcpSocket; 3],
     token: String,
     /// The requests per second of each controller, and its burst.
     pub(crate) rate_limit: (u32, u32),
 }
 
-/// A port that was free a moment ago.
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).unwrap().port()
+/// A bound socket that does not listen. While it exists, the kernel gives its port to nobody but a server that names it.
+fn reserve_port() -> tokio::net::TcpSocket {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    socket
 }
 
 impl Programs {
@@ -304,8 +308,18 @@ impl Programs {
         let mut random = [0_u8; 16];
         getrandom::fill(&mut random).map_err(|error| error.to_string())?;
         let token = random.iter().map(|byte| format!("{byte:02x}")).collect();
-        let (etcd, peer, api) = (free_port(), free_port(), free_port());
-        Ok(Self { programs: programs.to_owned(), state, etcd, peer, api, token, rate_limit: (1000, 2000) })
+        let reserved = [reserve_port(), reserve_port(), reserve_port()];
+        let [etcd, peer, api] = reserved.each_ref().map(|it| it.local_addr().unwrap().port());
+        Ok(Self {
+            programs: programs.to_owned(),
+            state,
+            etcd,
+            peer,
+            api,
+            _reserved: reserved,
+            token,
+            rate_limit: (1000, 2000),
+        })
     }
 
     pub(crate) fn kubeconfig(&self) -> String {
