@@ -72,6 +72,14 @@ pub(super) const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
         "reads what a Pod has written, which only a kubelet has",
     ),
     (
+        "charts::secrets::only_the_caller_sees_the_log_of_a_failed_migration::",
+        "reads what a Pod has written, which only a kubelet has",
+    ),
+    (
+        "charts::secrets::a_migration_that_is_deleted_can_ask_for_its_log_to_be_shown",
+        "reads what a Pod has written, which only a kubelet has",
+    ),
+    (
         "release::load::two_hundred_objects_cost_what_they_must",
         "counts every write; where a server is slow there are signs of life of the operation beside",
     ),
