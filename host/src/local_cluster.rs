@@ -54,12 +54,12 @@ pub(crate) fn write_kubeconfig(path: &Path, text: &str) -> Result<(), Report> {
 
 /// Refuses a file with anything but the kubeconfig of an earlier development cluster: other commands read the file of this flag.
 fn may_replace(path: &Path) -> Result<(), Report> {
-    let is_ours = |it: kube::config::Kubeconfig| {
-        let names = it.clusters.iter().map(|it| &it.name).chain(it.auth_infos.iter().map(|it| &it.name));
-        names.eq(["devcluster"; 2])
+    let is_ours = |kubeconfig: serde_json::Value| {
+        let entries = ["clusters", "users"].into_iter().filter_map(|list| kubeconfig[list].as_array()).flatten();
+        entries.map(|entry| entry["name"].as_str()).eq([Some("devcluster"); 2])
     };
     let has_content = path.metadata().is_ok_and(|it| it.is_file() && it.len() > 0);
-    if has_content && !kube::config::Kubeconfig::read_from(path).is_ok_and(is_ours) {
+    if has_content && !barbless_engine::files::read_document(path).is_ok_and(is_ours) {
         return Err(Report::new(
             Code::KubeconfigNotWritten.as_str(),
             "the file has other contents, which would be lost",

@@ -1,8 +1,8 @@
 //! Internal. Reads and writes streams of manifests with the rules of go-yaml.
 
 use barbless_yaml::budget::DocumentBudget;
-use saphyr_parser::{Event, Parser};
 use serde_json::Value as Json;
+use serde_saphyr::granit_parser::Event;
 
 use crate::{Error, Limit, Limits, Manifest, value::Value, yaml};
 
@@ -60,11 +60,11 @@ fn read_document(
 /// Where text follows the first document. `yaml::read` ignores that text, as go-yaml does, so its objects would be lost.
 fn unread_line(text: &str) -> Option<usize> {
     let mut has_ended = false;
-    Parser::new_from_str(text).find_map(|event| match event {
+    yaml::events(text).find_map(|event| match event {
         Err(error) => Some(error.marker().line()),
-        Ok((Event::DocumentStart(..), span)) if has_ended => Some(span.start.line()),
+        Ok((Event::DocumentStart { .. }, span)) if has_ended => Some(span.start.line()),
         Ok((event, _)) => {
-            has_ended |= event == Event::DocumentEnd;
+            has_ended |= matches!(event, Event::DocumentEnd { .. });
             None
         }
     })

@@ -7,5 +7,5 @@ mod scalar;
 mod tests;
 mod write;
 
-pub(crate) use read::{ReadError, read};
+pub(crate) use read::{ReadError, events, read};
 pub(crate) use write::{pretty, write};

@@ -56,6 +56,8 @@ pub fn from_multiple<T: DeserializeOwned>(text: &str, options: Options) -> Resul
 fn parse<T>(text: &str, mut options: Options, parser: impl Fn(&str, Options) -> Result<T, Error>) -> Result<T, Error> {
     // The lines around an error may contain passwords.
     options.with_snippet = false;
+    // Programs that write YAML often quote numbers.
+    options.coerce_quoted_scalars = true;
     // The parser limits the number of consecutive comments only if it has to report them.
     options.emit_comments = false;
     if let Some(budget) = options.budget.as_mut() {

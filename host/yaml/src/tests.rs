@@ -27,6 +27,12 @@ fn many_comments_and_aliases_are_accepted() {
 }
 
 #[test]
+fn a_typed_field_accepts_a_quoted_number_or_boolean() {
+    assert_eq!(from_str::<(u16, bool)>("['8080', \"true\"]", Options::default()).unwrap(), (8080, true));
+    assert_eq!(read("['8080', \"true\"]"), json!(["8080", "true"]));
+}
+
+#[test]
 fn an_error_points_at_the_mistake_and_not_at_accepted_syntax() {
     let error = from_str::<Value>("a: [-]\n# comment\nb: c: d\n", Options::default()).unwrap_err();
     assert_eq!(error.location().unwrap().line(), 3);
@@ -41,15 +47,15 @@ fn added_indentation_is_bounded() {
 fn the_bom_selects_the_encoding() {
     let text = "\u{feff}a: 1\nb: é🐟";
     assert_eq!(decode(text.as_bytes()).unwrap(), "a: 1\nb: é🐟");
-    for byte_order in [u16::to_le_bytes, u16::to_be_bytes] {
+    for (name, byte_order) in [("UTF-16LE", u16::to_le_bytes as fn(u16) -> [u8; 2]), ("UTF-16BE", u16::to_be_bytes)] {
         let bytes: Vec<u8> = text.encode_utf16().flat_map(byte_order).collect();
         assert_eq!(decode(&bytes).unwrap(), "a: 1\nb: é🐟");
         for cut in 1..=3 {
             let error = decode(&bytes[..bytes.len() - cut]).unwrap_err().to_string();
-            assert!(error.contains("not UTF-16 text: the first bad byte is at 20, on line 2"), "{error}");
+            assert!(error.contains(&format!("not {name} text: line 2 has an invalid byte")), "{error}");
         }
     }
-    assert!(decode(b"a\n\xe9").unwrap_err().to_string().contains("at 2, on line 2"));
+    assert!(decode(b"a\n\xe9").unwrap_err().to_string().contains("not UTF-8 text: line 2 has"));
 }
 
 proptest! {

@@ -97,7 +97,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn index(&mut self, packages: &BTreeSet<String>) -> Result<Index, Failure> {
         let mut root = self.event()?;
-        while matches!(root, Event::StreamStart | Event::DocumentStart(..)) {
+        while matches!(root, Event::StreamStart { .. } | Event::DocumentStart { .. }) {
             root = self.event()?;
         }
         let mut index = None;
@@ -124,13 +124,13 @@ impl Reader<'_> {
     fn entry(&mut self, chart: &str, node: &Node) -> Result<Option<(Version, Entry)>, Failure> {
         let (mut version, mut url, mut digest) = (String::new(), String::new(), String::new());
         let not_expanded = || bad(&format!("has a merge key or too large an alias in the chart '{chart}'"));
-        if matches!(node, Event::Alias(_)) {
+        if matches!(node, Event::Alias { .. }) {
             return Err(not_expanded());
         }
         self.map(node, |reader, key, value| {
             match key {
                 "<<" => return Err(not_expanded()),
-                "version" | "digest" | "urls" if matches!(value, Event::Alias(_)) => return Err(not_expanded()),
+                "version" | "digest" | "urls" if matches!(value, Event::Alias { .. }) => return Err(not_expanded()),
                 "version" => text(value).clone_into(&mut version),
                 "digest" => digest = format!("{:.64}", text(value).trim_start_matches("sha256:")).to_lowercase(),
                 "urls" => {
@@ -160,12 +160,12 @@ impl Reader<'_> {
         node: &Node,
         mut visit: impl FnMut(&mut Self, &str, &Node) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        if !matches!(node, Event::MappingStart(..)) {
+        if !matches!(node, Event::MappingStart { .. }) {
             return self.skip(node);
         }
         loop {
             let key = self.event()?;
-            if matches!(key, Event::MappingEnd) {
+            if matches!(key, Event::MappingEnd { .. }) {
                 return Ok(());
             }
             self.skip(&key)?;
@@ -180,12 +180,12 @@ impl Reader<'_> {
         node: &Node,
         mut visit: impl FnMut(&mut Self, &Node) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        if !matches!(node, Event::SequenceStart(..)) {
+        if !matches!(node, Event::SequenceStart { .. }) {
             return self.skip(node);
         }
         loop {
             match self.event()? {
-                Event::SequenceEnd => return Ok(()),
+                Event::SequenceEnd { .. } => return Ok(()),
                 item => visit(self, &item)?,
             }
         }
@@ -206,8 +206,8 @@ impl Reader<'_> {
 
 fn nesting(event: &Node) -> i32 {
     match event {
-        Event::MappingStart(..) | Event::SequenceStart(..) => 1,
-        Event::MappingEnd | Event::SequenceEnd => -1,
+        Event::MappingStart { .. } | Event::SequenceStart { .. } => 1,
+        Event::MappingEnd { .. } | Event::SequenceEnd { .. } => -1,
         _ => 0,
     }
 }

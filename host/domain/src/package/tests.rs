@@ -268,7 +268,7 @@ fn problems_of_all_files_are_reported() {
     binary.insert("package.yaml", vec![b'a', 0xff]).unwrap();
     assert_eq!(
         Package::load(binary).unwrap_err()[0].to_string(),
-        "package.yaml: is not UTF-8 text: the first bad byte is at 1, on line 1; save the file as UTF-8"
+        "package.yaml: is not UTF-8 text: line 1 has an invalid byte; save the file as UTF-8"
     );
 }
 

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use barbless_yaml::budget::{DocumentBudget, ITEM_BYTES, member_bytes, memory_of};
-use saphyr_parser::{Event, Parser, ScalarStyle, Span, Tag};
 use serde_json::{Map, Value as Json};
+use serde_saphyr::granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StrInput, Tag};
 
 use super::scalar::{Scalar, resolve};
 use crate::{limits::Limit, value::VALUE_DEPTH_MAX};
@@ -64,110 +64,82 @@ pub(crate) fn read(text: &str, nodes: usize, budget: &mut DocumentBudget) -> Res
         budget.clone_from(&before);
         parse(text, nodes, budget)
     };
-    // The parser would end the document at a BOM without an error.
-    if text.contains("\n\u{feff}")
-        && let Some(Ok(value)) = barbless_yaml::normalize(text).map(|text| attempt(&text))
-    {
-        return Ok(value);
-    }
     match attempt(text) {
         Err(error) if error.limit.is_none() => barbless_yaml::normalize(text).map_or(Err(error), |text| attempt(&text)),
         result => result,
     }
 }
 
+/// The events of a text, as close to those of libyaml as the parser allows.
+pub(crate) fn events(text: &str) -> Parser<'_, StrInput<'_>> {
+    let mut options = Options::default();
+    options.emit_comments = false;
+    options.block_scalar_eof_without_line_feed = true;
+    options.block_scalar_indent_at_least_one = true;
+    // The reader counts the depth itself.
+    options.block_nesting_limit = VALUE_DEPTH_MAX + 2;
+    Parser::new_from_str_with_options(text, options)
+}
+
 /// Reads the first document of standard YAML.
 fn parse(text: &str, nodes: usize, budget: &mut DocumentBudget) -> Result<Json, ReadError> {
-    // libyaml gives a block scalar its final line break only if the text has it; the parser underneath always does.
-    let cut_off = (!text.ends_with('\n')).then(|| text.chars().count());
     let mut reader =
         Reader { frames: Vec::new(), anchors: HashMap::new(), used: 0, nodes, budget, root: None, key_at: None };
-    for event in Parser::new_from_str(text) {
-        let (event, span) = match event {
-            Ok(event) => event,
+    for event in events(text) {
+        match event {
+            Ok((Event::DocumentEnd { .. }, _)) => break,
+            Ok((event, span)) => reader
+                .event(event)
+                .map_err(|error| ReadError { line: span.start.line(), column: span.start.col(), ..error })?,
             // What follows a document that is complete is not read.
             Err(_) if reader.root.is_some() => break,
             Err(error) => {
                 let marker = error.marker();
-                let rest = || text.char_indices().nth(marker.index()).map_or("", |(at, _)| &text[at..]);
-                if error.info().contains("trailing content after") && reader.frames.is_empty() {
-                    let end = text.len() - rest().len();
-                    return match &text[..end] {
-                        shorter if shorter.len() < text.len() => parse(shorter, nodes, reader.budget),
-                        _ => Err(plain(format!("yaml: {}", error.info()))),
-                    };
+                let end = text.char_indices().nth(marker.index()).map_or(text.len(), |(at, _)| at);
+                if follows_quoted_scalar(&error) && reader.frames.is_empty() && end < text.len() {
+                    return parse(&text[..end], nodes, reader.budget);
                 }
-                let message = if error.info().contains("unknown anchor") {
-                    let after = rest().trim_start_matches(['*', ' ']);
-                    let name = &after[..after.find(|c| !is_name(c)).unwrap_or(after.len())];
-                    format!("yaml: unknown anchor '{name}' referenced")
-                } else {
-                    message(error.info(), marker.line())
-                };
                 return Err(ReadError {
                     line: marker.line(),
                     column: marker.col(),
-                    message,
-                    limit: error.info().contains("recursion limit").then_some(Limit::Document),
+                    message: message(&error, text, end),
+                    limit: matches!(error.kind(), ErrorKind::RecursionLimitExceeded).then_some(Limit::Document),
                 });
             }
-        };
-        let place = (span.start.line(), span.start.col());
-        match event {
-            Event::StreamEnd => break,
-            Event::DocumentEnd => {
-                // Only the first document counts, but go-yaml has read up to the start of the second.
-                break;
-            }
-            Event::Scalar(value, style @ (ScalarStyle::Literal | ScalarStyle::Folded), anchor, tag)
-                if cut_off.is_some_and(|end| span.end.index() >= end) && has_added_line_break(&value, span) =>
-            {
-                let value = value[..value.len() - 1].to_string().into();
-                reader.event(Event::Scalar(value, style, anchor, tag)).map_err(|mut error| {
-                    (error.line, error.column) = place;
-                    error
-                })?;
-            }
-            event => reader.event(event).map_err(|mut error| {
-                (error.line, error.column) = place;
-                error
-            })?,
         }
     }
     Ok(reader.root.unwrap_or(Json::Null))
 }
 
-/// Whether the parser appended a line break to a block scalar that ends with the input.
-fn has_added_line_break(value: &str, span: Span) -> bool {
-    // The span of an empty scalar starts at its header. Any other starts at the indentation of its content.
-    if value == "\n" {
-        return span.end.line() == span.start.line() + 1;
-    }
-    value.ends_with('\n') && value.contains(|c| c != '\n') && span.end.col() >= span.start.col()
+fn follows_quoted_scalar(error: &ScanError) -> bool {
+    matches!(error.kind(), ErrorKind::InvalidTrailingSingleQuotedScalar | ErrorKind::InvalidTrailingDoubleQuotedScalar)
 }
 
-/// go-yaml's words for the common mistakes.
-fn message(info: &str, line: usize) -> String {
-    let lower = info.to_ascii_lowercase();
-    let known = if lower.contains("mapping values are not allowed") {
-        "mapping values are not allowed in this context"
-    } else if lower.starts_with("unexpected character") {
-        "found character that cannot start any token"
-    } else if lower.contains("simple key expect") || lower.contains("simple key expected") {
-        "could not find expected ':'"
-    } else if lower.contains("did not find expected key")
-        || lower.contains("trailing content after")
-        || lower.contains("<block end>")
-    {
-        "did not find expected key"
-    } else {
-        // The context in front is not in go-yaml's messages.
-        let known = info.rsplit_once(", ").filter(|(context, _)| context.starts_with("while "));
-        match known.map_or(info, |(_, problem)| problem) {
-            "expected ',' or ']'" => "did not find expected ',' or ']'",
-            "expected ',' or '}'" => "did not find expected ',' or '}'",
-            problem => problem,
+/// go-yaml's words for the common mistakes. The error is at the byte `at` of the text.
+fn message(error: &ScanError, text: &str, at: usize) -> String {
+    let info = error.info();
+    let line = error.marker().line();
+    let last_line = || text.matches('\n').count() + 1;
+    let separator = |open: &char| match open {
+        '[' => "did not find expected ',' or ']'",
+        _ => "did not find expected ',' or '}'",
+    };
+    let (line, known) = match error.kind() {
+        ErrorKind::UnknownAnchor => {
+            let after = text[at..].trim_start_matches(['*', ' ']);
+            let name = &after[..after.find(|c| !is_name(c)).unwrap_or(after.len())];
+            return format!("yaml: unknown anchor '{name}' referenced");
         }
+        ErrorKind::UnexpectedCharacter { .. } => (line, "found character that cannot start any token"),
+        ErrorKind::SimpleKeyExpected => (line, "could not find expected ':'"),
+        ErrorKind::UnclosedQuotedScalar => (last_line(), "found unexpected end of stream"),
+        ErrorKind::UnclosedFlowCollection { open } => (last_line(), separator(open)),
+        ErrorKind::MismatchedFlowCollectionEnd { open, .. } => (line, separator(open)),
+        ErrorKind::ExpectedFlowSequenceSeparator => (line, separator(&'[')),
+        _ if follows_quoted_scalar(error) => (line, "did not find expected key"),
+        // The context in front is not in go-yaml's messages.
+        _ if info.starts_with("while ") => (line, info.split_once(", ").map_or(info.as_str(), |(_, problem)| problem)),
+        _ => (line, info.as_str()),
     };
     if known.starts_with("did not find expected") {
         // Errors of go-yaml's parser carry the line before the one that its scanner would name.
@@ -238,10 +210,10 @@ impl Reader<'_> {
 
     fn event(&mut self, event: Event<'_>) -> Result<(), ReadError> {
         match event {
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar { value: text, style, anchor_id: anchor, tag, .. } => {
                 self.count(1)?;
                 self.spend(text.len())?;
-                let is_plain = style == ScalarStyle::Plain;
+                let is_plain = matches!(style, ScalarStyle::Plain { .. });
                 if self.wants_key() {
                     let key = key(&text, is_plain, tag.as_deref())?;
                     if anchor != 0
@@ -255,7 +227,7 @@ impl Reader<'_> {
                     self.value(value, anchor, 1)?;
                 }
             }
-            Event::Alias(id) => {
+            Event::Alias { anchor_id: id, .. } => {
                 let Some((value, size)) = self.anchors.get(&id).cloned() else {
                     return Err(plain("yaml: an alias refers to a node that contains it"));
                 };
@@ -273,15 +245,15 @@ impl Reader<'_> {
                     self.value(value, 0, size)?;
                 }
             }
-            Event::SequenceStart(anchor, _) => {
+            Event::SequenceStart { anchor_id: anchor, .. } => {
                 self.open()?;
                 self.frames.push(Frame::List { items: Vec::new(), anchor, start: self.used });
             }
-            Event::MappingStart(anchor, _) => {
+            Event::MappingStart { anchor_id: anchor, .. } => {
                 self.open()?;
                 self.frames.push(Frame::Map { entries: Map::new(), key: None, anchor, start: self.used });
             }
-            Event::SequenceEnd | Event::MappingEnd => match self.frames.pop() {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => match self.frames.pop() {
                 Some(Frame::List { mut items, anchor, start }) => {
                     items.shrink_to_fit();
                     self.value(Json::Array(items), anchor, self.used - start + 1)?;
@@ -396,7 +368,7 @@ fn merge(entries: &mut Map<String, Json>, value: Json) -> Result<(), ReadError> 
 }
 
 fn core_tag(tag: &Tag) -> Option<&str> {
-    (tag.handle == "tag:yaml.org,2002:" || tag.handle == "!!").then_some(tag.suffix.as_str())
+    matches!(tag.handle(), "tag:yaml.org,2002:" | "!!").then_some(tag.suffix())
 }
 
 fn number(scalar: &Scalar) -> Result<Option<Json>, ReadError> {

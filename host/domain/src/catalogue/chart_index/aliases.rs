@@ -66,12 +66,12 @@ impl<I: Iterator<Item = Result<Node, Failure>>> Iterator for Expanded<I> {
             Some(event) => event,
             None => match self.events.next()? {
                 Err(failure) => return Some(Err(failure)),
-                Ok(Event::Alias(anchor)) => {
-                    let node = self.anchors.get(&anchor).cloned().unwrap_or_default();
+                Ok(alias @ Event::Alias { anchor_id, .. }) => {
+                    let node = self.anchors.get(&anchor_id).cloned().unwrap_or_default();
                     if self.spend(node.iter().map(size).sum()) {
                         self.repeated = node.into();
                     }
-                    self.repeated.pop_front().unwrap_or(Event::Alias(anchor))
+                    self.repeated.pop_front().unwrap_or(alias)
                 }
                 Ok(event) => {
                     let node = event.anchor_id().map(|anchor| AnchoredNode { anchor, depth: 0, events: Vec::new() });
