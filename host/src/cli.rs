@@ -24,24 +24,19 @@ mod permissions;
 mod run;
 mod source;
 
-#[doc(hidden)]
 pub use arguments::from_helm_form;
 pub(crate) use arguments::parse_bool;
 pub use barbless_engine::health::HealthChecks;
 pub use barbless_operator::config::Operator;
 pub use barbless_operator::server::Https;
 pub use debug::{Approve, Connection, DebugCommand, Format, Many, Named, One, Queue, Rollback, Skip, Ui};
-#[doc(hidden)]
 pub use debug::{DebugTool, Recorded, RevisionPart};
-#[doc(hidden)]
 pub use eject::Eject;
 pub use health::Health;
 pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
-#[doc(hidden)]
 pub use install::HistoryFlags;
 pub(crate) use install::whole_seconds;
 pub use install::{Crds, Install, Manifests, PodSecurityLevel, Uninstall, Upgrade};
-#[doc(hidden)]
 pub use namespace::NamespaceFlag;
 pub use permissions::Permissions;
 pub use run::RunAction;
@@ -130,7 +125,6 @@ pub enum Command {
     #[command(hide = true)]
     Inspect(Inspect),
     /// Look into the operator and into components.
-    #[doc(hidden)]
     #[command(subcommand, name = "debug")]
     DebugTool(DebugTool),
     /// Serve a Kubernetes API from this process, for kubectl and other clients, until it is interrupted; the URL is
@@ -335,7 +329,6 @@ pub struct Render {
     /// Set one literal string value (`key=value`), without parsing the value.
     #[arg(long, value_name = "KEY=TEXT")]
     pub set_literal: Vec<String>,
-    #[doc(hidden)]
     #[command(flatten)]
     pub namespace_flag: NamespaceFlag,
     /// Namespace of the release. Default: $HELM_NAMESPACE, then for `template` that of the context, then `default`.
@@ -434,7 +427,6 @@ pub struct Plan {
     /// else `platform` of `dev.yaml`, else one that meets the package's requirements.
     #[arg(long, value_name = "FILE")]
     pub platform: Option<PathBuf>,
-    #[doc(hidden)]
     #[command(flatten)]
     pub namespace_flag: NamespaceFlag,
     /// Namespace of the release. Default: $HELM_NAMESPACE, or that of the context.
@@ -504,7 +496,6 @@ pub struct Plan {
     /// What to do with the CRDs in `crds/`. Default: upgrade, or as the Application says.
     #[arg(long, value_enum, value_name = "POLICY")]
     pub crds: Option<Crds>,
-    #[doc(hidden)]
     #[command(flatten)]
     pub history: HistoryFlags,
     /// An annotation of the Application, such as packages.deckhouse.io/rotate-secrets=db.

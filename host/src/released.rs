@@ -104,13 +104,11 @@ pub mod operator {
 /// `barbless plan`
 pub mod plan {
     pub use barbless_engine::difference::Difference;
-    #[doc(hidden)]
     pub use barbless_engine::review::Review;
     pub use barbless_engine::review::{
         Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, StepPart, Summary,
     };
 
-    #[doc(hidden)]
     pub use crate::commands::plan::foresee_review;
     pub use crate::commands::plan::{PlanRequest, PlanRequest as Wish, command, foresee};
 }

@@ -36,7 +36,6 @@ pub use application::{
 #[cfg(feature = "kube")]
 pub use approval::ApplicationApproval;
 pub use approval::{ApplicationApprovalSpec, PendingApproval, PendingDeletion};
-#[doc(hidden)]
 pub use change::{ChangeKind, ChangeOrigin, ChangePhase, ChangeStatus, FollowUpStatus, RevisionCause};
 #[cfg(feature = "kube")]
 pub use definitions::crds;
@@ -49,7 +48,6 @@ pub use package::{
     ApplicationPackage, ApplicationPackageSpec, ApplicationPackageStatus, ApplicationPackageVersion,
     ApplicationPackageVersionSpec, ApplicationPackageVersionStatus, Bundle, UsedBy,
 };
-#[doc(hidden)]
 pub use release::HelmHookMode;
 pub use release::{CrdPolicy, ReleaseSettings};
 #[cfg(feature = "kube")]
@@ -61,7 +59,6 @@ pub use settings_from::{SettingsReference, SettingsReferenceKind};
 pub use status::{ApplicationStatus, BlockedBy, Condition, CurrentVersion, RecentRun, Summary, Url};
 pub use update::{AutoRollback, BlockOnAlerts, Day, Update, UpdateMode, UpdateWindow};
 pub use verify::{Keyless, SignerIdentity, Verify};
-#[doc(hidden)]
 pub use work::{ActionSummary, ActionSummaryPhase, ScheduleStatus};
 
 /// Group of the custom resources.

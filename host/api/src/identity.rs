@@ -123,11 +123,10 @@ impl ApplicationId {
         Ok(Self { namespace: namespace.to_owned(), name: name.to_owned(), module: true, release: None })
     }
 
-    /// Internal. The same application with this `spec.release.name`.
+    /// The same application with this `spec.release.name`.
     ///
     /// # Errors
     /// [`BadName`] if Helm would refuse the name.
-    #[doc(hidden)]
     pub fn with_release(&self, name: Option<&str>) -> Result<Self, BadName> {
         if let Some(name) = name {
             let bad = |reason| BadName { kind: "release name", value: name.to_owned(), reason };
@@ -139,8 +138,7 @@ impl ApplicationId {
         Ok(Self { release: name.map(Box::from), ..self.clone() })
     }
 
-    /// Internal. The name of its Helm release, which the release records have.
-    #[doc(hidden)]
+    /// The name of its Helm release, which the release records have.
     #[must_use]
     pub fn release_name(&self) -> &str {
         self.release.as_deref().unwrap_or(&self.name)
@@ -309,19 +307,16 @@ impl fmt::Display for ObjectRef {
     }
 }
 
-/// Internal. The start of the name of a release record.
-#[doc(hidden)]
+/// The start of the name of a release record.
 pub const RELEASE_RECORD_PREFIX: &str = "sh.helm.release.v1.";
 
-/// Internal. Whether Helm stores release records in objects of this kind.
-#[doc(hidden)]
+/// Whether Helm stores release records in objects of this kind.
 #[must_use]
 pub fn can_hold_record(gvk: &Gvk) -> bool {
     gvk.is_core("Secret") || gvk.is_core("ConfigMap")
 }
 
-/// Internal. Whether an object of this kind and name is a release record.
-#[doc(hidden)]
+/// Whether an object of this kind and name is a release record.
 #[must_use]
 pub fn is_release_record(gvk: &Gvk, name: &str, object: &serde_json::Value) -> bool {
     can_hold_record(gvk) && (name.starts_with(RELEASE_RECORD_PREFIX) || object["type"] == "helm.sh/release.v1")

@@ -6,7 +6,6 @@
 mod table;
 
 pub use table::AREAS;
-#[doc(hidden)]
 pub use table::Code;
 
 use crate::failure::Failure;

@@ -46,8 +46,7 @@ impl SettingsSource {
         self.kind == "Secret"
     }
 
-    /// Internal. Whether it names an Application.
-    #[doc(hidden)]
+    /// Whether it names an Application.
     pub fn is_application(&self) -> bool {
         self.kind == "Application"
     }
@@ -75,8 +74,7 @@ impl SettingsSource {
         self.path().map(drop)
     }
 
-    /// Internal. Fails if the object is a release record or a ServiceAccount token.
-    #[doc(hidden)]
+    /// Fails if the object is a release record or a ServiceAccount token.
     pub fn check_allowed(&self, object: &Value) -> Result<(), Failure> {
         if is_release_record(&self.object("").gvk, &self.name, object)
             || object["type"] == "kubernetes.io/service-account-token"
@@ -90,8 +88,7 @@ impl SettingsSource {
         Ok(())
     }
 
-    /// Internal. The parsed target path.
-    #[doc(hidden)]
+    /// The parsed target path.
     pub fn path(&self) -> Result<Option<Vec<PathSegment>>, Failure> {
         let malformed = || {
             self.failure(INVALID, "targetPath is malformed")
@@ -100,8 +97,7 @@ impl SettingsSource {
         self.target_path.as_deref().map(|path| parse_path(path).ok_or_else(malformed)).transpose()
     }
 
-    /// Internal. The key in the data of the object.
-    #[doc(hidden)]
+    /// The key in the data of the object.
     pub fn key(&self) -> &str {
         self.values_key.as_deref().unwrap_or(DEFAULT_KEY)
     }

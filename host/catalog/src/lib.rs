@@ -185,7 +185,6 @@ impl Catalogue {
     }
 
     /// A catalog whose only repository has this name and spec, whatever the cluster says. It shares no cache with this one.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_draft(&self, name: &str, spec: &Value) -> Self {
         Self(Arc::new(Inner {
@@ -266,7 +265,6 @@ impl Catalogue {
     }
 
     /// The files of a module, and the digest of their image. Modules are not in the catalog, so the caller keeps the pin.
-    #[doc(hidden)]
     pub async fn fetch_module(&self, id: &VersionId, pin: Option<&str>) -> Result<(PackageSource, String), Failure> {
         let remote = self.remote_of(id).await?;
         let ((source, _), digest) =
@@ -275,7 +273,6 @@ impl Catalogue {
     }
 
     /// Checks a version of a module against the signatures that its repository requires now.
-    #[doc(hidden)]
     pub async fn verify_module(&self, id: &VersionId) -> Result<(), Failure> {
         if self.remote_of(id).await?.repository.verification.is_none() {
             return Ok(());

@@ -31,7 +31,6 @@ pub struct OfferWatch {
 }
 
 impl Catalogue {
-    #[doc(hidden)]
     pub fn offers(&self, repository: &str, package: &str) -> OfferWatch {
         let all = self.0.offers.get_or_init(|| Reflectors::start(&self.0.cluster)).clone();
         OfferWatch { all, repository: repository.to_owned(), package: package.to_owned() }

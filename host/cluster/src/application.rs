@@ -303,11 +303,10 @@ impl Cluster {
         self.delete_in(&at, barbless_domain::operation::Propagation::Background, None).await
     }
 
-    /// Internal. Deletes an Application as `kubectl delete --cascade=orphan` does, which keeps its release.
+    /// Deletes an Application as `kubectl delete --cascade=orphan` does, which keeps its release.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn orphan_application(&self, id: &ApplicationId, uid: &str) -> Result<(), Error> {
         let target = reference(id);
         let resource = self.resolve(&target.gvk).await?;
@@ -347,11 +346,10 @@ impl Cluster {
         Ok(changed.await? == Some(true))
     }
 
-    /// Internal. Removes the request for a rollback to this revision, unless it has been made again.
+    /// Removes the request for a rollback to this revision, unless it has been made again.
     ///
     /// # Errors
     /// As [`Self::replace_annotation`].
-    #[doc(hidden)]
     pub async fn clear_rollback(&self, id: &ApplicationId, intent: &Intent, revision: u32) -> Result<bool, Error> {
         if self.local_annotations.is_some() || intent.change.is_none() {
             return self.replace_annotation(id, ROLLBACK_TO, &revision.to_string(), None).await;
@@ -399,12 +397,11 @@ impl Cluster {
         .await
     }
 
-    /// Internal. Adds the [`FINALIZER`] to an Application that lacks it, with the `resourceVersion` of `copy` as the
+    /// Adds the [`FINALIZER`] to an Application that lacks it, with the `resourceVersion` of `copy` as the
     /// precondition. Returns the result, or `None` if the copy is outdated.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn add_finalizer_if_current(&self, copy: &SeenApplication) -> Result<Option<SeenApplication>, Error> {
         let Some(version) = &copy.application.metadata.resource_version else { return Ok(None) };
         let mut finalizers = copy.application.metadata.finalizers.clone().unwrap_or_default();
@@ -423,9 +420,8 @@ impl Cluster {
         }
     }
 
-    /// Internal. Lets the next write to an Application start from this copy instead of a read. Its `resourceVersion` is the
+    /// Lets the next write to an Application start from this copy instead of a read. Its `resourceVersion` is the
     /// precondition of that write.
-    #[doc(hidden)]
     pub fn remember_application(&self, copy: &SeenApplication) {
         if let Ok(object) = serde_json::to_value(&*copy.application) {
             self.host().inner.recent.put(&reference(&copy.id), &object);
@@ -638,11 +634,10 @@ impl Cluster {
         self.change_status(&reference(id), change).await.map(drop)
     }
 
-    /// Internal. Sets or removes `status.approvalRevokedTime`.
+    /// Sets or removes `status.approvalRevokedTime`.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn write_revocation(&self, id: &ApplicationId, time: Option<String>) -> Result<(), Error> {
         let change = |before: &ApplicationStatus, _| {
             Some(ApplicationStatus { approval_revoked_time: time.clone(), ..before.clone() })

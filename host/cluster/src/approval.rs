@@ -30,15 +30,13 @@ fn object_of(approval: &Approval, id: &str) -> Value {
     json!({"apiVersion": gvk.api_version(), "kind": gvk.kind, "metadata": {"name": name}, "spec": approval})
 }
 
-/// Internal. The ApplicationApproval of a request.
-#[doc(hidden)]
+/// The ApplicationApproval of a request.
 #[must_use]
 pub fn approval_object(request: &ApprovalRequest<'_>) -> Value {
     object_of(&request.approval(), &request.id())
 }
 
-/// Internal. The ApplicationApproval of attachments.
-#[doc(hidden)]
+/// The ApplicationApproval of attachments.
 #[must_use]
 pub fn attachment_approval_object(request: &AttachmentRequest<'_>) -> Value {
     object_of(&request.approval(), &request.id())
@@ -76,11 +74,10 @@ impl Cluster {
         self.create_approval(approval_object(request)).await
     }
 
-    /// Internal. The same for attachments.
+    /// The same for attachments.
     ///
     /// # Errors
     /// As [`Self::approve`].
-    #[doc(hidden)]
     pub async fn approve_attachments(&self, request: &AttachmentRequest<'_>) -> Result<String, Error> {
         self.create_approval(attachment_approval_object(request)).await
     }

@@ -14,8 +14,7 @@ use crate::request::{Selection, answered};
 
 const ACTION: &str = "list";
 
-/// Internal. The memory that the objects of a list, or one object, may take.
-#[doc(hidden)]
+/// The memory that the objects of a list, or one object, may take.
 #[derive(Debug, Clone, Copy)]
 pub struct ListBound<'a> {
     /// Also bounds the text of each page.

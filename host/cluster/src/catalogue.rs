@@ -102,11 +102,10 @@ impl Cluster {
         }
     }
 
-    /// Internal. Copies the pin of an ApplicationPackageVersion into its annotation.
+    /// Copies the pin of an ApplicationPackageVersion into its annotation.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn save_pin(&self, name: &str, address: &str, digest: &str) -> Result<(), Error> {
         self.set_metadata(Kind::Version, name, &json!({"annotations": {PIN_ANNOTATION: format!("{address}@{digest}")}}))
             .await

@@ -79,8 +79,7 @@ impl Cluster {
         self.select_events(namespace, uid, ",type=Warning").await
     }
 
-    /// Internal. The same for Events of all types.
-    #[doc(hidden)]
+    /// The same for Events of all types.
     pub async fn events_of(&self, namespace: &str, uid: &str) -> Result<Vec<Value>, Error> {
         self.select_events(namespace, uid, "").await
     }
@@ -109,8 +108,7 @@ impl Cluster {
         self.container_log_tail((namespace, pod, container), previous, (OUTPUT_LINES, OUTPUT_BYTES)).await
     }
 
-    /// Internal. The same with other limits.
-    #[doc(hidden)]
+    /// The same with other limits.
     pub async fn container_log_tail(
         &self,
         (namespace, pod, container): (&str, &str, &str),

@@ -41,11 +41,10 @@ impl Cluster {
         Ok(Some(Edit { fields: edit.fields, is_corrected }))
     }
 
-    /// Internal. Compares an object with the live one, and writes nothing.
+    /// Compares an object with the live one, and writes nothing.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn compare_object(
         &self,
         application: &ApplicationId,
@@ -55,11 +54,10 @@ impl Cluster {
         Ok(self.edit_of(application, object, rules, None).await?.map(|(edit, _)| edit))
     }
 
-    /// Internal. Undoes an edit, unless the object has changed since it was found. Returns whether it did.
+    /// Undoes an edit, unless the object has changed since it was found. Returns whether it did.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn undo_edit(
         &self,
         application: &ApplicationId,

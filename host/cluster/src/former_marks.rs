@@ -18,7 +18,7 @@ use crate::{Cluster, Error};
 /// A label with which hooks may name their application.
 const HEALTH_LABEL: &str = "health.deckhouse.io/package";
 
-/// Internal. A live object as it is once the release of the `former` Applications is that of `application`.
+/// A live object as it is once the release of the `former` Applications is that of `application`.
 #[must_use]
 pub fn renamed(former: &[ApplicationId], application: &ApplicationId, target: &ObjectRef, mut live: Value) -> Value {
     for from in former {
@@ -63,12 +63,11 @@ fn manager_of(entry: &Value) -> &str {
 }
 
 impl Cluster {
-    /// Internal. The objects in their own namespace that the hooks of these Applications have written. No record lists them, so
+    /// The objects in their own namespace that the hooks of these Applications have written. No record lists them, so
     /// each kind that the permissions cover is searched.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn objects_of_hooks(
         &self,
         former: &[ApplicationId],

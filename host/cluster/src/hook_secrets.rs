@@ -8,11 +8,10 @@ use crate::request::metadata;
 use crate::{Cluster, Error};
 
 impl Cluster {
-    /// Internal. The Secrets in the namespace of an application that have fields of its hooks, also under its `former` names.
+    /// The Secrets in the namespace of an application that have fields of its hooks, also under its `former` names.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn secrets_of_hooks(
         &self,
         application: &ApplicationId,

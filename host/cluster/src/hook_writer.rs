@@ -23,14 +23,14 @@ use crate::release::DataLossFinder;
 use crate::request::{Target, label};
 use crate::{Cluster, Error, ForeseenOperation, Jq, WriteCheck};
 
-/// Internal. Applies the operations of one hook. It cannot be built without a check.
+/// Applies the operations of one hook. It cannot be built without a check.
 #[derive(Debug)]
 pub struct HookWriter {
     cluster: Cluster,
     application: ApplicationId,
 }
 
-/// Internal. What an operation has done.
+/// What an operation has done.
 #[derive(Debug)]
 pub struct HookWrite {
     /// Its result.

@@ -36,8 +36,7 @@ fn is_refusal(error: &Error) -> bool {
 }
 
 impl SeenApplication {
-    /// Internal. The input as the operator has it: with the version that an automatic update or rollback has selected.
-    #[doc(hidden)]
+    /// The input as the operator has it: with the version that an automatic update or rollback has selected.
     #[must_use]
     pub fn selected_input(&self) -> ApplicationInput {
         let mut input = self.input();
@@ -49,9 +48,8 @@ impl SeenApplication {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. The input of the live Application or Module, with its retention; the default if there is none.
+    /// The input of the live Application or Module, with its retention; the default if there is none.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -72,7 +70,7 @@ impl Cluster {
         Ok(input)
     }
 
-    /// Internal. Who has last written an Application, as its managed fields tell.
+    /// Who has last written an Application, as its managed fields tell.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -81,7 +79,7 @@ impl Cluster {
         Ok(application.and_then(|it| barbless_domain::release::cause::last_editor(&it, MANAGER)))
     }
 
-    /// Internal. Why the release of an Application that is being deleted stays, if it does.
+    /// Why the release of an Application that is being deleted stays, if it does.
     ///
     /// # Errors
     /// If that cannot be found out. The deletion has to wait then.
@@ -105,7 +103,7 @@ impl Cluster {
         }
     }
 
-    /// Internal. Flux's HelmReleases in all namespaces, or else in this one. They are read without impersonation.
+    /// Flux's HelmReleases in all namespaces, or else in this one. They are read without impersonation.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -125,7 +123,7 @@ impl Cluster {
         Ok(Vec::new())
     }
 
-    /// Internal. Gives an Application that is not being deleted its marker.
+    /// Gives an Application that is not being deleted its marker.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -139,7 +137,7 @@ impl Cluster {
         self.put_marker(seen).await
     }
 
-    /// Internal. Deletes the marker that an Application with this UID has left without an owner.
+    /// Deletes the marker that an Application with this UID has left without an owner.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.

@@ -21,8 +21,7 @@ use crate::record::{Record, helm_marks, hook_identity};
 use crate::release::{foreign_owner, other_release};
 use crate::request::{Target, annotation, answered, metadata};
 
-/// Internal. The objects of an inventory that need a repair.
-#[doc(hidden)]
+/// The objects of an inventory that need a repair.
 #[derive(Debug, Default)]
 pub struct InventoryCheck {
     /// Those that do not exist.
@@ -40,7 +39,7 @@ pub struct PurgeReport {
     pub entries: Vec<PurgeLine>,
 }
 
-/// Internal. The result of a purge that may delete only some orphans.
+/// The result of a purge that may delete only some orphans.
 #[derive(Debug)]
 pub struct SelectivePurge {
     /// What became of the selected ones.
@@ -134,11 +133,10 @@ impl Cluster {
         Ok(items.into_iter().flatten().collect())
     }
 
-    /// Internal. [`Self::inventory_of`] for an uninstall, which keeps more objects than an upgrade.
+    /// [`Self::inventory_of`] for an uninstall, which keeps more objects than an upgrade.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn inventory_for_removal(&self, history: &[Record]) -> Result<Vec<InventoryItem>, Error> {
         let objects = history.iter().flat_map(|it| &it.objects);
         let newest = BTreeMap::from_iter(objects.map(|it| (hook_identity(&it.target), &it.object)));
@@ -289,11 +287,10 @@ impl Cluster {
         Ok(self.check_inventory(application, items).await?.missing)
     }
 
-    /// Internal. As [`Self::missing_items`], with the same requests.
+    /// As [`Self::missing_items`], with the same requests.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn check_inventory(
         &self,
         application: &ApplicationId,
@@ -311,11 +308,10 @@ impl Cluster {
         Ok(InventoryCheck { missing, prunable: labelled.prunable })
     }
 
-    /// Internal. A kind that is not served has no objects.
+    /// A kind that is not served has no objects.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn exists_in_any_version(&self, object: &ObjectRef) -> Result<bool, Error> {
         match self.resolve_any(&object.gvk).await {
             Ok(resource) => Ok(self.get_in(&Target { resource: &resource, object }).await?.is_some()),
@@ -353,14 +349,12 @@ impl Cluster {
         self.purge_selected_orphans(application, kinds, &|_| true).await.report
     }
 
-    /// Internal. The orphans that [`Self::purge_orphans`] would delete, as the unselected ones of a purge that deletes nothing.
-    #[doc(hidden)]
+    /// The orphans that [`Self::purge_orphans`] would delete, as the unselected ones of a purge that deletes nothing.
     pub async fn find_orphans(&self, application: &ApplicationId, kinds: &[(String, String)]) -> SelectivePurge {
         self.purge_selected_orphans(application, kinds, &|_| false).await
     }
 
-    /// Internal. As [`Self::purge_orphans`], but deletes only the orphans that `is_selected` accepts.
-    #[doc(hidden)]
+    /// As [`Self::purge_orphans`], but deletes only the orphans that `is_selected` accepts.
     pub async fn purge_selected_orphans(
         &self,
         application: &ApplicationId,

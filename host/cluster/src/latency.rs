@@ -55,8 +55,7 @@ impl WriteLatency {
 }
 
 impl Cluster {
-    /// Internal. How long a request that is not urgent should wait for others that make it unnecessary.
-    #[doc(hidden)]
+    /// How long a request that is not urgent should wait for others that make it unnecessary.
     #[must_use]
     pub fn batching_delay(&self) -> Duration {
         self.host().inner.write_latency.delay()

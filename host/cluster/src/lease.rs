@@ -156,7 +156,6 @@ impl Cluster {
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn put_lease(&self, mut object: Value) -> Result<Option<Value>, Error> {
         let text = |field: &str| metadata(&object, field).unwrap_or_default();
         let target = v1("coordination.k8s.io", "Lease", text("namespace"), text("name"));

@@ -61,13 +61,11 @@ mod write_recovery;
 mod tests;
 
 pub use application::{ApplicationEvent, MalformedApplication};
-#[doc(hidden)]
 pub use approval::{approval_object, attachment_approval_object};
 #[doc(inline)]
 pub use barbless_api::crd;
 #[doc(inline)]
 pub use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
-#[doc(hidden)]
 pub use bounded_list::ListBound;
 pub use capabilities::Capabilities;
 pub use crd::{Application, ApplicationSpec, ApplicationStatus, FINALIZER, crds};
@@ -76,31 +74,23 @@ pub use discovery::Resource;
 pub use drift::Edit;
 pub use error::{ApiError, Cause, ConflictingField, Error, FieldConflict};
 pub use event::EventType;
-#[doc(hidden)]
 pub use former_marks::renamed;
 pub use gate::Fence;
-#[doc(hidden)]
 pub use hook_writer::{HookWrite, HookWriter};
-#[doc(hidden)]
 pub use inventory::{InventoryCheck, SelectivePurge};
 pub use inventory::{PurgeLevel, PurgeLine, PurgeReport};
 pub use lease::{Claim, Lease, PROCESS_ANNOTATION};
 pub use module::{MODULE, MODULE_CONFIG, SeenModule};
 pub use perform::{Jq, JqFailure, WriteCheck};
-#[doc(hidden)]
 pub use policy::stored_exemptions;
-#[doc(hidden)]
 pub use predicted::{PredictedWrites, ReplacedPredictions};
 pub use preview::{ForeseenOperation, harmless};
-#[doc(hidden)]
 pub use record::ChangeAttempt;
-#[doc(hidden)]
 pub use record::RevisionFence;
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
     SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,
 };
-#[doc(hidden)]
 pub use record::{ListedRelease, RecordSnapshot, UnrecordedValues};
 pub use release::{
     AfterRemoval, Applied, Change, DeployError, Foreign, PodTrouble, Progress, ReadyFn, ReleaseError, ReleaseOptions,
@@ -108,7 +98,6 @@ pub use release::{
 };
 pub use review::{Access, User};
 pub use seen::SeenApplication;
-#[doc(hidden)]
 pub use transport::Transport;
 pub use trust::{StoredKeys, TrustStore};
 pub use watch::{Observation, WatchEvent, WatchSpec};
@@ -183,8 +172,7 @@ impl Cluster {
         Self::with_transport(Transport::new(client))
     }
 
-    /// Internal. The same for a client with layers around it.
-    #[doc(hidden)]
+    /// The same for a client with layers around it.
     #[must_use]
     pub fn with_transport(transport: Transport) -> Self {
         Self::with_patience(transport, watch::WatchTimeouts::default())
@@ -235,8 +223,7 @@ impl Cluster {
         Self { verified_hooks: Some(Arc::new(objects)), ..self.clone() }
     }
 
-    /// Internal. The same connection, which applies and previews the objects of a release with this protection.
-    #[doc(hidden)]
+    /// The same connection, which applies and previews the objects of a release with this protection.
     #[must_use]
     pub fn with_prune_protection(&self, prune_protection: PruneProtection) -> Self {
         Self { prune_protection, ..self.clone() }
@@ -248,8 +235,7 @@ impl Cluster {
         &self.inner.client
     }
 
-    /// Internal. A new connection with the same credentials and record key, on which every write is a dry run.
-    #[doc(hidden)]
+    /// A new connection with the same credentials and record key, on which every write is a dry run.
     #[must_use]
     pub fn for_dry_runs(&self) -> Self {
         // Around `self.client()`, each retry would be retried.

@@ -53,8 +53,7 @@ impl SeenModule {
         }
     }
 
-    /// Internal. The input that a Module gives. Its settings are unknown: they are in the ModuleConfig.
-    #[doc(hidden)]
+    /// The input that a Module gives. Its settings are unknown: they are in the ModuleConfig.
     #[must_use]
     pub fn input_of(object: &Value) -> ApplicationInput {
         let spec = ApplicationSpec {
@@ -71,22 +70,19 @@ impl SeenModule {
         input
     }
 
-    /// Internal. `metadata.generation`.
-    #[doc(hidden)]
+    /// `metadata.generation`.
     #[must_use]
     pub fn generation(&self) -> i64 {
         self.desired.generation
     }
 
-    /// Internal. `spec.version`.
-    #[doc(hidden)]
+    /// `spec.version`.
     #[must_use]
     pub fn version(&self) -> &str {
         &self.desired.version
     }
 
-    /// Internal. What its status says.
-    #[doc(hidden)]
+    /// What its status says.
     #[must_use]
     pub fn recorded(&self) -> &Recorded {
         &self.desired.recorded
@@ -123,11 +119,10 @@ impl Cluster {
         self.hold_module(module, why, None).await
     }
 
-    /// Internal. As [`Self::refuse_module`], with the deletion that waits for approval.
+    /// As [`Self::refuse_module`], with the deletion that waits for approval.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn hold_module(
         &self,
         module: &SeenModule,

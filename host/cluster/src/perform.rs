@@ -48,9 +48,8 @@ pub trait WriteCheck: Send + Sync {
         after: &'a Value,
     ) -> BoxFuture<'a, Result<(), Failure>>;
 
-    /// Internal. The same while the earlier operations of the run are not applied yet. It must pass if they could make the write
+    /// The same while the earlier operations of the run are not applied yet. It must pass if they could make the write
     /// pass, and have no effect.
-    #[doc(hidden)]
     fn precheck<'a>(
         &'a self,
         _target: &'a ObjectRef,

@@ -16,7 +16,6 @@ impl Cluster {
     ///
     /// # Errors
     /// If a read fails for another reason than RBAC.
-    #[doc(hidden)]
     pub async fn policy_needs<'a>(
         &self,
         application: &ApplicationId,
@@ -78,7 +77,6 @@ impl Cluster {
 }
 
 /// The exemptions of a release; nothing if it has never installed this package. Internal.
-#[doc(hidden)]
 #[must_use]
 pub fn stored_exemptions(
     package: &str,

@@ -24,7 +24,7 @@ mod writes;
 pub use release::ReplacedPredictions;
 pub(crate) use writes::scale_of;
 
-/// Internal. The objects that hooks would have written or deleted. A clone shares them.
+/// The objects that hooks would have written or deleted. A clone shares them.
 #[derive(Clone, Default)]
 pub struct PredictedWrites(Arc<Mutex<BTreeMap<ObjectRef, Prediction>>>);
 
@@ -158,16 +158,15 @@ impl std::fmt::Debug for PredictedWrites {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. The same connection, on which reads and dry runs see these writes, and each foreseen operation adds to them.
+    /// The same connection, on which reads and dry runs see these writes, and each foreseen operation adds to them.
     /// Its client must be [`harmless`](crate::harmless).
     #[must_use]
     pub fn with_predicted_writes(&self, writes: &PredictedWrites) -> Self {
         Self { predicted: Some(writes.clone()), ..self.clone() }
     }
 
-    /// Internal. See [`Self::with_predicted_writes`].
+    /// See [`Self::with_predicted_writes`].
     #[must_use]
     pub fn predicted_writes(&self) -> Option<&PredictedWrites> {
         self.predicted.as_ref()

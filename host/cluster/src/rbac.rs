@@ -31,11 +31,10 @@ fn unnamed(permission: &Permission) -> Permission {
 }
 
 impl Cluster {
-    /// Internal. Checks that the API server would not refuse a plan for lack of permissions. It writes nothing.
+    /// Checks that the API server would not refuse a plan for lack of permissions. It writes nothing.
     ///
     /// # Errors
     /// With all missing permissions, if the plan is certain to need one of them.
-    #[doc(hidden)]
     pub async fn check_rbac(&self, plan: &Plan, installer: Installer, manager: &str) -> Result<(), Failure> {
         let needs = rbac::needs(plan, &self.plurals(plan).await);
         let (optional, required): (Vec<_>, Vec<_>) = Box::pin(self.without_rules(plan, needs))

@@ -169,7 +169,6 @@ impl HookPhase {
 
 impl Record {
     /// Decodes a Secret or ConfigMap without checking its signature. For fuzzing.
-    #[doc(hidden)]
     pub fn decode(application: &ApplicationId, holder: &Value) -> Result<Self, String> {
         codec::decode(
             application,
@@ -253,16 +252,14 @@ impl Record {
         Revision { number: self.revision, status: self.status, owner: self.owner.clone(), begun: self.last_deployed }
     }
 
-    /// Internal. What [`history::pruned`] needs.
-    #[doc(hidden)]
+    /// What [`history::pruned`] needs.
     #[must_use]
     pub fn revision_objects(&self) -> RevisionObjects<'_> {
         let objects = self.objects.iter().map(|it| &it.target).collect();
         RevisionObjects { number: self.revision, status: self.status, objects }
     }
 
-    /// Internal. What decisions about rollbacks and maintenance need.
-    #[doc(hidden)]
+    /// What decisions about rollbacks and maintenance need.
     #[must_use]
     pub fn stored(&self) -> StoredRevision<'_> {
         StoredRevision {

@@ -148,11 +148,10 @@ impl Cluster {
         self.get_in(&Target { resource: &resource, object }).await
     }
 
-    /// Internal. [`Self::get`] for a package.
+    /// [`Self::get`] for a package.
     ///
     /// # Errors
     /// The same, and if the object exceeds the bound.
-    #[doc(hidden)]
     pub async fn get_within(&self, object: &ObjectRef, bound: Option<ListBound<'_>>) -> Result<Option<Value>, Error> {
         let resource = self.resolve(&object.gvk).await?;
         self.get_in_within(&Target { resource: &resource, object }, bound.unwrap_or(ListBound::NONE)).await
@@ -180,11 +179,10 @@ impl Cluster {
         self.list_within(gvk, namespace, selectors, None).await
     }
 
-    /// Internal. [`Self::list_selected`] for a package, which may choose objects that are costly to parse.
+    /// [`Self::list_selected`] for a package, which may choose objects that are costly to parse.
     ///
     /// # Errors
     /// The same, and if the objects exceed the bound.
-    #[doc(hidden)]
     pub async fn list_within(
         &self,
         gvk: &Gvk,
@@ -202,11 +200,10 @@ impl Cluster {
         if listed.whole { Ok(listed.objects) } else { Err(too_many) }
     }
 
-    /// Internal. [`Self::list`] for a package, which may choose objects that are costly to parse.
+    /// [`Self::list`] for a package, which may choose objects that are costly to parse.
     ///
     /// # Errors
     /// The same, and if the objects exceed the bound.
-    #[doc(hidden)]
     pub async fn list_all_within(
         &self,
         gvk: &Gvk,

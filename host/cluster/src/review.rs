@@ -50,8 +50,7 @@ impl Cluster {
         Ok(User::deserialize(&status["user"]).ok().filter(|_| status["authenticated"] == true))
     }
 
-    /// Internal. The name of the user whose credentials this client has.
-    #[doc(hidden)]
+    /// The name of the user whose credentials this client has.
     pub async fn own_user_name(&self) -> Result<String, Error> {
         let status = self.review("authentication.k8s.io", "SelfSubjectReview", Value::Null).await?;
         Ok(status["userInfo"]["username"].as_str().unwrap_or_default().to_owned())

@@ -98,46 +98,45 @@ impl SeenApplication {
     }
 }
 
-#[doc(hidden)]
 impl SeenApplication {
-    /// Internal. What the object alone says.
+    /// What the object alone says.
     #[must_use]
     pub fn input(&self) -> ApplicationInput {
         input_of(&self.application)
     }
 
-    /// Internal. `metadata.generation`.
+    /// `metadata.generation`.
     #[must_use]
     pub fn generation(&self) -> i64 {
         self.application.metadata.generation.unwrap_or_default()
     }
 
-    /// Internal. Whether it is being deleted.
+    /// Whether it is being deleted.
     #[must_use]
     pub fn is_deleting(&self) -> bool {
         self.application.metadata.deletion_timestamp.is_some()
     }
 
-    /// Internal. The step of its deletion that is stored.
+    /// The step of its deletion that is stored.
     #[must_use]
     pub fn deletion_step(&self) -> Option<DeletionStep> {
         self.application.status.as_ref().and_then(status::deletion_step)
     }
 
-    /// Internal. What its status says.
+    /// What its status says.
     #[must_use]
     pub fn recorded(&self) -> Recorded {
         self.application.status.as_ref().map(status::recorded).unwrap_or_default()
     }
 
-    /// Internal. Whether this is an earlier state of the object than `other`.
+    /// Whether this is an earlier state of the object than `other`.
     #[must_use]
     pub fn is_older_than(&self, other: &Self) -> bool {
         let version = |it: &Self| it.application.metadata.resource_version.as_ref()?.parse::<u128>().ok();
         self.generation() < other.generation() || version(self).zip(version(other)).is_some_and(|(a, b)| a < b)
     }
 
-    /// Internal. Its readiness and dependencies, without its grant.
+    /// Its readiness and dependencies, without its grant.
     #[must_use]
     pub fn dependency_node(&self) -> DependencyNode {
         let conditions = || self.application.status.iter().flat_map(|it| &it.conditions);

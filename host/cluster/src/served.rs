@@ -23,8 +23,7 @@ impl Cluster {
         Ok(version)
     }
 
-    /// Internal. The result of [`Self::version`], if it has just been asked for.
-    #[doc(hidden)]
+    /// The result of [`Self::version`], if it has just been asked for.
     #[must_use]
     pub fn recent_version(&self) -> Option<String> {
         self.host().inner.version.get()

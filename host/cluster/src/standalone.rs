@@ -32,27 +32,24 @@ impl LocalAnnotations {
 }
 
 impl SeenApplication {
-    /// Internal. Reads an Application that need not be in a cluster.
+    /// Reads an Application that need not be in a cluster.
     ///
     /// # Errors
     /// If its name or a field is invalid.
-    #[doc(hidden)]
     pub fn parse(object: &Value) -> Result<Self, MalformedApplication> {
         parse(object)
     }
 }
 
 impl Cluster {
-    /// Internal. The same connection, on which this Application is neither read from the cluster nor written to it.
-    #[doc(hidden)]
+    /// The same connection, on which this Application is neither read from the cluster nor written to it.
     #[must_use]
     pub fn with_local_application(&self, application: &SeenApplication) -> Self {
         let annotations = application.application.metadata.annotations.clone().unwrap_or_default();
         Self { local_annotations: Some(LocalAnnotations(Arc::new(Mutex::new(annotations)))), ..self.clone() }
     }
 
-    /// Internal. The same connection, for a reconciler that has no Application.
-    #[doc(hidden)]
+    /// The same connection, for a reconciler that has no Application.
     #[must_use]
     pub fn without_application(&self) -> Self {
         Self { local_annotations: Some(LocalAnnotations(Arc::default())), ..self.clone() }

@@ -8,7 +8,7 @@ use kube::client::Body;
 
 type Outcome = Result<Response<Body>, kube::Error>;
 
-/// Internal. Sends requests from the caller's task. A `kube::Client` around another one would pass each request through a task
+/// Sends requests from the caller's task. A `kube::Client` around another one would pass each request through a task
 /// of its own. Cheap to clone.
 #[derive(Clone)]
 pub struct Transport {

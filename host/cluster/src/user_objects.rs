@@ -25,9 +25,8 @@ fn annotating(current: &Value, added: &BTreeMap<String, String>) -> [Value; 2] {
     ]
 }
 
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. Creates an object.
+    /// Creates an object.
     ///
     /// # Errors
     /// If it exists, or the API server refuses or does not answer.
@@ -37,7 +36,7 @@ impl Cluster {
         self.create_in(&at, USER_MANAGER, object).await
     }
 
-    /// Internal. Replaces the spec of `live` and adds annotations. Nulls in the spec are kept.
+    /// Replaces the spec of `live` and adds annotations. Nulls in the spec are kept.
     ///
     /// # Errors
     /// If its spec has changed since it was read, or the API server refuses or does not answer.
@@ -68,7 +67,7 @@ impl Cluster {
         Err(Error::Contended { action: "patch", object: target.to_string(), attempts: CONFLICT_RETRIES })
     }
 
-    /// Internal. Sets annotations, unless anything in the object has changed since `live`.
+    /// Sets annotations, unless anything in the object has changed since `live`.
     ///
     /// # Errors
     /// If it has, or the API server refuses or does not answer.
@@ -78,7 +77,7 @@ impl Cluster {
         self.json_patch_in(&at, USER_MANAGER, &json!(annotating(live, annotations))).await.map(drop)
     }
 
-    /// Internal. Deletes `live`, but not a later object of the same name.
+    /// Deletes `live`, but not a later object of the same name.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.

@@ -54,15 +54,14 @@ fn parse(mut header: &str) -> Vec<String> {
     texts
 }
 
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. The same connection, whose warnings are kept apart from those of its other clones.
+    /// The same connection, whose warnings are kept apart from those of its other clones.
     #[must_use]
     pub fn with_own_warnings(&self) -> Self {
         Self { warnings: ApiWarnings::default(), ..self.clone() }
     }
 
-    /// Internal. The warnings that no earlier call has returned. They can quote secrets.
+    /// The warnings that no earlier call has returned. They can quote secrets.
     #[must_use]
     pub fn take_warnings(&self) -> Vec<String> {
         let mut texts = self.warnings.texts();

@@ -281,8 +281,7 @@ impl DevCluster {
         }
     }
 
-    /// Internal. A number that changes when any object does, except a Lease. Controllers' writes count too.
-    #[doc(hidden)]
+    /// A number that changes when any object does, except a Lease. Controllers' writes count too.
     #[must_use]
     pub fn revision_without_leases(&self) -> u64 {
         self.shared.registry.store.revision_without("coordination.k8s.io/leases")

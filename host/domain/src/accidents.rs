@@ -1,4 +1,4 @@
-//! Internal. Compares a lifecycle that had an accident with undisturbed ones.
+//! Compares a lifecycle that had an accident with undisturbed ones.
 //!
 //! Passwords, times and generated names differ between any two lifecycles. So only what all undisturbed ones agree on counts, and
 //! a password is judged by how often it changes and where its copies are. No result has a value of a field.

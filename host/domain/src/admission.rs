@@ -116,7 +116,6 @@ impl Review {
 
     /// The field with which the request starts an adoption or changes what it will do, if any. Such a request needs access to
     /// the records of the Helm release. Internal.
-    #[doc(hidden)]
     #[must_use]
     pub fn take_over_change(&self) -> Option<String> {
         let (new, old) = (&self.new, self.old.as_ref().unwrap_or(&Value::Null));
@@ -180,8 +179,7 @@ impl Review {
         decision
     }
 
-    /// Internal. Refuses new attachments that are malformed, or that the grant denies whatever their content.
-    #[doc(hidden)]
+    /// Refuses new attachments that are malformed, or that the grant denies whatever their content.
     pub fn check_attachments(&self, trust: Option<&Trust>, decision: &mut Decision) {
         let spec = AttachmentSpec::of(&self.new["spec"]);
         if self.old.as_ref().is_some_and(|old| AttachmentSpec::of(&old["spec"]) == spec) {
@@ -202,9 +200,8 @@ impl Review {
         self.may_come_first() && (lacks_object(&failure.reason) || failure.retry_after_ms.is_some())
     }
 
-    /// Internal. The installed version, if the settings change while the requested one cannot be fetched for this reason. Only the
+    /// The installed version, if the settings change while the requested one cannot be fetched for this reason. Only the
     /// webhook compares immutable fields across versions, so it then uses the installed schema.
-    #[doc(hidden)]
     #[must_use]
     pub fn version_to_compare(&self, failure: &Failure) -> Option<VersionId> {
         VersionId::installed(
@@ -212,8 +209,7 @@ impl Review {
         )
     }
 
-    /// Internal. Refuses a change of the fields that are immutable in that version.
-    #[doc(hidden)]
+    /// Refuses a change of the fields that are immutable in that version.
     pub fn check_immutable(&self, installed: Result<Package, Failure>, decision: &mut Decision) {
         let mut checked = Decision::default();
         match installed {

@@ -1,4 +1,4 @@
-//! Internal. An Application as the input of [`crate::pipeline::step`], and its status as the output.
+//! An Application as the input of [`crate::pipeline::step`], and its status as the output.
 
 pub(crate) mod change;
 mod command;

@@ -34,8 +34,7 @@ const PENDING_OBJECTS_MAX: usize = 100;
 /// Dropped fields that are named for one CRD.
 const FIELDS_SHOWN: usize = 5;
 
-/// Internal. Why an operation waits for a person.
-#[doc(hidden)]
+/// Why an operation waits for a person.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingDecision {
     /// What users see.
@@ -44,8 +43,7 @@ pub struct PendingDecision {
     pub subject: PendingSubject,
 }
 
-/// Internal. What waits for approval.
-#[doc(hidden)]
+/// What waits for approval.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PendingSubject {
     /// A loss of data.
@@ -54,8 +52,7 @@ pub enum PendingSubject {
     Permissions(PendingPermissions),
 }
 
-/// Internal. A loss of data that waits for approval.
-#[doc(hidden)]
+/// A loss of data that waits for approval.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingDeletion {
     /// The ID to approve.
@@ -64,8 +61,7 @@ pub struct PendingDeletion {
     pub objects: Vec<String>,
 }
 
-/// Internal. A version whose permissions wait for approval.
-#[doc(hidden)]
+/// A version whose permissions wait for approval.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingPermissions {
     /// The ID to approve.

@@ -1,4 +1,4 @@
-//! Internal. Patches, inline hooks and extensions: what an installer attaches to a package. See
+//! Patches, inline hooks and extensions: what an installer attaches to a package. See
 //! `docs/guides/add-hooks-to-a-chart.md`.
 //!
 //! An attachment's hooks and queues are named `ATTACHMENT:NAME`. No component can declare a name with a colon.

@@ -1,4 +1,4 @@
-//! Internal. Finds the failure that keeps an application or a module from getting further, for `dev --once`.
+//! Finds the failure that keeps an application or a module from getting further, for `dev --once`.
 //!
 //! Only the state of the loop counts. A failure after which the loop continues, such as one that `allowFailure` permits, leaves
 //! nothing there.

@@ -11,12 +11,10 @@ use crate::failure::Failure;
 use crate::identity::dns_label;
 use crate::reason::Code;
 
-#[doc(hidden)]
 pub mod chart_index;
 pub mod metadata;
 pub mod repository;
 pub mod retry;
-#[doc(hidden)]
 pub mod selection;
 pub mod signature;
 pub mod usage;
@@ -36,11 +34,9 @@ pub const REPOSITORY_LABEL: &str = "packages.deckhouse.io/repository";
 pub const EXISTS_LABEL: &str = "packages.deckhouse.io/exist-in-registry";
 /// Annotation of a PackageRepository: each new value starts a scan.
 pub const SCAN_ANNOTATION: &str = "packages.deckhouse.io/scan";
-/// Internal. Annotation of a PackageRepository. `true`: a scan reads only the versions that Applications use.
-#[doc(hidden)]
+/// Annotation of a PackageRepository. `true`: a scan reads only the versions that Applications use.
 pub const ON_DEMAND_ANNOTATION: &str = "packages.deckhouse.io/on-demand";
-/// Internal. Annotation of an ApplicationPackageVersion: `ADDRESS@DIGEST`. Unlike the status, it is restored from a backup.
-#[doc(hidden)]
+/// Annotation of an ApplicationPackageVersion: `ADDRESS@DIGEST`. Unlike the status, it is restored from a backup.
 pub const PIN_ANNOTATION: &str = "packages.deckhouse.io/pinned";
 /// Condition of an ApplicationPackageVersion.
 pub const METADATA_LOADED: &str = "MetadataLoaded";
@@ -216,15 +212,13 @@ impl Published {
         self.bundle["digest"].as_str().filter(|_| self.bundle["repository"] == address)
     }
 
-    /// Internal. Whether it has the annotation with its pin.
-    #[doc(hidden)]
+    /// Whether it has the annotation with its pin.
     #[must_use]
     pub fn has_saved_pin(&self) -> bool {
         self.saved_pin.is_some()
     }
 
-    /// Internal. Whether only that annotation has it.
-    #[doc(hidden)]
+    /// Whether only that annotation has it.
     #[must_use]
     pub fn is_restored(&self) -> bool {
         self.has_saved_pin() && self.bundle.is_null()

@@ -75,8 +75,7 @@ pub struct Trust {
 }
 
 impl Trust {
-    /// Internal. What a package gets without an operator: the permissions that the user has confirmed, under `enforce`.
-    #[doc(hidden)]
+    /// What a package gets without an operator: the permissions that the user has confirmed, under `enforce`.
     #[must_use]
     pub fn as_confirmed(pod_security: PodSecurity) -> Self {
         let policy = Policy { pod_security, ..Policy::default() };
@@ -84,9 +83,8 @@ impl Trust {
         Self { as_approved: true, take_over_from: vec!["*".to_owned()], policy, attachments, ..Self::default() }
     }
 
-    /// Internal. The grant of a file for a command without an operator, whose confirmation is the approval of attachments. A
+    /// The grant of a file for a command without an operator, whose confirmation is the approval of attachments. A
     /// file that is only about attachments adds to the confirmation of the package too.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_confirmation(mut self) -> Self {
         let attachments = &mut self.attachments;
@@ -103,15 +101,13 @@ impl Trust {
         self
     }
 
-    /// Internal. Which attachments the application may have, and which it must have.
-    #[doc(hidden)]
+    /// Which attachments the application may have, and which it must have.
     #[must_use]
     pub fn attachments(&self) -> &AttachmentPolicy {
         &self.attachments
     }
 
-    /// Internal. What an attachment is trusted with besides its permissions: nothing that this grant adds to the defaults.
-    #[doc(hidden)]
+    /// What an attachment is trusted with besides its permissions: nothing that this grant adds to the defaults.
     #[must_use]
     pub fn of_attachments(&self) -> Self {
         let Policy { enforcement, pod_security, .. } = self.policy;
@@ -148,21 +144,18 @@ impl Trust {
     }
 
     /// Whether users without access to the records of a Helm release may adopt it. Internal.
-    #[doc(hidden)]
     #[must_use]
     pub fn allows_take_over(&self) -> bool {
         self.take_over
     }
 
     /// Whether the records of a Helm release may be taken from this other namespace. Internal.
-    #[doc(hidden)]
     #[must_use]
     pub fn allows_take_over_from(&self, namespace: &str) -> bool {
         any(&self.take_over_from, namespace)
     }
 
-    /// Internal. Patterns of the other namespaces whose Applications `spec.dependsOn` may name.
-    #[doc(hidden)]
+    /// Patterns of the other namespaces whose Applications `spec.dependsOn` may name.
     #[must_use]
     pub fn depends_on_namespaces(&self) -> &[String] {
         &self.depends_on_namespaces
@@ -181,8 +174,7 @@ impl Trust {
         &self.http
     }
 
-    /// Internal. How HTTP requests are sent.
-    #[doc(hidden)]
+    /// How HTTP requests are sent.
     #[must_use]
     pub fn http_transport(&self) -> &HttpTransport {
         &self.http_transport

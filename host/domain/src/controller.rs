@@ -1,4 +1,4 @@
-//! Internal. A hook that runs for one object at a time. See decision 37.
+//! A hook that runs for one object at a time. See decision 37.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

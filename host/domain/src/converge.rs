@@ -48,8 +48,7 @@ pub enum Input {
     #[deprecated(since = "0.1.3", note = "`Desired` is deprecated")]
     #[allow(deprecated, reason = "the variant is deprecated with its type")]
     Configured(Vec<(ModuleId, DesiredState)>),
-    /// Internal. The input of these modules changed. It is the first input, with all of them and the global hooks.
-    #[doc(hidden)]
+    /// The input of these modules changed. It is the first input, with all of them and the global hooks.
     Specified(Vec<(ModuleId, ModuleInput)>),
     /// A module tells something.
     Signal(ModuleId, Signal),
@@ -65,8 +64,7 @@ pub enum Input {
     Tick,
 }
 
-/// Internal. The ModuleConfig and the Module of one module.
-#[doc(hidden)]
+/// The ModuleConfig and the Module of one module.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct ModuleInput {
     /// `spec.enabled` of its ModuleConfig.

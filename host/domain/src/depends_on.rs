@@ -1,4 +1,4 @@
-//! Internal. Evaluates `spec.dependsOn`: which of the Applications that it names are not ready, and why.
+//! Evaluates `spec.dependsOn`: which of the Applications that it names are not ready, and why.
 //!
 //! The result is an input of [`crate::pipeline::step`], which decides what waits for them.
 

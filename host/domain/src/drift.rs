@@ -83,8 +83,7 @@ impl DriftPolicy {
     }
 }
 
-/// Internal. The result of a drift check.
-#[doc(hidden)]
+/// The result of a drift check.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DriftReport {
     /// How many objects are missing.
@@ -97,8 +96,7 @@ pub struct DriftReport {
     pub edits: Vec<ObjectEdit>,
 }
 
-/// Internal. The Event for an object that somebody has deleted, and that exists again.
-#[doc(hidden)]
+/// The Event for an object that somebody has deleted, and that exists again.
 #[must_use]
 pub fn recreated(target: &ObjectRef) -> crate::failure::Failure {
     if target.gvk.is_core("PersistentVolumeClaim") {
@@ -109,8 +107,7 @@ pub fn recreated(target: &ObjectRef) -> crate::failure::Failure {
     }
 }
 
-/// Internal. How a live object differs from the release.
-#[doc(hidden)]
+/// How a live object differs from the release.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectEdit {
     /// The object.
@@ -123,8 +120,7 @@ pub struct ObjectEdit {
     pub state: EditState,
 }
 
-/// Internal. Whether an edit can be undone.
-#[doc(hidden)]
+/// Whether an edit can be undone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EditState {
     /// It can.
@@ -137,8 +133,7 @@ pub enum EditState {
     Taken(String),
 }
 
-/// Internal. The result of a drift correction.
-#[doc(hidden)]
+/// The result of a drift correction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Correction {
     /// These objects were corrected. The others changed again meanwhile.
@@ -147,8 +142,7 @@ pub enum Correction {
     RenderChanged,
 }
 
-/// Internal. The rule that leaves the replica count to whoever set it through the `scale` subresource.
-#[doc(hidden)]
+/// The rule that leaves the replica count to whoever set it through the `scale` subresource.
 #[must_use]
 pub fn scale_rule(target: &ObjectRef, live: &Value) -> Option<Rule> {
     let mut managers = live["metadata"]["managedFields"].as_array()?.iter();
@@ -161,9 +155,8 @@ pub fn scale_rule(target: &ObjectRef, live: &Value) -> Option<Rule> {
     })
 }
 
-/// Internal. The result of a dry-run apply, with the live value wherever `expected` sets none. Such a value comes from a
+/// The result of a dry-run apply, with the live value wherever `expected` sets none. Such a value comes from a
 /// default or a mutating webhook, which may give another one each time.
-#[doc(hidden)]
 #[must_use]
 pub fn without_unset_fields(expected: &Value, live: &Value, mut applied: Value) -> Value {
     let mut expected = expected.clone();

@@ -50,8 +50,7 @@ pub enum Effect {
         /// `spec.settings`.
         settings: Value,
     },
-    /// Internal. Make the values from the settings of the last revision.
-    #[doc(hidden)]
+    /// Make the values from the settings of the last revision.
     ConfigureAccepted {
         /// To be given back.
         ticket: Ticket,
@@ -124,26 +123,23 @@ pub enum Effect {
         /// The revision of the request.
         revision: u32,
     },
-    /// Internal. Pass a plan through the gate, and keep it for `beforeApply` hooks. Answered with [`Answer::Revision`], or with
+    /// Pass a plan through the gate, and keep it for `beforeApply` hooks. Answered with [`Answer::Revision`], or with
     /// [`Answer::Done`] if they need not run.
-    #[doc(hidden)]
     Admit {
         /// To be given back.
         ticket: Ticket,
         /// The revision of a rollback. Without one, the plan is that of the last render.
         rollback: Option<u32>,
     },
-    /// Internal. Keep the last revision for `onFailure` hooks, if it has failed and they have not run for it. Answered with
+    /// Keep the last revision for `onFailure` hooks, if it has failed and they have not run for it. Answered with
     /// [`Answer::Revision`] then.
-    #[doc(hidden)]
     FindFailure {
         /// To be given back.
         ticket: Ticket,
         /// The reason code of the failure, if it is known.
         reason: Option<String>,
     },
-    /// Internal. Store that the `onFailure` hooks have run.
-    #[doc(hidden)]
+    /// Store that the `onFailure` hooks have run.
     MarkFailure {
         /// To be given back.
         ticket: Ticket,
@@ -155,59 +151,50 @@ pub enum Effect {
         /// To be given back.
         ticket: Ticket,
     },
-    /// Internal. Render again, and undo these edits if the result still equals the deployed revision.
-    #[doc(hidden)]
+    /// Render again, and undo these edits if the result still equals the deployed revision.
     CorrectDrift {
         /// To be given back.
         ticket: Ticket,
         /// What the check before found.
         edits: Vec<ObjectEdit>,
     },
-    /// Internal. Compare the cluster with the record of the deployed revision, while a change waits.
-    #[doc(hidden)]
+    /// Compare the cluster with the record of the deployed revision, while a change waits.
     CheckDeployed {
         /// To be given back.
         ticket: Ticket,
     },
-    /// Internal. Recreate the missing objects from the record of the deployed revision, and undo these edits.
-    #[doc(hidden)]
+    /// Recreate the missing objects from the record of the deployed revision, and undo these edits.
     RecreateMissing {
         /// To be given back.
         ticket: Ticket,
         /// What the check before found.
         edits: Vec<ObjectEdit>,
     },
-    /// Internal. The same while a change waits. What that change needs to be absent stays so.
-    #[doc(hidden)]
+    /// The same while a change waits. What that change needs to be absent stays so.
     RepairDeployed {
         /// To be given back.
         ticket: Ticket,
         /// What the check before found.
         edits: Vec<ObjectEdit>,
     },
-    /// Internal. Remove the approval of a deletion or the confirmation of a plan from the object, unless it is another one by now.
-    #[doc(hidden)]
+    /// Remove the approval of a deletion or the confirmation of a plan from the object, unless it is another one by now.
     ClearApproval {
         /// To be given back.
         ticket: Ticket,
         /// The ID of the approval.
         id: String,
     },
-    /// Internal. Store the edits of the release's Secrets in its newest record.
-    #[doc(hidden)]
+    /// Store the edits of the release's Secrets in its newest record.
     StoreSecretEdits {
         /// To be given back.
         ticket: Ticket,
     },
-    /// Internal. Have the running apply recreate the missing Secrets, which its Helm hook or its Pods may wait for.
+    /// Have the running apply recreate the missing Secrets, which its Helm hook or its Pods may wait for.
     /// Not answered.
-    #[doc(hidden)]
     RepairDuringHook,
-    /// Internal. Log a warning and write an Event. Not answered.
-    #[doc(hidden)]
+    /// Log a warning and write an Event. Not answered.
     Warn(Failure),
-    /// Internal. Add the annotations against Argo CD's pruning to the objects that lack them.
-    #[doc(hidden)]
+    /// Add the annotations against Argo CD's pruning to the objects that lack them.
     ProtectObjects(AdmittedProtection),
     /// Delete the objects of the release and wait until they are observed gone.
     Uninstall {
@@ -263,8 +250,7 @@ pub enum Effect {
         /// To be given back.
         ticket: Ticket,
     },
-    /// Internal. Create the missing CRDs of `crds/` whose kinds the hooks of an application watch.
-    #[doc(hidden)]
+    /// Create the missing CRDs of `crds/` whose kinds the hooks of an application watch.
     CreateCrds {
         /// To be given back.
         ticket: Ticket,
@@ -379,8 +365,7 @@ pub enum Cause {
     RollbackRequested,
     /// Nobody wants the earlier revision back any more.
     RollbackWithdrawn,
-    /// Internal. `spec.paused` was set.
-    #[doc(hidden)]
+    /// `spec.paused` was set.
     Paused,
 }
 

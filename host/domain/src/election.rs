@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-#[doc(hidden)]
 pub mod scope;
 
 /// The intervals of an election, all parts of the duration of the Lease.

@@ -35,56 +35,39 @@ pub enum Event {
     #[deprecated(since = "0.1.3", note = "use `SeenApplication::event`, which has the whole spec")]
     #[allow(deprecated, reason = "the variant is deprecated with its type")]
     Observed(Desired),
-    /// Internal. The `Application` appeared or changed.
-    #[doc(hidden)]
+    /// The `Application` appeared or changed.
     Input(Box<ApplicationInput>),
-    /// Internal. The objects in the cluster are those of these settings. It comes before the answer to a render or an apply.
-    #[doc(hidden)]
+    /// The objects in the cluster are those of these settings. It comes before the answer to a render or an apply.
     Published(Box<Publication>),
-    /// Internal. The conditions that describe the package: its signature, and the parts that are ignored.
-    #[doc(hidden)]
+    /// The conditions that describe the package: its signature, and the parts that are ignored.
     PackageConditions(Vec<StatusCondition>),
-    /// Internal. Whether the ModuleConfig of a module disables it by name. The requirements that follow act on it.
-    #[doc(hidden)]
+    /// Whether the ModuleConfig of a module disables it by name. The requirements that follow act on it.
     SwitchedOff(bool),
-    /// Internal. The application is being deleted together with its namespace.
-    #[doc(hidden)]
+    /// The application is being deleted together with its namespace.
     NamespaceTerminating,
-    /// Internal. What the release records say that an uninstall needs the package for. It comes before a failure to get it.
-    #[doc(hidden)]
+    /// What the release records say that an uninstall needs the package for. It comes before a failure to get it.
     UninstallWork(crate::release::uninstall_work::UninstallWork),
-    /// Internal. What runs have used since the last such event, by hook. Another event follows it.
-    #[doc(hidden)]
+    /// What runs have used since the last such event, by hook. Another event follows it.
     Spent(BTreeMap<String, HookUsage>),
-    /// Internal. A request for an action of this hook has got its ID.
-    #[doc(hidden)]
+    /// A request for an action of this hook has got its ID.
     ActionPrepared(String, std::sync::Arc<ActionCall>),
-    /// Internal. The request with this ID starts, unless it has already.
-    #[doc(hidden)]
+    /// The request with this ID starts, unless it has already.
     ActionStarted(String),
-    /// Internal. This user cancels the request with this ID.
-    #[doc(hidden)]
+    /// This user cancels the request with this ID.
     ActionCancelled { id: String, user: String },
-    /// Internal. The stored requests have been read. Only the first such event counts.
-    #[doc(hidden)]
+    /// The stored requests have been read. Only the first such event counts.
     ActionsFound(Vec<crate::action::StoredAction>),
-    /// Internal. A schedule is due, for this time.
-    #[doc(hidden)]
+    /// A schedule is due, for this time.
     ScheduleFired { hook: String, schedule: String, occurrence: crate::schedule::Occurrence },
-    /// Internal. News of the apply, rollback or uninstall that is running.
-    #[doc(hidden)]
+    /// News of the apply, rollback or uninstall that is running.
     Attempt(Box<crate::application::AttemptProgress>),
-    /// Internal. This Helm hook runs, although the attempt that started it is over.
-    #[doc(hidden)]
+    /// This Helm hook runs, although the attempt that started it is over.
     HelmHookRunning(Box<crate::identity::ObjectRef>),
-    /// Internal. That hook has ended, or is gone.
-    #[doc(hidden)]
+    /// That hook has ended, or is gone.
     HelmHookEnded(Box<crate::identity::ObjectRef>),
-    /// Internal. A Helm hook has failed in earlier attempts at what the running render gives.
-    #[doc(hidden)]
+    /// A Helm hook has failed in earlier attempts at what the running render gives.
     EarlierFailures(Box<crate::application::FailedAttempts>),
-    /// Internal. The apply that is about to be answered lacks the newest values of hooks.
-    #[doc(hidden)]
+    /// The apply that is about to be answered lacks the newest values of hooks.
     HookValuesPending,
     /// An effect came to its end. Each effect that carries a ticket is answered exactly once.
     Answered(Ticket, Answer),
@@ -120,18 +103,14 @@ pub enum Event {
     /// The health of the rendered objects changed.
     Health(std::sync::Arc<ApplicationHealth>),
     /// Other objects have been applied, so the last health is that of an earlier revision.
-    #[doc(hidden)]
     HealthOutdated,
     /// A watch has seen that an object of the release was deleted or changed.
     ObjectsTouched,
-    /// Internal. A watch has seen that a Secret with generated values was deleted, or has other data.
-    #[doc(hidden)]
+    /// A watch has seen that a Secret with generated values was deleted, or has other data.
     SecretChanged,
-    /// Internal. A run of this hook begins, and for a while only its own writes have triggered it.
-    #[doc(hidden)]
+    /// A run of this hook begins, and for a while only its own writes have triggered it.
     HookTriggersItself(String),
-    /// Internal. [`crate::effect::Effect::ProtectObjects`] has failed.
-    #[doc(hidden)]
+    /// [`crate::effect::Effect::ProtectObjects`] has failed.
     ProtectionFailed(Failure),
     /// The objects that differ from the release, one line each.
     Edited(Vec<String>),
@@ -166,39 +145,29 @@ pub enum Answer {
         /// The values document is another one.
         values_changed: bool,
     },
-    /// Internal. The settings are valid, and these are the hooks with their bindings for them.
-    #[doc(hidden)]
+    /// The settings are valid, and these are the hooks with their bindings for them.
     Bound(Vec<HookDeclaration>),
-    /// Internal. A rollback has hooks in this version of the package, which is not loaded.
-    #[doc(hidden)]
+    /// A rollback has hooks in this version of the package, which is not loaded.
     NeedsPackage(String),
-    /// Internal. A rollback is done, and stays in place of what the spec renders.
-    #[doc(hidden)]
+    /// A rollback is done, and stays in place of what the spec renders.
     RollbackHolds,
-    /// Internal. A rollback is done, or a load has found one, and its inputs take the place of those in the spec.
-    #[doc(hidden)]
+    /// A rollback is done, or a load has found one, and its inputs take the place of those in the spec.
     Restored(std::sync::Arc<crate::application::hold::RestoredInputs>),
     /// The templates were rendered.
     Rendered(Rendered),
     /// The objects were looked up; how many are missing.
     Missing(u32),
-    /// Internal. The objects were compared with the release.
-    #[doc(hidden)]
+    /// The objects were compared with the release.
     Drifted(DriftReport),
-    /// Internal. The result of a drift correction.
-    #[doc(hidden)]
+    /// The result of a drift correction.
     Corrected(Correction),
-    /// Internal. Nothing was done, because a person has to approve it first.
-    #[doc(hidden)]
+    /// Nothing was done, because a person has to approve it first.
     NeedsApproval(Box<PendingDecision>),
-    /// Internal. A synchronization run has failed, and its hook is listed in `continueAfterFailure`.
-    #[doc(hidden)]
+    /// A synchronization run has failed, and its hook is listed in `continueAfterFailure`.
     FailedWithoutBlocking(Failure),
-    /// Internal. The object that a controller was to run for is gone.
-    #[doc(hidden)]
+    /// The object that a controller was to run for is gone.
     ObjectGone,
-    /// Internal. A used approval was removed, or will be by a later attempt.
-    #[doc(hidden)]
+    /// A used approval was removed, or will be by a later attempt.
     ApprovalCleared,
     /// The revision that [`crate::effect::Effect::PinRollback`] found.
     Revision(u32),
@@ -228,8 +197,7 @@ impl From<PendingDecision> for Answer {
 }
 
 impl Answer {
-    /// Internal. Why the effect was not done, unless it was done or cancelled.
-    #[doc(hidden)]
+    /// Why the effect was not done, unless it was done or cancelled.
     #[must_use]
     pub fn failure(&self) -> Option<&Failure> {
         match self {
@@ -239,8 +207,7 @@ impl Answer {
         }
     }
 
-    /// Internal. The answer for a failed run of a hook.
-    #[doc(hidden)]
+    /// The answer for a failed run of a hook.
     #[must_use]
     pub fn of_failed_run(trigger: &Trigger, after_failure: AfterFailure, failure: Failure) -> Self {
         match (trigger, after_failure) {
@@ -251,8 +218,7 @@ impl Answer {
         }
     }
 
-    /// Internal. See [`Self::failure`].
-    #[doc(hidden)]
+    /// See [`Self::failure`].
     pub fn failure_mut(&mut self) -> Option<&mut Failure> {
         match self {
             Self::Failed(failure) | Self::Refused(failure) | Self::FailedWithoutBlocking(failure) => Some(failure),

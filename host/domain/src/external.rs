@@ -34,23 +34,17 @@ pub enum Request {
     Kinds(String),
     /// An HTTP request.
     Http(HttpRequest),
-    /// Internal. How long the next HTTP request with this method and URL takes.
-    #[doc(hidden)]
+    /// How long the next HTTP request with this method and URL takes.
     Duration(String, String),
-    /// Internal. The objects in the folder `crds/`.
-    #[doc(hidden)]
+    /// The objects in the folder `crds/`.
     Crds,
-    /// Internal. What the run is a part of.
-    #[doc(hidden)]
+    /// What the run is a part of.
     Task,
-    /// Internal. The Job of this name.
-    #[doc(hidden)]
+    /// The Job of this name.
     Job(String),
-    /// Internal. The value at this pointer, without what hooks have set.
-    #[doc(hidden)]
+    /// The value at this pointer, without what hooks have set.
     BaseValue(String),
-    /// Internal. What the host knows beyond the trigger.
-    #[doc(hidden)]
+    /// What the host knows beyond the trigger.
     RunState,
 }
 
@@ -133,17 +127,13 @@ pub enum Response {
     KindNotServed(String),
     /// There is no result for another reason.
     Failed(String),
-    /// Internal. Milliseconds. `u32::MAX` for a request that did not end.
-    #[doc(hidden)]
+    /// Milliseconds. `u32::MAX` for a request that did not end.
     Duration(u32),
-    /// Internal. The task of the run, if it has one.
-    #[doc(hidden)]
+    /// The task of the run, if it has one.
     Task(Option<crate::run::facts::RunTask>),
-    /// Internal. At most one value, which may be `null`.
-    #[doc(hidden)]
+    /// At most one value, which may be `null`.
     Values(Vec<Value>),
-    /// Internal. See [`Request::RunState`].
-    #[doc(hidden)]
+    /// See [`Request::RunState`].
     RunState(crate::run::facts::RunState),
 }
 
@@ -157,8 +147,7 @@ pub struct Exchange {
 }
 
 impl Request {
-    /// Internal. Whether it reads objects from the API server.
-    #[doc(hidden)]
+    /// Whether it reads objects from the API server.
     #[must_use]
     pub fn reads_cluster(&self) -> bool {
         matches!(self, Self::Get(..) | Self::List(..) | Self::Job(_))
@@ -166,8 +155,7 @@ impl Request {
 }
 
 impl HttpRequest {
-    /// Internal. The request for its duration.
-    #[doc(hidden)]
+    /// The request for its duration.
     #[must_use]
     pub fn duration(&self) -> Request {
         Request::Duration(self.method.clone(), self.url.clone())

@@ -1,4 +1,4 @@
-//! Internal. The check that every write of a release passes: install, upgrade, rollback, drift correction, restoration,
+//! The check that every write of a release passes: install, upgrade, rollback, drift correction, restoration,
 //! resumption and uninstall.
 //!
 //! [`admit`] is the only source of an [`AdmittedPlan`], and the engine's executor takes nothing else.

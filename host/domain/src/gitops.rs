@@ -1,4 +1,4 @@
-//! Internal. What Flux, Argo CD and Velero leave on the objects that they write.
+//! What Flux, Argo CD and Velero leave on the objects that they write.
 
 use std::fmt;
 

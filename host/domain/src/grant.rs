@@ -31,7 +31,6 @@ use crate::reason::Code;
 
 pub mod approval;
 pub mod difference;
-#[doc(hidden)]
 pub mod ineffective;
 mod kinds;
 pub mod needs;
@@ -47,7 +46,6 @@ mod webhook;
 #[doc(inline)]
 pub use barbless_api::permission::{Permission, Verb};
 pub(crate) use kinds::{is_built_in, is_host_kind, is_host_plural};
-#[doc(hidden)]
 pub use object::allows_claim;
 pub use object::{allows_object, check_result, other_owner};
 pub(crate) use object::{has_host_label, passes_for_record};
@@ -555,8 +553,7 @@ pub(crate) fn has_free_names(gvk: &Gvk) -> bool {
         || gvk.kind == "IPAddress"
 }
 
-/// Internal. Why no object of this kind can have this name.
-#[doc(hidden)]
+/// Why no object of this kind can have this name.
 #[must_use]
 pub fn bad_name(gvk: &Gvk, name: &str) -> Option<&'static str> {
     let is_free_form = has_free_names(gvk);

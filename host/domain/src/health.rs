@@ -8,7 +8,6 @@ pub use barbless_api::health::{ApplicationHealth, ResourceHealth};
 use crate::reason::Code;
 
 /// The tip for an object that is not healthy.
-#[doc(hidden)]
 pub const INSPECT_TIP: &str = "`barbless why` shows the cause";
 /// The kinds that are Progressing while they lack ready Pods. Others, such as a running CronJob, may be so in normal operation.
 const WORKLOADS: [&str; 4] = ["apps/Deployment:", "apps/StatefulSet:", "apps/DaemonSet:", "apps/ReplicaSet:"];

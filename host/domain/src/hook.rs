@@ -12,7 +12,6 @@ use crate::json::{SelectorOperator, SelectorRequirement};
 use crate::run::SnapshotItem;
 use crate::webhook::{AdmissionBinding, ConversionBinding, Review, WebhookKind};
 
-#[doc(hidden)]
 pub mod own_writes;
 mod policy;
 
@@ -141,14 +140,11 @@ pub enum Binding {
     Conversion(ConversionBinding),
     /// A schedule or kubernetes binding with its own queue and failure policy.
     Queued(Box<QueuedBinding>),
-    /// Internal. When a user requests it.
-    #[doc(hidden)]
+    /// When a user requests it.
     Action(ActionBinding),
-    /// Internal. The hook has further bindings, which depend on the settings.
-    #[doc(hidden)]
+    /// The hook has further bindings, which depend on the settings.
     FromSettings,
-    /// Internal. The hook runs for each object of one of its kubernetes bindings.
-    #[doc(hidden)]
+    /// The hook runs for each object of one of its kubernetes bindings.
     Controller(ControllerBinding),
 }
 
@@ -308,8 +304,7 @@ pub enum Trigger {
     Events(Vec<Change>),
     /// The API server asks a webhook binding.
     Review(Arc<Review>),
-    /// Internal. A user has requested an action.
-    #[doc(hidden)]
+    /// A user has requested an action.
     Action(Arc<ActionCall>),
 }
 
@@ -379,8 +374,7 @@ impl HookDeclaration {
         })
     }
 
-    /// Internal. Its actions.
-    #[doc(hidden)]
+    /// Its actions.
     pub fn actions(&self) -> impl Iterator<Item = &ActionBinding> {
         self.bindings.iter().filter_map(|binding| match binding {
             Binding::Action(action) => Some(action),
@@ -388,8 +382,7 @@ impl HookDeclaration {
         })
     }
 
-    /// Internal. What makes it run for one object at a time, if it does.
-    #[doc(hidden)]
+    /// What makes it run for one object at a time, if it does.
     #[must_use]
     pub fn controller(&self) -> Option<&ControllerBinding> {
         self.bindings.iter().find_map(|binding| match binding {
@@ -398,15 +391,13 @@ impl HookDeclaration {
         })
     }
 
-    /// Internal. Whether it has bindings that depend on the settings.
-    #[doc(hidden)]
+    /// Whether it has bindings that depend on the settings.
     #[must_use]
     pub fn depends_on_settings(&self) -> bool {
         self.bindings.contains(&Binding::FromSettings)
     }
 
-    /// Internal. Whether it runs before a revision, or after a failed one.
-    #[doc(hidden)]
+    /// Whether it runs before a revision, or after a failed one.
     #[must_use]
     pub fn is_revision_hook(&self) -> bool {
         self.order_at(Stage::BeforeApply).or(self.order_at(Stage::OnFailure)).is_some()

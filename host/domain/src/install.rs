@@ -1,4 +1,4 @@
-//! Internal. The decisions of `barbless install`, `upgrade` and `uninstall`.
+//! The decisions of `barbless install`, `upgrade` and `uninstall`.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};

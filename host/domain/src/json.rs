@@ -1,4 +1,4 @@
-//! Internal. Operations on JSON documents that several modules and crates share: difference, merge and label selectors.
+//! Operations on JSON documents that several modules and crates share: difference, merge and label selectors.
 //!
 //! To apply a JSON merge patch (RFC 7396), in which a null removes a key, call `json_patch::merge`.
 

@@ -26,8 +26,7 @@ impl Leftovers {
         Self::beside(&[], remaining, stateful_sets)
     }
 
-    /// Internal. The same beside the objects of a user, which keep what they own.
-    #[doc(hidden)]
+    /// The same beside the objects of a user, which keep what they own.
     #[must_use]
     pub fn beside(of_user: &[ObjectRef], remaining: &BTreeMap<ObjectRef, Value>, stateful_sets: &[Value]) -> Self {
         let staying = || remaining.iter().filter(|(_, object)| object["metadata"]["deletionTimestamp"].is_null());

@@ -7,28 +7,20 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
-#[doc(hidden)]
 pub mod accidents;
-#[doc(hidden)]
 pub mod action;
 pub mod admission;
-#[doc(hidden)]
 pub mod application;
 pub mod approval;
-#[doc(hidden)]
 pub mod attachment;
-#[doc(hidden)]
 pub mod blocking;
-#[doc(hidden)]
 pub mod budget;
 pub mod catalogue;
 pub mod configuration;
-#[doc(hidden)]
 pub mod controller;
 pub mod converge;
 pub mod deckhouse;
 pub mod declaration;
-#[doc(hidden)]
 pub mod depends_on;
 pub mod drift;
 pub mod effect;
@@ -39,16 +31,12 @@ pub mod event;
 pub mod external;
 #[cfg(test)]
 mod fixtures;
-#[doc(hidden)]
 pub mod gate;
-#[doc(hidden)]
 pub mod gitops;
 pub mod grant;
 pub mod health;
 pub mod hook;
-#[doc(hidden)]
 pub mod install;
-#[doc(hidden)]
 pub mod json;
 pub mod leftovers;
 mod legacy;
@@ -57,14 +45,12 @@ mod manifest;
 pub mod metrics;
 pub mod module;
 pub mod operation;
-#[doc(hidden)]
 pub mod outage;
 pub mod pace;
 pub mod package;
 pub mod pipeline;
 mod progress;
 pub mod queue;
-#[doc(hidden)]
 pub mod rbac;
 pub mod release;
 pub mod request;

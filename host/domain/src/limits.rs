@@ -125,15 +125,12 @@ impl Default for JqLimits {
 
 /// Memory of one parsed file of a package, and of all files in `hooks/bindings/` together. The `values.yaml` of
 /// kube-prometheus-stack takes less than 1 MiB.
-#[doc(hidden)]
 pub const FILE_MEMORY_BYTES: usize = 64 * 1024 * 1024;
 /// Memory of the settings or the values of a release, of which there are more than a dozen copies. The values of
 /// kube-prometheus-stack take 0.3 MiB.
-#[doc(hidden)]
 pub const VALUES_MEMORY_BYTES: usize = 12 * 1024 * 1024;
 /// Memory of one parsed object: an Application, or the result of a patch or a jq program. An ordinary object of the largest
 /// size that etcd takes needs a third of it.
-#[doc(hidden)]
 pub const OBJECT_MEMORY_BYTES: usize = 32 * 1024 * 1024;
 
 /// Evaluations after which an instance of the evaluator is replaced, so that what it may have gathered goes with it.

@@ -13,7 +13,6 @@ mod conditional;
 mod eviction;
 mod failure;
 pub mod managers;
-#[doc(hidden)]
 pub mod precheck;
 
 pub use failure::AfterFailure;
@@ -97,14 +96,12 @@ pub enum Action {
         /// What happens to dependants.
         propagation: Propagation,
     },
-    /// Internal. Replaces an object that still has the `resourceVersion` of this one.
-    #[doc(hidden)]
+    /// Replaces an object that still has the `resourceVersion` of this one.
     Update {
         /// The object.
         object: Value,
     },
-    /// Internal. Server-side apply with options. A `resourceVersion` in the object is a precondition.
-    #[doc(hidden)]
+    /// Server-side apply with options. A `resourceVersion` in the object is a precondition.
     ApplyWith {
         /// The fields to own.
         object: Value,

@@ -1,4 +1,4 @@
-//! Internal. Tells the failures of the API server from those of the work that it was asked for.
+//! Tells the failures of the API server from those of the work that it was asked for.
 
 use crate::reason::Code;
 

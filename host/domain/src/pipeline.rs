@@ -92,7 +92,6 @@ pub(crate) use answers::again_and_again;
 pub use hooks::NOT_SYNCHRONISED;
 pub(crate) use hooks::not_synchronised;
 pub(crate) use not_yet::WaitingHook;
-#[doc(hidden)]
 pub use rollout::ChangeProgress;
 pub use rollout::Rollout;
 pub(crate) use rollout::TRANSIENT;
@@ -311,8 +310,7 @@ impl App {
         }
     }
 
-    /// Internal. Sets for how long the application is reconciled.
-    #[doc(hidden)]
+    /// Sets for how long the application is reconciled.
     #[must_use]
     pub fn with_mode(self, mode: ReconcileMode) -> Self {
         Self { mode, ..self }
@@ -379,8 +377,7 @@ impl App {
         status
     }
 
-    /// Internal. What the effects of the last step are performed with.
-    #[doc(hidden)]
+    /// What the effects of the last step are performed with.
     #[must_use]
     pub fn intent(&self) -> Intent {
         Intent {
@@ -410,8 +407,7 @@ impl App {
         }
     }
 
-    /// Internal. The same with what only this effect needs.
-    #[doc(hidden)]
+    /// The same with what only this effect needs.
     #[must_use]
     pub fn intent_for(&self, effect: &Effect) -> Intent {
         match effect {
@@ -453,8 +449,7 @@ impl App {
         &self.facts
     }
 
-    /// Internal. The newest input.
-    #[doc(hidden)]
+    /// The newest input.
     #[must_use]
     pub fn input(&self) -> Option<&ApplicationInput> {
         self.input.as_deref()

@@ -1,4 +1,4 @@
-//! Internal. The RBAC permissions that a release needs, and the error that lists the missing ones.
+//! The RBAC permissions that a release needs, and the error that lists the missing ones.
 //!
 //! A release is stopped only for a request that it is certain to make. The error then lists everything that its kinds lack, so
 //! that one change of the roles is enough.

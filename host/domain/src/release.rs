@@ -17,92 +17,59 @@ use crate::operation::Propagation;
 use crate::reason::Code;
 
 mod accept;
-#[doc(hidden)]
 pub mod access;
-#[doc(hidden)]
 pub mod access_changes;
 pub mod adoption;
-#[doc(hidden)]
 pub mod cause;
 pub mod claim_use;
-#[doc(hidden)]
 pub mod claims;
 pub(crate) mod comparison;
 pub mod conflict;
 pub mod data_loss;
 mod definition;
 mod digest;
-#[doc(hidden)]
 pub mod earlier_failure;
-#[doc(hidden)]
 pub mod earlier_run;
 mod execution;
 mod failures;
-#[doc(hidden)]
 pub mod forecast;
 mod graph;
 mod helm;
-#[doc(hidden)]
 pub mod helm_marks;
 pub mod history;
-#[doc(hidden)]
 pub mod hook_images;
-#[doc(hidden)]
 pub mod hook_journal;
-#[doc(hidden)]
 pub mod hook_policy;
 mod identity;
-#[doc(hidden)]
 pub mod incomplete;
-#[doc(hidden)]
 pub mod integers;
 pub mod kept_data;
-#[doc(hidden)]
 pub mod live_difference;
-#[doc(hidden)]
 pub mod lost_values;
-#[doc(hidden)]
 pub mod maintenance;
 mod names;
 mod nulls;
-#[doc(hidden)]
 pub mod object_names;
 mod order;
 mod output;
-#[doc(hidden)]
 pub mod password_sources;
 mod plan_summary;
-#[doc(hidden)]
 pub mod prune_protection;
-#[doc(hidden)]
 pub mod rejection;
 mod removal;
-#[doc(hidden)]
 pub mod rename;
 pub mod rendering;
-#[doc(hidden)]
 pub mod repair;
-#[doc(hidden)]
 pub mod request;
-#[doc(hidden)]
 pub mod retired;
-#[doc(hidden)]
 pub mod revision;
-#[doc(hidden)]
 pub mod revisions;
-#[doc(hidden)]
 pub mod revocation;
-#[doc(hidden)]
 pub mod rotations;
-#[doc(hidden)]
 pub mod rules;
-#[doc(hidden)]
 pub mod schema_fields;
-#[doc(hidden)]
 pub mod scope;
-#[doc(hidden)]
 pub mod secret_edits;
-#[doc(hidden)]
 pub mod spec;
 pub mod stale;
 mod status;
@@ -110,13 +77,10 @@ pub mod string_data;
 #[cfg(test)]
 mod tests;
 pub mod tracking;
-#[doc(hidden)]
 pub mod transition;
 mod unchanged;
-#[doc(hidden)]
 pub mod uninstall_work;
 mod unquoted;
-#[doc(hidden)]
 pub mod volumes;
 mod workload;
 
@@ -127,10 +91,8 @@ pub use crate::manifest::directives::{
 };
 pub use crate::manifest::lifecycle::{DeletePolicy, HOOK_ANNOTATION, HookEvent, ReleaseAction};
 pub use crate::manifest::marks::{APPLICATION_ANNOTATION, CREATOR_ANNOTATION};
-#[doc(hidden)]
 pub use accept::assumed_scope;
 pub use accept::belongs_to_host;
-#[doc(hidden)]
 pub use accept::defined_kinds;
 pub use definition::{UnsafeDefinition, check_definition, without_foreign_conversion};
 pub use digest::digest;
@@ -139,7 +101,6 @@ pub use failures::{PodFailures, failures_allowed};
 pub use graph::{DeleteCause, Step, StepId, Work};
 pub use helm::{HelmHook, is_kept, outlives_uninstall, sort_hooks};
 pub use identity::ReleaseIdentity;
-#[doc(hidden)]
 pub use identity::{AppliedAttachments, Hold, RecordedChange};
 pub use names::check_release_name;
 pub use order::{install_rank, remove_rank};
@@ -147,7 +108,6 @@ pub use output::{ContainerRef, OUTPUT_LINES, last_words, shows_output_of_failure
 pub use removal::{RemovalInput, is_permanent, plan_removal, plan_removal_without_waiting, plan_test, why_kept};
 pub use status::{ReleaseStatus, UpgradeReason, upgrade_needed};
 pub use unchanged::changes_nothing;
-#[doc(hidden)]
 pub use unquoted::unquoted_values;
 
 use graph::{Graph, sort_for_install, sort_for_removal};
@@ -177,8 +137,7 @@ pub enum Readiness {
     Failed(String),
 }
 
-/// Internal. Replaces each valid `List` by its items.
-#[doc(hidden)]
+/// Replaces each valid `List` by its items.
 #[must_use]
 pub fn without_lists(rendered: Vec<Rendered>) -> Vec<Rendered> {
     let expanded = rendered.into_iter().flat_map(|one| {
@@ -351,9 +310,8 @@ impl Plan {
         self.hooks.get(&event)?.get(index)
     }
 
-    /// Internal. [`Self::all_hooks`] without tests, unless the plan runs them. Only `helm test` does, with the user's
+    /// [`Self::all_hooks`] without tests, unless the plan runs them. Only `helm test` does, with the user's
     /// credentials, so nothing is checked for them.
-    #[doc(hidden)]
     #[must_use]
     pub fn managed_hooks(&self) -> Vec<&HelmHook> {
         let mut hooks = self.all_hooks();
@@ -469,11 +427,10 @@ pub fn plan_across_namespaces(
     plan_with(input, PlanOptions::default(), scope_of, outside_allowed)
 }
 
-/// Internal. As [`plan_across_namespaces`], with options.
+/// As [`plan_across_namespaces`], with options.
 ///
 /// # Errors
 /// As [`plan`].
-#[doc(hidden)]
 pub fn plan_with(
     mut input: PlanInput<'_>,
     options: PlanOptions,

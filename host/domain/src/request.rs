@@ -18,9 +18,8 @@ pub const SKIP_HOOKS: &str = "packages.deckhouse.io/skip-hooks";
 pub const RETRY: &str = "packages.deckhouse.io/retry";
 /// Number of a revision: the release goes back to it once; 0 is the revision before the last.
 pub const ROLLBACK_TO: &str = "packages.deckhouse.io/rollback-to";
-/// Internal. The ID of the change during which the operator last removed [`ROLLBACK_TO`]. A watch can miss that removal if the
+/// The ID of the change during which the operator last removed [`ROLLBACK_TO`]. A watch can miss that removal if the
 /// same request follows at once.
-#[doc(hidden)]
 pub const ROLLBACK_CLEARED: &str = "packages.deckhouse.io/rollback-cleared";
 /// Any new value asks for one upgrade, even if nothing has changed. The operator removes it afterwards.
 pub const UPGRADE: &str = "packages.deckhouse.io/upgrade";
@@ -34,17 +33,13 @@ pub const RESET_VALUES: &str = "packages.deckhouse.io/reset-values";
 pub const TAKE_OVER: &str = "packages.deckhouse.io/take-over";
 /// `true`: a take-over may delete or recreate objects, restart Pods and replace Secret data.
 pub const TAKE_OVER_ALLOW_CHANGES: &str = "packages.deckhouse.io/take-over-allow-changes";
-/// Internal. The namespace that has the records of the Helm release to take over, if it is not the application's.
-#[doc(hidden)]
+/// The namespace that has the records of the Helm release to take over, if it is not the application's.
 pub const TAKE_OVER_FROM: &str = "packages.deckhouse.io/take-over-from";
-/// Internal. `true`: the objects that the Application needs may arrive after it, and go before it.
-#[doc(hidden)]
+/// `true`: the objects that the Application needs may arrive after it, and go before it.
 pub const AWAIT_PACKAGE: &str = "packages.deckhouse.io/await-package";
-/// Internal. What the user of a command has confirmed. The operator stays within it, and then removes it.
-#[doc(hidden)]
+/// What the user of a command has confirmed. The operator stays within it, and then removes it.
 pub const CONFIRMED_PLAN: &str = "packages.deckhouse.io/confirmed-plan";
-/// Internal. The request of the last command. `status.change` answers it.
-#[doc(hidden)]
+/// The request of the last command. `status.change` answers it.
 pub const COMMAND: &str = "packages.deckhouse.io/command";
 /// `true`: generated values that no release record has are read back from the existing Secrets.
 pub const KEEP_SECRETS: &str = "packages.deckhouse.io/keep-secrets";

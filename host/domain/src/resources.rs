@@ -58,11 +58,10 @@ pub fn overlay(requests: &[ResourceRequest], rendered: &mut [Rendered]) -> Resul
     Ok(())
 }
 
-/// Internal. Checks the requested replicas against the annotations of the rendered workloads and their autoscalers.
+/// Checks the requested replicas against the annotations of the rendered workloads and their autoscalers.
 ///
 /// # Errors
 /// `ScalingForbidden`.
-#[doc(hidden)]
 pub fn check_scaling(requests: &[ResourceRequest], rendered: &[Rendered]) -> Result<(), Failure> {
     for ResourceRequest { kind, name, replicas, .. } in requests {
         let Some(wanted) = replicas.map(i64::from) else { continue };

@@ -15,13 +15,11 @@ use crate::reason::Code;
 
 mod delta;
 mod effects;
-#[doc(hidden)]
 pub mod facts;
 mod preview_memory;
 
 pub use delta::{ItemChange, SnapshotDelta};
 pub use effects::RunEffects;
-#[doc(hidden)]
 pub use preview_memory::PreviewMemory;
 
 /// Which application a hook runs for.
@@ -346,8 +344,7 @@ pub struct Panic {
 }
 
 impl RunEnd {
-    /// Internal. The `what` of a run that has exceeded [`Limit::OutputMemory`].
-    #[doc(hidden)]
+    /// The `what` of a run that has exceeded [`Limit::OutputMemory`].
     pub const OUTPUT_MEMORY: &str = "output memory";
 
     /// Whether the hook succeeded.

@@ -24,10 +24,8 @@ mod agenda;
 mod clock_change;
 
 pub use agenda::Agenda;
-#[doc(hidden)]
 pub use agenda::Occurrence;
 pub(crate) use agenda::crontab_digest;
-#[doc(hidden)]
 pub use barbless_api::crd::ScheduleStatus;
 
 /// Characters of one schedule.

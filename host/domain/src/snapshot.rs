@@ -130,8 +130,7 @@ impl SnapshotStore {
         }
     }
 
-    /// Internal. Says which objects [`Snapshot::sensitive_items`] has.
-    #[doc(hidden)]
+    /// Says which objects [`Snapshot::sensitive_items`] has.
     #[must_use]
     pub fn with_sensitive_items(self, is_sensitive: fn(&SnapshotItem) -> bool) -> Self {
         Self { is_sensitive, ..self }

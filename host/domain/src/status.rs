@@ -30,7 +30,6 @@ mod depends_on;
 mod disabled;
 mod facts;
 mod frozen;
-#[doc(hidden)]
 pub mod object;
 mod paused;
 #[cfg(test)]
@@ -47,7 +46,6 @@ pub const HELD_UP_BY: &str = "blocked by ";
 const WANTED: [&str; 3] = [Code::ApplyingManifests.as_str(), Code::SettingsChanged.as_str(), Code::RolledBack.as_str()];
 
 /// Whether a reason code says that a grant, the policy, a signature check or RBAC refused something. Internal.
-#[doc(hidden)]
 #[must_use]
 pub fn is_denial(reason: &str) -> bool {
     ExitClass::of(reason) == ExitClass::Denied || [BAD_VERIFICATION, "Forbidden"].contains(&reason)

@@ -71,8 +71,7 @@ pub fn decide(before: &UpdateStatus, situation: &Situation<'_>) -> Decision {
     decide_for_change(before, situation, None)
 }
 
-/// Internal. As [`decide`]. Only the change tells which revision is healthy, and how a change of settings fares.
-#[doc(hidden)]
+/// As [`decide`]. Only the change tells which revision is healthy, and how a change of settings fares.
 #[must_use]
 pub fn decide_for_change(
     before: &UpdateStatus,

@@ -11,17 +11,13 @@
 //! A module also has `/global`. It lies over all layers and is none of them: no schema of the module sees it, no hook
 //! changes it, and it is not among the changes that are stored.
 
-#[doc(hidden)]
 pub mod derived;
-#[doc(hidden)]
 pub mod generated;
 mod helm;
 mod outputs;
 mod overrides;
 mod restore;
-#[doc(hidden)]
 pub mod subchart_defaults;
-#[doc(hidden)]
 pub mod unfinished;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,8 +48,7 @@ pub const GLOBAL: &str = "global";
 pub const ORPHAN_RESOURCES: &str = "orphanResources";
 /// Stored changes of one application. A hook that needs more should set one object in place of its members.
 pub const CHANGES_MAX: usize = 10_000;
-/// Internal. The end of the name of the Secret with the changes that no release record has yet.
-#[doc(hidden)]
+/// The end of the name of the Secret with the changes that no release record has yet.
 pub const HOOK_VALUES_SUFFIX: &str = ".hook-values";
 /// Segments of one pointer.
 const POINTER_SEGMENTS: usize = 64;
@@ -486,11 +481,10 @@ impl Values {
         self.apply_hook_changes(hook, changes, false)
     }
 
-    /// Internal. The same for a hook that may or may not hide settings in the values.
+    /// The same for a hook that may or may not hide settings in the values.
     ///
     /// # Errors
     /// As [`Self::apply_changes`].
-    #[doc(hidden)]
     pub fn apply_hook_changes(
         &self,
         hook: &str,

@@ -5,7 +5,6 @@ pub mod chart_files;
 mod checkout;
 pub mod credentials;
 pub mod extensions;
-#[doc(hidden)]
 pub mod inline_component;
 pub mod platform;
 pub mod scripts;
@@ -280,8 +279,7 @@ pub trait Bundles: Send + Sync {
         None
     }
 
-    /// Internal. Checks a version against the signatures that are required now, without changing [`Self::verification`].
-    #[doc(hidden)]
+    /// Checks a version against the signatures that are required now, without changing [`Self::verification`].
     fn verify<'a>(&'a self, _package: &'a str, _version: &'a str) -> BoxFuture<'a, Result<(), Failure>> {
         Box::pin(async { Ok(()) })
     }

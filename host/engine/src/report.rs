@@ -10,7 +10,6 @@ use barbless_domain::reason::{Code, ExitClass};
 pub use barbless_domain::error::chain;
 
 /// The hint for a 401 of the API server.
-#[doc(hidden)]
 pub const LOG_IN_HINT: &str = "the credentials are missing, wrong or expired: log in again, or check the context";
 
 /// How the program ends. The numbers are documented in `docs/reference/errors.md` and never change.

@@ -28,8 +28,7 @@ pub use document::{
 pub use draft::{DraftPlan, DraftRequest, DraftResponse, PlanSource};
 pub use steps::{Stage, StepPart, short};
 
-/// Internal. Everything in it may be shown.
-#[doc(hidden)]
+/// Everything in it may be shown.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]

@@ -425,8 +425,7 @@ impl RunLog {
         self.last(application, count, |it| !it.is_of_webhook()).iter().map(PackedRecord::whole).collect()
     }
 
-    /// Internal. The last records that match, without the objects, patches and values that their runs wrote.
-    #[doc(hidden)]
+    /// The last records that match, without the objects, patches and values that their runs wrote.
     pub fn summaries(
         &self,
         application: &str,

@@ -8,9 +8,7 @@ use barbless_sandbox::share::Resources;
 use barbless_sandbox::{Compiler, Config, Sandbox, SandboxError};
 use tower::ServiceBuilder;
 
-#[doc(hidden)]
 pub use crate::kubeconfig::client::{Authentication, authenticate, client};
-#[doc(hidden)]
 pub use crate::kubeconfig::{ConfigOverrides, LoadedConfig, Override, context_namespace, has_cluster, load_config};
 use crate::report::Report;
 
@@ -30,11 +28,10 @@ pub fn sandbox_sharing(cache: Option<PathBuf>, resources: Resources) -> Result<S
     new_sandbox(this_program()?, cache, resources)
 }
 
-/// Internal. The same for an author's commands: it compiles the Go hooks that this user has built with Winch.
+/// The same for an author's commands: it compiles the Go hooks that this user has built with Winch.
 ///
 /// # Errors
 /// If the engine or the cache folder cannot be set up.
-#[doc(hidden)]
 pub fn development_sandbox(cache: Option<PathBuf>) -> Result<Sandbox, Report> {
     Sandbox::for_development(sandbox_config(this_program()?, cache)).map_err(|error| sandbox_report(&error))
 }

@@ -74,7 +74,6 @@ impl Operator {
     ///
     /// # Errors
     /// `OperatorConflict`.
-    #[doc(hidden)]
     pub async fn check_scope(client: kube::Client, config: &Config) -> Result<(), Report> {
         // The probes are not served yet, so an API server that does not respond must not hold this up.
         let cluster = Cluster::new(client);

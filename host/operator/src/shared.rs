@@ -43,8 +43,7 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Internal. Grants packages whatever they turn out to need, and reports it. Only for a cluster inside this process.
-    #[doc(hidden)]
+    /// Grants packages whatever they turn out to need, and reports it. Only for a cluster inside this process.
     pub fn grant_on_demand(&self, sink: Arc<dyn PermissionSink>) {
         self.permission_sink.get_or_init(|| sink);
     }

@@ -270,15 +270,13 @@ impl Sandbox {
         Self { share: self.share.pools().share(namespace), ..self.clone() }
     }
 
-    /// Internal. The same sandbox, which asks `source` before it compiles a component.
-    #[doc(hidden)]
+    /// The same sandbox, which asks `source` before it compiles a component.
     #[must_use]
     pub fn with_machine_code_from(&self, source: Arc<dyn MachineCodeSource>) -> Self {
         Self { machine_code: Some(source), ..self.clone() }
     }
 
-    /// Internal. What a [`MachineCodeSource`] asks for, if the cache folder has it. Blocks while it verifies the file.
-    #[doc(hidden)]
+    /// What a [`MachineCodeSource`] asks for, if the cache folder has it. Blocks while it verifies the file.
     #[must_use]
     pub fn machine_code(&self, name: &str) -> Option<MachineCode> {
         self.inner.workshop.export(name)

@@ -65,11 +65,11 @@ macro_rules! wit_files {
 /// The files of `wit/`, for tools that generate bindings.
 pub const WIT_FILES: [(&str, &str); 14] = wit_files!("../wit/", "release");
 
-/// Internal. The files of contract 0.2.1, for sources that name its version.
+/// The files of contract 0.2.1, for sources that name its version.
 pub const WIT_0_2_1_FILES: [(&str, &str); 14] = wit_files!("../wit/released/0.2.1/", "release");
-/// Internal. The files of contract 0.2.0, for sources that name its version.
+/// The files of contract 0.2.0, for sources that name its version.
 pub const WIT_0_2_0_FILES: [(&str, &str); 14] = wit_files!("../wit/released/0.2.0/", "release");
-/// Internal. The files of contract 0.1.2, for sources that were written for it.
+/// The files of contract 0.1.2, for sources that were written for it.
 pub const WIT_0_1_FILES: [(&str, &str); 13] = wit_files!("../wit/released/0.1.2/");
 
 /// What the handles of guests stand for. Nothing is stored behind them: a handle is a number.

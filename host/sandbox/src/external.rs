@@ -28,14 +28,12 @@ pub trait Responder: Sync {
     /// Answers one request. It must check the grant.
     fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a>;
 
-    /// Internal. All that must be granted for a request whose interface is not, if that is more than the interface.
-    #[doc(hidden)]
+    /// All that must be granted for a request whose interface is not, if that is more than the interface.
     fn missing_grant(&self, _request: &Request) -> Option<String> {
         None
     }
 
-    /// Internal. Whether it reaches the network, so that timers and requests take real time.
-    #[doc(hidden)]
+    /// Whether it reaches the network, so that timers and requests take real time.
     fn is_live(&self) -> bool {
         false
     }

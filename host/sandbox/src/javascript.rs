@@ -1,4 +1,4 @@
-//! Internal. Makes components of JavaScript and TypeScript sources, which run on the interpreter of `host/quickjs`.
+//! Makes components of JavaScript and TypeScript sources, which run on the interpreter of `host/quickjs`.
 
 use std::collections::BTreeMap;
 

@@ -157,7 +157,6 @@ impl JqFilter {
     ///
     /// # Errors
     /// As [`JqFilter::apply`].
-    #[doc(hidden)]
     pub fn apply_in_evaluator(&self, input: &str) -> Result<Vec<Vec<u8>>, JqError> {
         self.0.evaluate(input)
     }

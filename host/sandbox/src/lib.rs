@@ -10,13 +10,10 @@
 
 pub mod config;
 pub mod error;
-#[doc(hidden)]
 pub mod javascript;
 pub mod jq;
-#[doc(hidden)]
 pub mod script;
 pub mod share;
-#[doc(hidden)]
 pub mod trace;
 
 mod capability;
@@ -35,17 +32,12 @@ mod state;
 mod text;
 
 pub use crate::compile::compile_main;
-#[doc(hidden)]
 pub use crate::compile::transfer::{MachineCode, MachineCodeSource};
-#[doc(hidden)]
 pub use crate::component::local::record_local_build;
 pub use crate::component::{Component, Sandbox, World};
 pub use crate::config::{Compiler, Config};
-#[doc(hidden)]
 pub use crate::contract::WIT_0_1_FILES;
-#[doc(hidden)]
 pub use crate::contract::WIT_0_2_0_FILES;
-#[doc(hidden)]
 pub use crate::contract::WIT_0_2_1_FILES;
 pub use crate::contract::WIT_FILES;
 pub use crate::error::{CallError, LoadError, PrepareError, SandboxError};
@@ -53,8 +45,6 @@ pub use crate::external::{PendingResponse, Recorded, Responder};
 pub use crate::inspect::{Facts, facts};
 pub use crate::jq::{JqError, JqFilter};
 pub use crate::preinitialize::preinitialize;
-#[doc(hidden)]
 pub use crate::prepared::EndedRun;
 pub use crate::prepared::{AssessedStatus, CallOutcome, Health, Prepared, Verdict};
-#[doc(hidden)]
 pub use crate::process::ProcessOptions;

@@ -59,8 +59,7 @@ pub(crate) struct Linked {
     pub(crate) documents: DocumentLimits,
 }
 
-/// Internal. A run that has ended.
-#[doc(hidden)]
+/// A run that has ended.
 #[derive(Debug)]
 pub struct EndedRun {
     /// What came out of it.
@@ -185,8 +184,7 @@ impl Prepared {
         (outcome, exchanges)
     }
 
-    /// Internal. [`Self::run_with`] for a caller that keeps the output for a while.
-    #[doc(hidden)]
+    /// [`Self::run_with`] for a caller that keeps the output for a while.
     pub async fn run_reserved(&self, input: &Arc<RunInput>, responder: &dyn Responder) -> EndedRun {
         let Linked { lane, share, component, denied, documents, .. } = &*self.linked;
         let makes_requests = component.makes_requests();
@@ -286,8 +284,7 @@ impl Prepared {
         Ok(contract::run_end(result))
     }
 
-    /// Internal. The bindings that a hook has for these settings. It sees `log` and `instance` alone.
-    #[doc(hidden)]
+    /// The bindings that a hook has for these settings. It sees `log` and `instance` alone.
     pub async fn bindings_for(
         &self,
         hook: &str,

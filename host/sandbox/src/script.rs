@@ -1,4 +1,4 @@
-//! Internal. Script components: an interpreter, followed by one custom section with its program.
+//! Script components: an interpreter, followed by one custom section with its program.
 //!
 //! Only the interpreter is compiled. Its machine code is cached by the digest of exactly the bytes that were compiled, so
 //! no program can influence the code that another one runs on.

@@ -140,8 +140,7 @@ impl Share {
         self.reservation(|pools| &pools.snapshots)
     }
 
-    /// Internal. Does brief work for the namespace on this thread, and returns the CPU time that it has charged.
-    #[doc(hidden)]
+    /// Does brief work for the namespace on this thread, and returns the CPU time that it has charged.
     pub fn charged<T>(&self, work: impl FnOnce() -> T) -> (T, Duration) {
         let before = thread_cpu_time();
         let output = work();

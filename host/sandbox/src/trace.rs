@@ -1,4 +1,4 @@
-//! Internal. Writes the stack of a failed run to its log, with source lines if the component has a table of them.
+//! Writes the stack of a failed run to its log, with source lines if the component has a table of them.
 //!
 //! The table is a custom section of text. Each line is `FUNCTION_INDEX OFFSET_IN_FUNCTION`, followed by the name and the
 //! `FILE:LINE` of each source function at that instruction, innermost first, all separated by tabs.

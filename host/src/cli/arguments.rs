@@ -39,11 +39,10 @@ struct Arguments {
     required: Vec<(&'static str, Report)>,
 }
 
-/// Internal. The arguments of the process, as [`Cli`] parses them.
+/// The arguments of the process, as [`Cli`] parses them.
 ///
 /// # Errors
 /// For a flag or a command of Helm that Barbless does not have, with the way to do it.
-#[doc(hidden)]
 pub fn from_helm_form(typed: Vec<OsString>) -> Result<Vec<OsString>, Report> {
     let root = Cli::command();
     let Some((program, rest)) = typed.split_first() else { return Ok(typed) };

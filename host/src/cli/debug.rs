@@ -47,7 +47,7 @@ pub enum DebugCommand {
     Rollback(Rollback),
 }
 
-/// Internal. The commands of `barbless debug`.
+/// The commands of `barbless debug`.
 #[derive(Debug, Subcommand)]
 pub enum DebugTool {
     /// Show the task queues of the operator: those of modules (addon-operator) and of Applications (marketplace).
@@ -181,7 +181,6 @@ pub struct Many {
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 pub struct Get {
-    #[doc(hidden)]
     #[command(subcommand)]
     pub part: Option<RevisionPart>,
     /// Which.
@@ -192,7 +191,7 @@ pub struct Get {
     pub selector: Option<String>,
 }
 
-/// Internal. What `barbless get` prints of a revision.
+/// What `barbless get` prints of a revision.
 #[derive(Debug, Subcommand)]
 pub enum RevisionPart {
     /// Print the values that a revision was given.
@@ -205,7 +204,7 @@ pub enum RevisionPart {
     Attachments(Recorded),
 }
 
-/// Internal. One revision of a release.
+/// One revision of a release.
 #[derive(Debug, Args)]
 pub struct Recorded {
     /// Which release.
@@ -344,7 +343,6 @@ pub struct Rollback {
     /// Overwrite the fields that other managers own.
     #[arg(long)]
     pub force_conflicts: bool,
-    #[doc(hidden)]
     #[command(flatten)]
     pub history: HistoryFlags,
     /// Do not ask for confirmation. With an operator, the command asks only if it gets no plan.

@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::Connection;
 
-/// Internal. `barbless eject`
+/// `barbless eject`
 #[derive(Debug, Args)]
 #[command(after_help = "If the command is interrupted, run it again.")]
 pub struct Eject {

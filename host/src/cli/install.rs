@@ -71,7 +71,6 @@ pub struct Install {
     /// Do not validate the values against `values.schema.json`.
     #[arg(long)]
     pub skip_schema_validation: bool,
-    #[doc(hidden)]
     #[command(flatten)]
     pub history: HistoryFlags,
     /// Do not print the chart's NOTES.txt.
@@ -123,8 +122,7 @@ pub struct Install {
     pub connection: Connection,
 }
 
-/// Internal. The flag that `install`, `upgrade` and `plan` share.
-#[doc(hidden)]
+/// The flag that `install`, `upgrade` and `plan` share.
 #[derive(Debug, Clone, Args)]
 #[non_exhaustive]
 pub struct HistoryFlags {

@@ -3,8 +3,7 @@
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, Error, FromArgMatches};
 
-/// Internal. Whether `--namespace` is on the command line. It must precede the field `namespace`, which consumes the match.
-#[doc(hidden)]
+/// Whether `--namespace` is on the command line. It must precede the field `namespace`, which consumes the match.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NamespaceFlag {
     is_typed: bool,

@@ -54,14 +54,11 @@ pub struct ReleaseState {
     pub clock_unix_ms: Option<i64>,
     /// Prevents renewal, and rotation after a deletion.
     pub frozen: bool,
-    /// Internal. A deletion rotates nothing: `lookup` finds the missing Secrets and ConfigMaps in `deployed`.
-    #[doc(hidden)]
+    /// A deletion rotates nothing: `lookup` finds the missing Secrets and ConfigMaps in `deployed`.
     pub restores_deleted: bool,
-    /// Internal. What `lookup` finds in place of those, if they were edited or applied since. The first of a name counts.
-    #[doc(hidden)]
+    /// What `lookup` finds in place of those, if they were edited or applied since. The first of a name counts.
     pub edited: Vec<Json>,
-    /// Internal. The Secrets, each with one key or all, whose values are generated again, even if `lookup` keeps them.
-    #[doc(hidden)]
+    /// The Secrets, each with one key or all, whose values are generated again, even if `lookup` keeps them.
     pub rotations: Vec<(String, Option<String>)>,
 }
 

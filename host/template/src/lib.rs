@@ -24,7 +24,6 @@ mod options;
 mod parse;
 mod render;
 mod set;
-#[doc(hidden)]
 pub mod stream;
 mod string;
 mod template_output;
@@ -35,7 +34,6 @@ mod yaml;
 
 pub use chart::{IgnoreRules, read_values, unpack};
 pub use error::{Error, Frame, Kind};
-#[doc(hidden)]
 pub use generated::Password;
 pub use generated::{
     GeneratedValues, LookupMask, ReleaseRender, ReleaseState, render_detecting_secrets, render_release,
@@ -45,7 +43,6 @@ pub use manifest::{
     Manifest, install_order, install_rank, sort_for_install, sort_for_uninstall, uninstall_order, uninstall_rank,
 };
 pub use options::{CertificateKeys, Options};
-#[doc(hidden)]
 pub use render::subchart_values;
 pub use render::{
     Capabilities, Files, Input, Lookup, NoLookup, Release, Rendered, RenderedFile, check_values, default_values,

@@ -13,9 +13,8 @@ pub struct Options {
     pub skip_templates: bool,
     /// Of the subcharts of a package without `Chart.yaml`, uses only libraries, and warns about the others.
     pub only_library_subcharts: bool,
-    /// Internal. Integers in [`Input::roots`](crate::Input::roots), and in the values of a package without `Chart.yaml`, are
+    /// Integers in [`Input::roots`](crate::Input::roots), and in the values of a package without `Chart.yaml`, are
     /// `int64` and not `float64`.
-    #[doc(hidden)]
     pub keeps_integers: bool,
 }
 

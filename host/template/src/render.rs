@@ -364,20 +364,18 @@ pub fn check_values(input: &Input<'_>) -> Result<(), Error> {
     with_stack(&input.limits, || plan(input, &Options::default(), &OnceCell::new(), &mut Vec::new()).map(drop))
 }
 
-/// Internal. The defaults of a chart and of the subcharts that the values enable.
+/// The defaults of a chart and of the subcharts that the values enable.
 ///
 /// # Errors
 /// The chart is invalid.
-#[doc(hidden)]
 pub fn default_values(input: &Input<'_>) -> Result<serde_json::Value, Error> {
     with_stack(&input.limits, || chart::defaults(input))
 }
 
-/// Internal. The defaults of all subcharts, also of disabled ones.
+/// The defaults of all subcharts, also of disabled ones.
 ///
 /// # Errors
 /// The chart is invalid.
-#[doc(hidden)]
 pub fn subchart_values(input: &Input<'_>) -> Result<serde_json::Value, Error> {
     with_stack(&input.limits, || chart::subchart_defaults(input))
 }

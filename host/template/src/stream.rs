@@ -1,4 +1,4 @@
-//! Internal. Reads and writes streams of manifests with the rules of go-yaml.
+//! Reads and writes streams of manifests with the rules of go-yaml.
 
 use barbless_yaml::budget::DocumentBudget;
 use serde_json::Value as Json;

@@ -1,4 +1,4 @@
-//! Internal. Bounds the memory of parsed documents.
+//! Bounds the memory of parsed documents.
 //!
 //! The size of a text says little about that memory: `{"":0}` takes a hundred times its bytes, and YAML aliases repeat whole
 //! trees. So parsers spend a [`DocumentBudget`] while they build a document, and stop when it is used up. It counts nodes and

@@ -5,7 +5,6 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
-#[doc(hidden)]
 pub mod budget;
 mod encoding;
 mod json_text;
@@ -14,14 +13,12 @@ mod normalize;
 mod tests;
 
 pub use encoding::{EncodingError, decode, decode_lossy};
-#[doc(hidden)]
 pub use json_text::JsonText;
 pub use normalize::normalize;
 use serde::de::DeserializeOwned;
 use serde_saphyr::{Error, Options};
 
-/// Internal. The options with which `0644` is octal, as for kubectl.
-#[doc(hidden)]
+/// The options with which `0644` is octal, as for kubectl.
 #[must_use]
 pub fn kubectl_options() -> Options {
     let mut options = Options::default();

@@ -106,7 +106,6 @@ pub struct ApplicationSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<Maintenance>,
     /// Stops all hook runs and writes, also a deletion, until it is unset. A running Job finishes.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
     /// Overrides for the replicas and container resources of the package's workloads.

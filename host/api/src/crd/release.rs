@@ -32,12 +32,10 @@ pub struct ReleaseSettings {
     #[schemars(with = "Option<i32>", range(min = 0))]
     pub history_limit: Option<u32>,
     /// Which revisions run Helm hooks. Defaults to what the package says, or `OnRequest`.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub helm_hooks: Option<HelmHookMode>,
     /// How often a failed Helm hook is retried without a request. Defaults to what the package says. Otherwise, an upgrade
     /// or a rollback does not repeat a hook whose container has run, and there is no other limit.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 0))]
     pub helm_hook_retries: Option<u32>,

@@ -26,43 +26,34 @@ pub struct ApplicationStatus {
     #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
     pub last_applied_configuration: Option<Value>,
     /// Whether `lastAppliedConfiguration` is left out, because the object would be too large with it.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub last_applied_configuration_omitted: bool,
     /// JSON pointers of the values in force that only the adopted Helm release supplies. The annotation `reset-values` drops them.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inherited_values: Vec<String>,
     /// A human-readable summary of the state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<Summary>,
     /// The newest change.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Box<super::ChangeStatus>>,
     /// The change before it, with its result.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "free_form", extend("x-kubernetes-map-type" = "atomic"))]
     pub previous_change: Option<Box<super::ChangeStatus>>,
     /// The newest revision, if the operator has started it without a request.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follow_up: Option<Box<super::FollowUpStatus>>,
     /// The Jobs and Pods of Helm hooks that still run after the attempt that started them has ended.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub running_helm_hooks: Vec<String>,
     /// The requests for actions that are under way, and the last five that have ended.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<super::ActionSummary>,
     /// Since when no ApplicationApproval covers the installed revision, RFC 3339.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval_revoked_time: Option<String>,
     /// The schedules of hooks. A time that no operator has handled leads to one run.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub schedules: Vec<super::ScheduleStatus>,
     /// Progress or result of the last apply, rollback or removal.

@@ -6,8 +6,7 @@ use super::{Area, row};
 /// Defines [`Code`] and [`AREAS`] from one list.
 macro_rules! reasons {
     ($($title:literal { $($code:ident($exit:ident, $meaning:expr $(,)?) $(.$more:ident($text:expr $(,)?))*,)* })*) => {
-        /// Internal. A reason code, which is also the name of its variant.
-        #[doc(hidden)]
+        /// A reason code, which is also the name of its variant.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum Code { $($($code,)*)* }

@@ -6,7 +6,7 @@ use barbless_domain::release::forecast::{Foreseen, PlannedChange};
 use super::writes::encode_string_data;
 use super::{PredictedWrites, Prediction};
 
-/// Internal. What was predicted of the objects of a plan before [`PredictedWrites::add_release`].
+/// What was predicted of the objects of a plan before [`PredictedWrites::add_release`].
 pub struct ReplacedPredictions(Vec<(ObjectRef, Option<Prediction>)>);
 
 impl PredictedWrites {

@@ -19,7 +19,7 @@ use crate::Cluster;
 /// A file of the chart, so that the signature covers it.
 const FILE: &str = "barbless-hooks.json";
 
-/// Internal. One attempt at a change.
+/// One attempt at a change.
 #[derive(Debug)]
 pub struct ChangeAttempt {
     /// What it is an attempt at.
@@ -44,8 +44,7 @@ pub struct ChangeAttempt {
 }
 
 impl Cluster {
-    /// Internal. The same connection, on which Helm hooks that are running or have succeeded do not start again.
-    #[doc(hidden)]
+    /// The same connection, on which Helm hooks that are running or have succeeded do not start again.
     #[must_use]
     pub fn with_attempt(&self, attempt: ChangeAttempt) -> Self {
         Self { attempt: Some(Arc::new(attempt)), ..self.clone() }
@@ -63,8 +62,7 @@ impl Cluster {
 }
 
 impl Record {
-    /// Internal. The Helm hooks that this revision and the attempts before it have started.
-    #[doc(hidden)]
+    /// The Helm hooks that this revision and the attempts before it have started.
     #[must_use]
     pub fn hook_journal(&self) -> HookJournal {
         chart_files::read(&self.document, FILE).unwrap_or_default()

@@ -11,8 +11,7 @@ use crate::error::Error;
 use crate::request::label;
 
 impl Record {
-    /// Internal. Who has the release of these records, if the application has not adopted it yet.
-    #[doc(hidden)]
+    /// Who has the release of these records, if the application has not adopted it yet.
     #[must_use]
     pub fn unadopted_owner(history: &[Self]) -> Option<OtherOwner> {
         if !Self::former_applications(&history.last()?.application, history).is_empty() {
@@ -25,11 +24,10 @@ impl Record {
 }
 
 impl Cluster {
-    /// Internal. Who has the release of an application with this history, unless it is the application itself or nobody.
+    /// Who has the release of an application with this history, unless it is the application itself or nobody.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn other_release_owner(
         &self,
         application: &ApplicationId,
@@ -45,11 +43,10 @@ impl Cluster {
         Ok(stored.iter().any(|it| !it.ours && it.record.is_some()).then_some(OtherOwner::Helm))
     }
 
-    /// Internal. The name of another Application that has records or a saved state under this application's release name.
+    /// The name of another Application that has records or a saved state under this application's release name.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn release_claimant(&self, application: &ApplicationId) -> Result<Option<String>, Error> {
         if application.is_module() {
             return Ok(None);

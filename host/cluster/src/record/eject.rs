@@ -67,9 +67,8 @@ fn patch_for_helm(application: &ApplicationId, live: &Value, is_hook: bool) -> O
     Some(json!({"metadata": changes}))
 }
 
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. The application that has release records under this name: its own, or else that of its release.
+    /// The application that has release records under this name: its own, or else that of its release.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -79,7 +78,7 @@ impl Cluster {
         Ok(ids().find(|it| it.name() == name).or_else(|| ids().find(|it| it.release_name() == name)).cloned())
     }
 
-    /// Internal. Gives Helm the objects and records of a release that no process reconciles. Shared objects and those of
+    /// Gives Helm the objects and records of a release that no process reconciles. Shared objects and those of
     /// `crds/` stay as they are, because other releases apply them too.
     ///
     /// # Errors

@@ -13,15 +13,13 @@ use crate::{Cluster, ReleaseError};
 const LABEL: &str = "packages.deckhouse.io/failure-reported";
 
 impl Record {
-    /// Internal. Whether its apply was cancelled, or its process has not finished it.
-    #[doc(hidden)]
+    /// Whether its apply was cancelled, or its process has not finished it.
     #[must_use]
     pub fn is_interrupted(&self) -> bool {
         self.status.is_pending() || (self.status == ReleaseStatus::Failed && !self.has_failed())
     }
 
-    /// Internal. Whether its apply has failed. One that was cancelled for a newer request has not.
-    #[doc(hidden)]
+    /// Whether its apply has failed. One that was cancelled for a newer request has not.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.status == ReleaseStatus::Failed && self.description != ReleaseError::Cancelled.to_string()
@@ -29,14 +27,12 @@ impl Record {
 }
 
 impl Cluster {
-    /// Internal. Whether the record of a revision exists and lacks the mark.
-    #[doc(hidden)]
+    /// Whether the record of a revision exists and lacks the mark.
     pub async fn is_failure_unreported(&self, application: &ApplicationId, revision: u32) -> Result<bool, Error> {
         Ok(self.get(&secret_ref(application, revision)).await?.is_some_and(|it| label(&it, LABEL).is_none()))
     }
 
-    /// Internal. Marks the record of a revision, if it still exists.
-    #[doc(hidden)]
+    /// Marks the record of a revision, if it still exists.
     pub async fn mark_failure_reported(&self, application: &ApplicationId, revision: u32) -> Result<(), Error> {
         let target = secret_ref(application, revision);
         let resource = self.resolve(&target.gvk).await?;

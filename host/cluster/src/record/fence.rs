@@ -10,8 +10,7 @@ use barbless_domain::release::scope::{BaseRevision, PlanScope, ReleaseOwner};
 use super::Record;
 use crate::Cluster;
 
-/// Internal. The newest revision that a process expects. It advances with each revision that the process begins.
-#[doc(hidden)]
+/// The newest revision that a process expects. It advances with each revision that the process begins.
 #[derive(Debug)]
 pub struct RevisionFence {
     /// 0 for none.
@@ -57,24 +56,22 @@ impl RevisionFence {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. The same connection, on which each new revision has to pass the fence.
+    /// The same connection, on which each new revision has to pass the fence.
     #[must_use]
     pub fn with_revision_fence(&self, fence: Option<Arc<RevisionFence>>) -> Self {
         Self { revision_fence: fence, ..self.clone() }
     }
 
-    /// Internal. The same connection, on which a new revision prunes only what this plan allows.
+    /// The same connection, on which a new revision prunes only what this plan allows.
     #[must_use]
     pub fn with_confirmed_plan(&self, plan: Option<Arc<PlanScope>>) -> Self {
         Self { confirmed_plan: plan, ..self.clone() }
     }
 }
 
-#[doc(hidden)]
 impl Record {
-    /// Internal. This revision as the start of a plan.
+    /// This revision as the start of a plan.
     #[must_use]
     pub fn as_base(&self) -> BaseRevision {
         let owner = if self.is_standalone() {

@@ -14,8 +14,7 @@ use crate::limits::RECORD_BYTES;
 
 const KEY: &str = "barbless-hook-values.json";
 
-/// Internal. The values of hooks that no release record has yet.
-#[doc(hidden)]
+/// The values of hooks that no release record has yet.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UnrecordedValues {
@@ -36,7 +35,6 @@ pub struct UnrecordedValues {
     pub is_forged: bool,
 }
 
-#[doc(hidden)]
 impl UnrecordedValues {
     /// By how many bytes these values exceed their part of a release record, which is three quarters.
     #[must_use]
@@ -57,13 +55,12 @@ impl UnrecordedValues {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
     fn values_secret<'a>(&'a self, application: &'a ApplicationId) -> SignedSecret<'a> {
         SignedSecret { cluster: self, application, target: UnrecordedValues::secret(application), key: KEY }
     }
 
-    /// Internal. Creates or replaces the Secret.
+    /// Creates or replaces the Secret.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -76,7 +73,7 @@ impl Cluster {
         secret.apply(&secret.manifest(&json!(values))).await
     }
 
-    /// Internal. Reads the Secret.
+    /// Reads the Secret.
     ///
     /// # Errors
     /// If the API server refuses or does not answer, or the Secret is damaged.
@@ -93,7 +90,7 @@ impl Cluster {
         }
     }
 
-    /// Internal. Deletes the Secret.
+    /// Deletes the Secret.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.

@@ -25,8 +25,7 @@ impl Record {
         chart_files::write(&mut self.document, COPIED_SECRETS_FILE, (!texts.is_empty()).then(|| json!(texts)).as_ref());
     }
 
-    /// Internal. The secrets that templates or hooks copied into its notes, its values, or objects other than Secrets.
-    #[doc(hidden)]
+    /// The secrets that templates or hooks copied into its notes, its values, or objects other than Secrets.
     #[must_use]
     pub fn copied_secrets(&self) -> Vec<String> {
         chart_files::read(&self.document, COPIED_SECRETS_FILE).unwrap_or_default()
@@ -38,8 +37,7 @@ impl Record {
         self.set_chart_values(&identity.chart_values);
     }
 
-    /// Internal. The default values of its chart.
-    #[doc(hidden)]
+    /// The default values of its chart.
     #[must_use]
     pub fn chart_values(&self) -> Map<String, Value> {
         self.document.get("chart").and_then(|chart| chart["values"].as_object()).cloned().unwrap_or_default()
@@ -68,8 +66,7 @@ impl Record {
         if self.is_authentic() { None } else { self.stored_identity().filter(|it| it.is_standalone) }
     }
 
-    /// Internal. Whether the command line applied this revision, without an operator.
-    #[doc(hidden)]
+    /// Whether the command line applied this revision, without an operator.
     #[must_use]
     pub fn is_standalone(&self) -> bool {
         self.stored_identity().is_some_and(|it| it.is_standalone)

@@ -13,8 +13,7 @@ use crate::error::Error;
 use crate::limits::PAGE;
 use crate::request::{Selection, label, metadata};
 
-/// Internal. A release, as the names and labels of its records describe it.
-#[doc(hidden)]
+/// A release, as the names and labels of its records describe it.
 #[derive(Debug, Clone)]
 pub struct ListedRelease {
     pub id: ApplicationId,
@@ -24,9 +23,8 @@ pub struct ListedRelease {
     pub created: String,
 }
 
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. The releases that have a record with these labels, by namespace and name. Only such records count.
+    /// The releases that have a record with these labels, by namespace and name. Only such records count.
     /// Releases of modules and of Helm are left out.
     ///
     /// # Errors
@@ -55,7 +53,7 @@ impl Cluster {
         Ok(releases.into_values().collect())
     }
 
-    /// Internal. The namespaces that have a record, a saved state or hook values of any release. `None` if the Secrets fill more
+    /// The namespaces that have a record, a saved state or hook values of any release. `None` if the Secrets fill more
     /// than this many pages.
     ///
     /// # Errors
@@ -77,7 +75,7 @@ impl Cluster {
         Ok(listed.whole.then(|| records.filter_map(|it| metadata(it, "namespace")).map(str::to_owned).collect()))
     }
 
-    /// Internal. The record of one revision. `None` if there is none or it cannot be decoded.
+    /// The record of one revision. `None` if there is none or it cannot be decoded.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.

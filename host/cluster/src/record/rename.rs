@@ -44,9 +44,8 @@ fn request_failure(error: Error) -> Failure {
     Failure::new(error.reason(), error.chain())
 }
 
-#[doc(hidden)]
 impl Record {
-    /// Internal. The other Applications whose marks the records of this history or its objects may still have.
+    /// The other Applications whose marks the records of this history or its objects may still have.
     #[must_use]
     pub fn former_applications(application: &ApplicationId, history: &[Self]) -> Vec<ApplicationId> {
         let last = history.iter().rfind(|it| it.is_authentic() && !it.has_templates());
@@ -59,9 +58,8 @@ impl Record {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. Whether an Application exists. The host reads it, because a grant's ServiceAccount need not see others.
+    /// Whether an Application exists. The host reads it, because a grant's ServiceAccount need not see others.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -72,7 +70,7 @@ impl Cluster {
         }
     }
 
-    /// Internal. The records that other Applications have under this application's release name, oldest first.
+    /// The records that other Applications have under this application's release name, oldest first.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -87,7 +85,7 @@ impl Cluster {
         Ok(records)
     }
 
-    /// Internal. Carries out the rename of an admitted plan. The newest record gets `hook_values`. It can be repeated.
+    /// Carries out the rename of an admitted plan. The newest record gets `hook_values`. It can be repeated.
     ///
     /// # Errors
     /// If a former Application exists, the release has changed since the plan, or a request fails.

@@ -15,8 +15,7 @@ use crate::limits::RECORD_BYTES;
 const FILE: &str = "barbless-edits.json";
 
 impl Record {
-    /// Internal. The edits that were known when this was the newest revision.
-    #[doc(hidden)]
+    /// The edits that were known when this was the newest revision.
     #[must_use]
     pub fn secret_edits(&self) -> SecretEdits {
         let is_trusted = self.is_authentic() && !self.written_by_helm;
@@ -27,9 +26,8 @@ impl Record {
         chart_files::write(&mut self.document, FILE, (!edits.is_empty()).then(|| json!(edits)).as_ref());
     }
 
-    /// Internal. The Secrets of the deployed revision, and of each attempt after it that may have written them. One that waits for its
+    /// The Secrets of the deployed revision, and of each attempt after it that may have written them. One that waits for its
     /// migration has the edited password too, but a repair does not take its objects.
-    #[doc(hidden)]
     #[must_use]
     pub fn written_secrets(history: &[Self]) -> WrittenSecrets<'_> {
         let deployed = history.iter().rposition(|it| it.status == ReleaseStatus::Deployed).unwrap_or(0);
@@ -65,11 +63,10 @@ impl Record {
 }
 
 impl Cluster {
-    /// Internal. Updates the edits in a record that nobody works on.
+    /// Updates the edits in a record that nobody works on.
     ///
     /// # Errors
     /// See [`RecordError`].
-    #[doc(hidden)]
     pub async fn keep_secret_edits(&self, record: &mut Record, edits: &SecretEdits) -> Result<(), RecordError> {
         let is_writable = record.is_authentic() && !record.written_by_helm && record.owner.is_none();
         if is_writable && record.take_secret_edits(edits)? {

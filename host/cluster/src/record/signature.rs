@@ -119,8 +119,7 @@ impl Record {
         self.signature != Signature::Invalid
     }
 
-    /// Internal. Whether it has a valid signature. Without a key, a record is authentic but not signed.
-    #[doc(hidden)]
+    /// Whether it has a valid signature. Without a key, a record is authentic but not signed.
     #[must_use]
     pub fn is_signed(&self) -> bool {
         matches!(self.signature, Signature::Valid(_))
@@ -139,8 +138,7 @@ impl Record {
         self.disown_if_standalone();
     }
 
-    /// Internal. Makes a revision of the command line one of Helm's, unless it is signed. Adopting it makes a signed revision.
-    #[doc(hidden)]
+    /// Makes a revision of the command line one of Helm's, unless it is signed. Adopting it makes a signed revision.
     pub fn disown_if_standalone(&mut self) {
         if !self.is_signed() && self.is_standalone() {
             (self.signature, self.written_by_helm, self.digest) = (Signature::Invalid, true, String::new());
@@ -191,8 +189,6 @@ impl Cluster {
     }
 
     /// Uses each new key that the Secret gets. A Secret that is deleted or damaged leaves the key as it is. Never ends.
-    /// Internal.
-    #[doc(hidden)]
     pub async fn follow_record_key(&self, namespace: &str) {
         let ObjectRef { gvk, namespace, name } = key_secret(namespace);
         let mut events = self.watch(WatchSpec { names: vec![name], ..WatchSpec::all(gvk, Some(namespace)) }).boxed();
@@ -209,7 +205,6 @@ impl Cluster {
     }
 
     /// Yields when the key in use has been replaced by another. Internal.
-    #[doc(hidden)]
     pub fn record_key_replacements(&self) -> BoxStream<'static, ()> {
         let next = |mut key: watch::Receiver<Option<RecordKey>>| async move {
             key.changed().await.ok()?;

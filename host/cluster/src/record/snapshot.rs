@@ -13,8 +13,7 @@ use crate::Cluster;
 use crate::error::Error;
 use crate::request::label;
 
-/// Internal. What one plan has read of the records of one release. Each part is read when it is first needed, and never again.
-#[doc(hidden)]
+/// What one plan has read of the records of one release. Each part is read when it is first needed, and never again.
 #[derive(Default)]
 pub struct RecordSnapshot {
     /// The records under the release name, whoever wrote them.
@@ -45,15 +44,14 @@ impl RecordSnapshot {
     }
 }
 
-#[doc(hidden)]
 impl Cluster {
-    /// Internal. The same connection, which reads the records of one release through a snapshot. It is not for writing them.
+    /// The same connection, which reads the records of one release through a snapshot. It is not for writing them.
     #[must_use]
     pub fn with_record_snapshot(&self, snapshot: &Arc<RecordSnapshot>) -> Self {
         Self { record_snapshot: Some(Arc::clone(snapshot)), ..self.clone() }
     }
 
-    /// Internal. The same connection, for a plan that was made when the release had no records. Its revision begins only if a
+    /// The same connection, for a plan that was made when the release had no records. Its revision begins only if a
     /// new list of the Secrets is still empty.
     #[must_use]
     pub fn expecting_first_revision(&self) -> Self {

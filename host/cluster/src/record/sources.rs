@@ -12,9 +12,8 @@ use crate::Cluster;
 use crate::error::{ApiError, Error};
 
 impl Cluster {
-    /// Internal. The same connection, on which a take-over also looks for Helm's records in this namespace, and moves them.
+    /// The same connection, on which a take-over also looks for Helm's records in this namespace, and moves them.
     /// The caller checks the grant.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_record_source(&self, namespace: Option<&str>) -> Self {
         Self { record_source: namespace.map(Into::into), ..self.clone() }

@@ -35,19 +35,16 @@ pub struct SuspendedRelease {
     /// Its manifests, for templates that keep a value with `lookup`.
     #[serde(default)]
     pub manifests: Vec<Value>,
-    /// Internal. The package version of its last successful revision.
-    #[doc(hidden)]
+    /// The package version of its last successful revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// Internal. The name of its package.
-    #[doc(hidden)]
+    /// The name of its package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package: Option<String>,
     /// The data that its removal has kept.
     #[serde(default, skip_serializing_if = "KeptData::is_empty")]
     pub kept_data: KeptData,
-    /// Internal. Whether it has outlived its Application.
-    #[doc(hidden)]
+    /// Whether it has outlived its Application.
     #[serde(skip)]
     pub is_left_behind: bool,
     /// Whether it lacks a valid signature.
@@ -107,11 +104,10 @@ impl Cluster {
         self.save_release_state(application, release).await.map(drop)
     }
 
-    /// Internal. As [`Self::save_suspended_release`]. Returns whether anything was saved.
+    /// As [`Self::save_suspended_release`]. Returns whether anything was saved.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn save_release_state(
         &self,
         application: &ApplicationId,
@@ -152,11 +148,10 @@ impl Cluster {
         self.write_release_state(application, release, &owners).await.map(|()| true)
     }
 
-    /// Internal. Makes a saved state outlive its Application, whose release is kept.
+    /// Makes a saved state outlive its Application, whose release is kept.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn detach_release_state(&self, application: &ApplicationId) -> Result<(), Error> {
         match (self.remove_state_owners(application).await, &self.host) {
             // The application's ServiceAccount may have been deleted together with it.

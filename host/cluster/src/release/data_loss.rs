@@ -79,18 +79,16 @@ fn identify(live: &Value) -> Option<(ObjectRef, String)> {
 }
 
 impl Cluster {
-    /// Internal. The same connection, for questions about PVCs that follow each other without a wait or a deletion.
-    #[doc(hidden)]
+    /// The same connection, for questions about PVCs that follow each other without a wait or a deletion.
     #[must_use]
     pub fn listing_claims_once(&self) -> Self {
         Self { claim_lists: Some(Arc::default()), ..self.clone() }
     }
 
-    /// Internal. The metadata of the PVCs of a namespace that are not being deleted, or `None` without permission to list them.
+    /// The metadata of the PVCs of a namespace that are not being deleted, or `None` without permission to list them.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn claims_in(&self, namespace: &str) -> Result<Option<Vec<Value>>, Error> {
         Ok(Claims { cluster: self, by_namespace: BTreeMap::new() }.of(namespace).await?.map(<[Value]>::to_vec))
     }

@@ -19,14 +19,12 @@ fn watch_of(hook: &ObjectRef) -> WatchSpec {
 }
 
 impl Cluster {
-    /// Internal. Whether a hook may still run. One that cannot be read does.
-    #[doc(hidden)]
+    /// Whether a hook may still run. One that cannot be read does.
     pub async fn is_hook_running(&self, hook: &ObjectRef) -> bool {
         self.get(hook).await.map_or(true, |live| live.as_ref().is_some_and(is_running))
     }
 
-    /// Internal. Waits until a hook has ended or is gone.
-    #[doc(hidden)]
+    /// Waits until a hook has ended or is gone.
     pub async fn hook_end(&self, hook: &ObjectRef) {
         let mut events = self.watch(watch_of(hook)).boxed();
         while let Some(event) = events.next().await {

@@ -14,15 +14,13 @@ use crate::request::{annotation, label};
 use crate::{Cluster, helm_marks};
 
 impl Cluster {
-    /// Internal. The same connection, on which a release also takes objects that belong to no release.
-    #[doc(hidden)]
+    /// The same connection, on which a release also takes objects that belong to no release.
     #[must_use]
     pub fn taking_unowned_objects(&self) -> Self {
         Self { takes_unowned_objects: true, ..self.clone() }
     }
 
-    /// Internal. Whether a release that renders this live object imports it, with all fields that it sets.
-    #[doc(hidden)]
+    /// Whether a release that renders this live object imports it, with all fields that it sets.
     #[must_use]
     pub fn imports(&self, application: &ApplicationId, target: &ObjectRef, live: &Value) -> bool {
         let is_claimed = label(live, INSTANCE_LABEL).is_some()

@@ -30,12 +30,11 @@ impl Cluster {
         is_ours.then_some(patch)
     }
 
-    /// Internal. Protects the objects of all stored revisions, the PVCs that were kept, and those of tracked StatefulSets.
+    /// Protects the objects of all stored revisions, the PVCs that were kept, and those of tracked StatefulSets.
     /// One refusal does not stop the others.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn protect_objects(&self, application: &ApplicationId) -> Result<(), Error> {
         let history = self.release_history(application).await?;
         if Record::awaiting_adoption(&history).is_some() {

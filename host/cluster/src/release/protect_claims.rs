@@ -28,11 +28,10 @@ fn claim_patch(claim: &Value) -> Option<Value> {
 }
 
 impl Cluster {
-    /// Internal. The unprotected PVCs with this instance label whose StatefulSet is gone.
+    /// The unprotected PVCs with this instance label whose StatefulSet is gone.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn detached_claims(&self, namespace: &str, label: &str) -> Result<Vec<Value>, Error> {
         let mut claims = self.unprotected_claims(namespace, label).await?;
         claims.retain(|it| it["metadata"]["ownerReferences"][0].is_null());
@@ -44,11 +43,10 @@ impl Cluster {
         Ok(claims)
     }
 
-    /// Internal. The unprotected PVCs of the StatefulSets among these objects, if Argo CD tracks them.
+    /// The unprotected PVCs of the StatefulSets among these objects, if Argo CD tracks them.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn tracked_claims(
         &self,
         application: &ApplicationId,
@@ -148,8 +146,7 @@ impl Run<'_> {
 }
 
 impl Progress {
-    /// Internal. The warning that this stands for. Released programs match this enum exhaustively, so it has no variant for one.
-    #[doc(hidden)]
+    /// The warning that this stands for. Released programs match this enum exhaustively, so it has no variant for one.
     #[must_use]
     pub fn warning(&self) -> Option<Failure> {
         let Self::Left { target, why } = self else { return None };

@@ -12,11 +12,10 @@ use crate::error::Error;
 use crate::request::Target;
 
 impl Cluster {
-    /// Internal. Creates an object unless one of its name exists, and returns whether it did.
+    /// Creates an object unless one of its name exists, and returns whether it did.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    #[doc(hidden)]
     pub async fn recreate_object(&self, application: &ApplicationId, object: &ReleaseObject) -> Result<bool, Error> {
         let ReleaseObject { target, object, .. } = object;
         let directives = Directives::of(object);

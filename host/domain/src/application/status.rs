@@ -79,12 +79,10 @@ pub(super) fn has_applied(status: &ApplicationStatus) -> bool {
     status.last_applied_configuration.is_some() || status.last_applied_configuration_omitted
 }
 
-/// Internal. Bytes of an object with its status. etcd takes 1.5 MiB, and others must still be able to add an annotation.
-#[doc(hidden)]
+/// Bytes of an object with its status. etcd takes 1.5 MiB, and others must still be able to add an annotation.
 pub const OBJECT_BYTES: usize = (1536 - 64) * 1024;
 
-/// Internal. Leaves the applied settings out of a status if the object would have more than `object_bytes` with them.
-#[doc(hidden)]
+/// Leaves the applied settings out of a status if the object would have more than `object_bytes` with them.
 #[must_use]
 pub fn fitted(status: ApplicationStatus, object: &Value, object_bytes: usize) -> ApplicationStatus {
     let others = ["metadata", "spec"].into_iter().map(|field| text_length(&object[field]));

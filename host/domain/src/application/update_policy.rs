@@ -86,8 +86,7 @@ impl UpdateSpec {
         }
     }
 
-    /// Internal. The same spec with a request for an upgrade, which tries a version again that was rolled back.
-    #[doc(hidden)]
+    /// The same spec with a request for an upgrade, which tries a version again that was rolled back.
     #[must_use]
     pub fn with_upgrade_request(&self, upgrade_request: Option<String>) -> Self {
         Self { upgrade_request, ..self.clone() }

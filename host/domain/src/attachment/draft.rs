@@ -49,8 +49,7 @@ pub struct Draft<'a> {
     growth: Growth,
 }
 
-/// Internal. The memory that edits have added to the rendered objects.
-#[doc(hidden)]
+/// The memory that edits have added to the rendered objects.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Growth {
     added: usize,

@@ -1,4 +1,4 @@
-//! Internal. The `index.yaml` of a Helm chart repository: <https://helm.sh/docs/topics/chart_repository/#the-index-file>.
+//! The `index.yaml` of a Helm chart repository: <https://helm.sh/docs/topics/chart_repository/#the-index-file>.
 //!
 //! An index can have tens of megabytes. It is read as a stream of YAML events, and only the wanted charts are kept.
 

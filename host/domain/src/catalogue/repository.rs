@@ -146,11 +146,10 @@ impl Access {
         })
     }
 
-    /// Internal. Anonymous access to the chart repository at an HTTP or HTTPS URL.
+    /// Anonymous access to the chart repository at an HTTP or HTTPS URL.
     ///
     /// # Errors
     /// `BadAddress`, without the URL.
-    #[doc(hidden)]
     pub fn to_url(url: &str) -> Result<Self, Failure> {
         let access = match url.strip_suffix("/index.yaml").unwrap_or(url).split_once("://") {
             Some((scheme @ ("http" | "https"), rest)) => {
@@ -182,15 +181,13 @@ impl Access {
         format!("{}/{}", self.host, self.root).trim_end_matches('/').to_owned()
     }
 
-    /// Internal. The address with `http://` or `https://`.
-    #[doc(hidden)]
+    /// The address with `http://` or `https://`.
     #[must_use]
     pub fn url(&self) -> String {
         format!("{}://{}", if self.plain_http { "http" } else { "https" }, self.address())
     }
 
-    /// Internal. Whether the host is Docker Hub.
-    #[doc(hidden)]
+    /// Whether the host is Docker Hub.
     #[must_use]
     pub fn is_docker_hub(&self) -> bool {
         DOCKER_HUB.contains(&self.host.as_str())
@@ -284,25 +281,22 @@ impl Repository {
         self.charts.keys().map(String::as_str)
     }
 
-    /// Internal. Whether it is a chart repository with an `index.yaml`, and not a registry.
-    #[doc(hidden)]
+    /// Whether it is a chart repository with an `index.yaml`, and not a registry.
     #[must_use]
     pub fn has_index(&self) -> bool {
         self.has_index
     }
 
-    /// Internal. Whether a version enters the catalog only when an Application uses it.
-    #[doc(hidden)]
+    /// Whether a version enters the catalog only when an Application uses it.
     #[must_use]
     pub fn is_on_demand(&self) -> bool {
         self.is_on_demand
     }
 
-    /// Internal. The address for which the pins of its versions hold.
+    /// The address for which the pins of its versions hold.
     ///
     /// # Errors
     /// What is wrong with the spec.
-    #[doc(hidden)]
     pub fn address(&self) -> Result<String, Failure> {
         self.access.as_ref().map(|it| if self.has_index { it.url() } else { it.address() }).map_err(Failure::clone)
     }

@@ -1,4 +1,4 @@
-//! Internal. Chooses the version of a chart as Helm's `--version` and `--devel` do.
+//! Chooses the version of a chart as Helm's `--version` and `--devel` do.
 
 use semver::Version;
 

@@ -49,8 +49,7 @@ impl User {
     }
 }
 
-/// Internal. The versions of a repository that Applications use.
-#[doc(hidden)]
+/// The versions of a repository that Applications use.
 #[derive(Debug, Default)]
 pub struct Demand {
     /// Those that they name.
@@ -60,8 +59,7 @@ pub struct Demand {
 }
 
 impl User {
-    /// Internal. Whether its package is of this repository.
-    #[doc(hidden)]
+    /// Whether its package is of this repository.
     #[must_use]
     pub fn uses(&self, repository: &str) -> bool {
         self.versions.iter().any(|id| id.repository() == repository)
@@ -184,7 +182,6 @@ fn terminating_status(repository: &Repository, users: &[&User]) -> Option<Write>
 }
 
 /// The write that lets the deletion of a version finish although it is in use. Internal.
-#[doc(hidden)]
 #[must_use]
 pub fn release_version(meta: &Meta) -> Option<Write> {
     finalizer(Kind::Version, meta, VERSION_FINALIZER, false).filter(|_| meta.deleting)

@@ -94,8 +94,7 @@ impl Graph {
         self.get(id).map_or(ApplicationId::GLOBAL, |it| &it.name)
     }
 
-    /// Internal. Whether each [`ModuleId`] means the same module in both.
-    #[doc(hidden)]
+    /// Whether each [`ModuleId`] means the same module in both.
     #[must_use]
     pub fn has_order_of(&self, other: &Self) -> bool {
         self.modules.iter().map(|it| &it.name).eq(other.modules.iter().map(|it| &it.name))

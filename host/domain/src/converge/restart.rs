@@ -10,9 +10,8 @@ use crate::event::Event;
 use crate::queue::{Position, Queue, Time};
 
 impl Scheduler {
-    /// Internal. A module, or the global hooks, got a new loop that knows nothing yet. `input` has the status that the old one
+    /// A module, or the global hooks, got a new loop that knows nothing yet. `input` has the status that the old one
     /// left.
-    #[doc(hidden)]
     #[must_use]
     pub fn loop_restarted(&mut self, id: ModuleId, input: ApplicationInput, now: Time) -> Vec<Output> {
         self.now = now;
@@ -20,9 +19,8 @@ impl Scheduler {
         self.step(Input::Tick, now)
     }
 
-    /// Internal. These modules have other versions, and got new loops as for [`Self::loop_restarted`]. None of them runs before a
+    /// These modules have other versions, and got new loops as for [`Self::loop_restarted`]. None of them runs before a
     /// converge has checked the requirements of `graph`, for which [`Graph::has_order_of`] must hold.
-    #[doc(hidden)]
     #[must_use]
     pub fn updated(&mut self, graph: Arc<Graph>, modules: Vec<(ModuleId, ApplicationInput)>, now: Time) -> Vec<Output> {
         debug_assert!(graph.has_order_of(&self.graph));

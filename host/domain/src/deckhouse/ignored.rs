@@ -26,11 +26,10 @@ const NAMES_MAX: usize = 30;
 /// Characters of one name.
 const NAME_CHARACTERS: usize = 160;
 
-/// Internal. Refuses to render a package without the values that Deckhouse would decrypt. Helm ignores the file in a bare chart.
+/// Refuses to render a package without the values that Deckhouse would decrypt. Helm ignores the file in a bare chart.
 ///
 /// # Errors
 /// If the package has `secret-values.yaml`.
-#[doc(hidden)]
 pub fn refuse_secret_values(source: &PackageSource) -> Result<(), Failure> {
     if source.is_bare_chart() || source.get("secret-values.yaml").is_none() {
         return Ok(());

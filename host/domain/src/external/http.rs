@@ -13,7 +13,6 @@ mod missing;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use missing::MissingGrant;
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
@@ -111,8 +110,7 @@ impl TryFrom<String> for Network {
     }
 }
 
-/// Internal. How the requests of a grant are sent.
-#[doc(hidden)]
+/// How the requests of a grant are sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HttpTransport {
     /// `httpCA`: trusted in addition to the system's roots.
@@ -121,8 +119,7 @@ pub struct HttpTransport {
     pub uses_proxy: bool,
 }
 
-/// Internal. Certificates as PEM.
-#[doc(hidden)]
+/// Certificates as PEM.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
 pub struct CaBundle(pub String);
@@ -197,8 +194,7 @@ impl HttpGrant {
         Err(format!("{address} is not a public address: add '{network}', or its network, to httpNetworks in the grant"))
     }
 
-    /// Internal. Whether no address needs to be checked.
-    #[doc(hidden)]
+    /// Whether no address needs to be checked.
     #[must_use]
     pub fn allows_every_address(&self) -> bool {
         let all = || self.networks.iter().filter(|it| it.0.prefix_len() == 0);

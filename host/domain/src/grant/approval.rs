@@ -45,8 +45,7 @@ impl Approval {
         self.attachments.is_empty() && self.is_about(repository, package, namespace)
     }
 
-    /// Internal. Whether it approves this package in this namespace, or attachments to it.
-    #[doc(hidden)]
+    /// Whether it approves this package in this namespace, or attachments to it.
     #[must_use]
     pub fn is_about(&self, repository: &str, package: &str, namespace: &str) -> bool {
         (self.package_repository_name == repository && self.package_name == package)
@@ -105,8 +104,7 @@ impl ApprovalRequest<'_> {
         self.approval().id()
     }
 
-    /// Internal. Identifies this request together with one for attachments.
-    #[doc(hidden)]
+    /// Identifies this request together with one for attachments.
     #[must_use]
     pub fn id_with(&self, attachments_id: &str) -> String {
         hex::encode(&Sha256::digest(format!("{} {attachments_id}", self.id()))[..16])

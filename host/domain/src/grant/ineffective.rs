@@ -1,4 +1,4 @@
-//! Internal. Finds the requests of an attachment that no grant can make effective.
+//! Finds the requests of an attachment that no grant can make effective.
 
 use barbless_api::failure::Failure;
 

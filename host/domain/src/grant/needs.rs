@@ -54,8 +54,7 @@ impl MissingPermission {
         Self::of(&Wanted::apply(application, target), grant, source).map(|it| Self { reason, ..it })
     }
 
-    /// Internal. What a rendered Secret lacks for the ServiceAccount token that it requests.
-    #[doc(hidden)]
+    /// What a rendered Secret lacks for the ServiceAccount token that it requests.
     #[must_use]
     pub fn of_token(
         application: &ApplicationId,
@@ -134,9 +133,8 @@ impl MissingPermission {
         })
     }
 
-    /// Internal. The permission for only the object that was used or looked up. [`Self::permission`] is advice for a manifest, which has
+    /// The permission for only the object that was used or looked up. [`Self::permission`] is advice for a manifest, which has
     /// to serve every release.
-    #[doc(hidden)]
     #[must_use]
     pub fn exact_permission(&self) -> Permission {
         match self.name.clone().filter(|_| self.is_reference) {
@@ -170,12 +168,11 @@ pub fn deny_missing(application: &ApplicationId, missing: &[MissingPermission]) 
     deny_missing_of(application, &[], missing)
 }
 
-/// Internal. The same for a package that requests these permissions. The hint says which of the missing ones only the
+/// The same for a package that requests these permissions. The hint says which of the missing ones only the
 /// grant lacks.
 ///
 /// # Errors
 /// As [`deny_missing`].
-#[doc(hidden)]
 pub fn deny_missing_of(
     application: &ApplicationId,
     requested: &[Permission],
@@ -192,11 +189,10 @@ pub fn deny_missing_of(
     Err(Failure::new(first.reason, lines.join("\n")).hint(remedy(application, requested, missing)))
 }
 
-/// Internal. The same for an attachment, which has its permissions in the Application.
+/// The same for an attachment, which has its permissions in the Application.
 ///
 /// # Errors
 /// As [`deny_missing`].
-#[doc(hidden)]
 pub fn deny_missing_of_attachment(application: &ApplicationId, missing: &[MissingPermission]) -> Result<(), Failure> {
     deny_missing(application, missing).map_err(|failure| {
         let all = consolidate(missing.iter().map(MissingPermission::permission));
@@ -272,9 +268,8 @@ pub fn unused(declared: &[Permission], needed: &[Permission]) -> Vec<Permission>
     declared.iter().filter(|line| !needed.iter().any(|need| overlaps(line, need))).cloned().collect()
 }
 
-/// Internal. The approved permissions of a chart without hooks that reach more objects than it can need. It uses objects only by
+/// The approved permissions of a chart without hooks that reach more objects than it can need. It uses objects only by
 /// name, and reads all objects only of the kinds that `lookup` has `listed`.
-#[doc(hidden)]
 pub fn unneeded_wildcards<'a>(
     approved: &'a [Permission],
     listed: &BTreeSet<String>,

@@ -57,8 +57,7 @@ pub fn allows_object(application: &ApplicationId, operation: &Operation, object:
     touch(application, operation, object).into()
 }
 
-/// Internal. May an operation touch a PVC whose name comes from a claim template of these StatefulSets?
-#[doc(hidden)]
+/// May an operation touch a PVC whose name comes from a claim template of these StatefulSets?
 #[must_use]
 pub fn allows_claim(application: &ApplicationId, operation: &Operation, sets: &[Value]) -> Decision {
     let check = |set: &Value| {

@@ -33,10 +33,8 @@ mod selector;
 mod tests;
 
 pub use exemptions::Exemptions;
-#[doc(hidden)]
 pub use neighbours::{Answer, Query};
 pub use pod_security::PodSecurity;
-#[doc(hidden)]
 pub use review::Review;
 
 /// On an object that others refer to: the applications that may use it, comma-separated.
@@ -64,8 +62,6 @@ pub enum Enforcement {
 pub enum Need {
     /// A Pod setting that the given Pod Security level forbids.
     Pod(PodSecurity, String),
-    /// Internal.
-    #[doc(hidden)]
     Other(Requirement),
     /// A reference to another object, such as a Secret or the target of an autoscaler.
     Use(ObjectRef),
@@ -80,7 +76,6 @@ pub enum Need {
 }
 
 /// A need whose form is not part of the stable API. Internal.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Requirement(Rule);
 
@@ -135,8 +130,7 @@ impl Need {
         matches!(self, Self::Use(_) | Self::Other(Requirement(Rule::Affects { takes_it: false, .. })))
     }
 
-    /// Internal. The line of a plan, if this refers to a live object of another application.
-    #[doc(hidden)]
+    /// The line of a plan, if this refers to a live object of another application.
     #[must_use]
     pub fn neighbour(&self, application: &ApplicationId, source: &ObjectRef, live: &Value) -> Option<String> {
         let target = self.subject().filter(|it| self.is_reference() && !is_own(application, it, live))?;
@@ -217,14 +211,12 @@ pub fn has_pod_template(target: &ObjectRef) -> bool {
 }
 
 /// Whether a part of this object can pass although the whole does not. Internal.
-#[doc(hidden)]
 #[must_use]
 pub fn is_checked_as_whole(target: &ObjectRef) -> bool {
     matches!(classes::of(&target.gvk), Some(Class::Checked(_)))
 }
 
 /// Whether the table of built-in namespaced kinds has this one. Internal.
-#[doc(hidden)]
 #[must_use]
 pub fn is_classified(gvk: &Gvk) -> bool {
     classes::of(gvk).is_some()
@@ -283,8 +275,7 @@ impl Violation {
             .map(|permission| MissingPermission::new(self.message.clone(), permission, self.subject.clone()))
     }
 
-    /// Internal. The same violation by an operation of an attachment, which has another remedy.
-    #[doc(hidden)]
+    /// The same violation by an operation of an attachment, which has another remedy.
     #[must_use]
     pub fn of_attachment(self) -> Self {
         Self { requester: Requester::Attachment, ..self }
@@ -313,8 +304,7 @@ pub struct Policy {
     pub external_ips: bool,
     /// Whether `allowedPackages` keeps the package out of the application's namespace.
     pub is_excluded: bool,
-    /// Internal. Whether a permission is enough to refer to an object of another application.
-    #[doc(hidden)]
+    /// Whether a permission is enough to refer to an object of another application.
     pub permits_neighbours: bool,
 }
 
@@ -562,8 +552,7 @@ pub fn hook_manager(application: &ApplicationId) -> String {
     format!("barbless-hooks-{}", application.label())
 }
 
-/// Internal. Whether a field manager is [`hook_manager`], or one that a hook of the application has named.
-#[doc(hidden)]
+/// Whether a field manager is [`hook_manager`], or one that a hook of the application has named.
 #[must_use]
 pub fn is_hook_manager(application: &ApplicationId, manager: &str) -> bool {
     manager.strip_prefix(&hook_manager(application)).is_some_and(|own| own.is_empty() || own.starts_with('/'))

@@ -1,4 +1,4 @@
-//! Internal. Finds a hook that only its own writes keep triggering.
+//! Finds a hook that only its own writes keep triggering.
 //!
 //! It compares versions and not names, because a hook that patches an object which others keep editing is no loop.
 

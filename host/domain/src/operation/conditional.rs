@@ -11,11 +11,10 @@ fn version_of(object: &Value) -> Option<&str> {
 }
 
 impl Action {
-    /// Internal. An apply with options.
+    /// An apply with options.
     ///
     /// # Errors
     /// If the name of the manager is not valid.
-    #[doc(hidden)]
     pub fn apply_with(object: Value, force: bool, manager: Option<String>) -> Result<Self, String> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
         if manager.as_ref().is_some_and(|it| it.is_empty() || it.len() > MANAGER_BYTES_MAX || !it.chars().all(is_plain))
@@ -25,29 +24,25 @@ impl Action {
         Ok(Self::ApplyWith { object, force, manager })
     }
 
-    /// Internal. Whether it is a server-side apply.
-    #[doc(hidden)]
+    /// Whether it is a server-side apply.
     #[must_use]
     pub fn is_apply(&self) -> bool {
         matches!(self, Self::Apply { .. } | Self::ApplyWith { .. })
     }
 
-    /// Internal. Whether its object takes the place of the whole live one.
-    #[doc(hidden)]
+    /// Whether its object takes the place of the whole live one.
     #[must_use]
     pub fn is_replacement(&self) -> bool {
         matches!(self, Self::CreateOrUpdate { .. } | Self::Update { .. })
     }
 
-    /// Internal. Whether it takes the fields of other managers.
-    #[doc(hidden)]
+    /// Whether it takes the fields of other managers.
     #[must_use]
     pub fn is_forced(&self) -> bool {
         matches!(self, Self::ApplyWith { force: true, .. })
     }
 
-    /// Internal. The whole object that it writes, unless it is a patch or a deletion.
-    #[doc(hidden)]
+    /// The whole object that it writes, unless it is a patch or a deletion.
     #[must_use]
     pub fn object(&self) -> Option<&Value> {
         match self {
@@ -61,8 +56,7 @@ impl Action {
         }
     }
 
-    /// Internal. The `resourceVersion` that the live object must have.
-    #[doc(hidden)]
+    /// The `resourceVersion` that the live object must have.
     #[must_use]
     pub fn required_version(&self) -> Option<&str> {
         match self {
@@ -73,8 +67,7 @@ impl Action {
 }
 
 impl Operation {
-    /// Internal. Makes the `resourceVersion` of its object a precondition. That of a patch always is one.
-    #[doc(hidden)]
+    /// Makes the `resourceVersion` of its object a precondition. That of a patch always is one.
     #[must_use]
     pub fn with_precondition(self) -> Self {
         let action = match self.action {
@@ -87,8 +80,7 @@ impl Operation {
         Self { action, ..self }
     }
 
-    /// Internal. Its field manager. An own one extends the `shared` one, so that a hook cannot act as somebody else's.
-    #[doc(hidden)]
+    /// Its field manager. An own one extends the `shared` one, so that a hook cannot act as somebody else's.
     #[must_use]
     pub fn field_manager(&self, shared: &str) -> String {
         match &self.action {

@@ -1,4 +1,4 @@
-//! Internal. Decides what can be checked before the first operation of a run is applied.
+//! Decides what can be checked before the first operation of a run is applied.
 //!
 //! Ownership and policy depend on live objects, and an operation can change what a later one finds. A precheck therefore follows
 //! one object at a time, and gives no verdict that depends on another object of an earlier operation. Each operation is checked

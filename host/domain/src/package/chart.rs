@@ -20,8 +20,7 @@ impl PackageSource {
         self.get(CHART).is_some() && self.manifest_file().is_none()
     }
 
-    /// Internal. Whether it has hooks of its own.
-    #[doc(hidden)]
+    /// Whether it has hooks of its own.
     #[must_use]
     pub fn has_components(&self) -> bool {
         self.iter().any(|(path, _)| path.starts_with("hooks/") && path.ends_with(".wasm"))
@@ -95,8 +94,7 @@ impl Package {
         self.source.is_chart() || self.source.package_yaml().is_ok_and(|it| it.value["releaseName"] == "instance")
     }
 
-    /// Internal. The key `release` of its manifest.
-    #[doc(hidden)]
+    /// The key `release` of its manifest.
     #[must_use]
     pub fn release_defaults(&self) -> serde_json::Value {
         self.source.package_yaml().map(|it| it.value["release"].clone()).unwrap_or_default()

@@ -92,29 +92,26 @@ impl Document {
         Ok(builder.finish(value))
     }
 
-    /// Internal. The value of [`Self::parse_lenient`], within a budget.
+    /// The value of [`Self::parse_lenient`], within a budget.
     ///
     /// # Errors
     /// As [`Self::parse_all`].
-    #[doc(hidden)]
     pub fn lenient_value(file: &str, text: &str, budget: &mut DocumentBudget) -> Result<Value, Vec<Problem>> {
         merged(Self::parse_all_within(file, text, budget)?.into_iter().map(Ok))
     }
 
-    /// Internal. The values of all documents of a text that are not empty.
+    /// The values of all documents of a text that are not empty.
     ///
     /// # Errors
     /// As [`Self::parse_lenient`]. A problem about the size or the nesting has the reason `FileTooLarge`, and quotes no text.
-    #[doc(hidden)]
     pub fn parse_all(file: &str, text: &str) -> Result<Vec<Value>, Vec<Problem>> {
         Self::parse_all_within(file, text, &mut DocumentBudget::new(FILE_MEMORY_BYTES))
     }
 
-    /// Internal. [`Self::parse_all`] within a budget.
+    /// [`Self::parse_all`] within a budget.
     ///
     /// # Errors
     /// The same.
-    #[doc(hidden)]
     pub fn parse_all_within(file: &str, text: &str, budget: &mut DocumentBudget) -> Result<Vec<Value>, Vec<Problem>> {
         check_size(file, text, HELM_FILE_BYTES)?;
         let explain = |file: &str, text: &str, error: &serde_saphyr::Error| match is_too_deep(error) {
@@ -298,8 +295,7 @@ fn malformed(file: &str, text: &str, error: &serde_saphyr::Error) -> Vec<Problem
     vec![problem]
 }
 
-/// Internal. A remedy for text that has a no-break or another Unicode space where YAML needs an ASCII one.
-#[doc(hidden)]
+/// A remedy for text that has a no-break or another Unicode space where YAML needs an ASCII one.
 #[must_use]
 pub fn unicode_space(text: &str) -> Option<String> {
     text.lines().zip(1..).find_map(|(line, number)| {

@@ -28,29 +28,25 @@ const QUEUE: &str = "(actions)";
 const ACTIVE_MAX: usize = 16;
 
 impl App {
-    /// Internal. The request with this ID, if it is still known.
-    #[doc(hidden)]
+    /// The request with this ID, if it is still known.
     #[must_use]
     pub fn action(&self, id: &str) -> Option<(&ActionCall, &ActionState)> {
         self.actions.get(id).map(|it| (&*it.call, &it.state))
     }
 
-    /// Internal. The full name of the action of a request.
-    #[doc(hidden)]
+    /// The full name of the action of a request.
     #[must_use]
     pub fn action_name(&self, id: &str) -> Option<String> {
         self.actions.get(id).map(Request::name)
     }
 
-    /// Internal. The hook of a request that has not started.
-    #[doc(hidden)]
+    /// The hook of a request that has not started.
     #[must_use]
     pub fn unstarted_action(&self, id: &str) -> Option<&str> {
         self.actions.get(id).filter(|it| it.state == ActionState::Prepared).map(|it| it.hook.as_str())
     }
 
-    /// Internal. Whether the requests of earlier processes are known.
-    #[doc(hidden)]
+    /// Whether the requests of earlier processes are known.
     #[must_use]
     pub fn are_actions_resumed(&self) -> bool {
         self.actions.resumed_at.is_some()

@@ -17,16 +17,14 @@ impl App {
             || (self.is_switched_off && !self.unmet().is_empty() && !unreadable)
     }
 
-    /// Internal. The loss of data that waits for approval.
-    #[doc(hidden)]
+    /// The loss of data that waits for approval.
     #[must_use]
     pub fn pending_deletion(&self) -> Option<&PendingDeletion> {
         let PendingSubject::Deletion(pending) = self.pending.as_deref()? else { return None };
         self.awaited_approval().filter(|it| it.reason == APPROVAL_REQUIRED).map(|_| pending)
     }
 
-    /// Internal. The version whose permissions wait for approval.
-    #[doc(hidden)]
+    /// The version whose permissions wait for approval.
     #[must_use]
     pub fn pending_permissions(&self) -> Option<&PendingPermissions> {
         let PendingSubject::Permissions(pending) = self.pending.as_deref()? else { return None };

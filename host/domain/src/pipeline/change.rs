@@ -70,8 +70,7 @@ impl App {
         &self.change.log
     }
 
-    /// Internal. The newest input as it was sent.
-    #[doc(hidden)]
+    /// The newest input as it was sent.
     #[must_use]
     pub fn received_input(&self) -> Option<&ApplicationInput> {
         self.change.received.as_deref()
@@ -162,8 +161,7 @@ impl App {
         self.command().and_then(|it| it.timeout_seconds).map_or(of_spec, |it| Duration::from_secs(it).min(of_spec))
     }
 
-    /// Internal. Whether an upgrade with `--rollback-on-failure` has failed, and nobody has requested the rollback yet.
-    #[doc(hidden)]
+    /// Whether an upgrade with `--rollback-on-failure` has failed, and nobody has requested the rollback yet.
     #[must_use]
     pub fn awaits_undo(&self) -> bool {
         self.command().is_some_and(|it| it.on_failure.is_some())

@@ -14,8 +14,7 @@ use crate::queue::{Entry, Time};
 use crate::reason::Code;
 
 impl App {
-    /// Internal. Whether an installation or upgrade is due and has to wait for a dependency.
-    #[doc(hidden)]
+    /// Whether an installation or upgrade is due and has to wait for a dependency.
     #[must_use]
     pub fn is_waiting_for_dependencies(&self) -> bool {
         if self.awaits_dependency_output() {

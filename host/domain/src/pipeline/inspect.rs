@@ -125,9 +125,8 @@ impl App {
         }
     }
 
-    /// Internal. What keeps it from making progress. A failing lifecycle hook is not named: it is the last failed run in
+    /// What keeps it from making progress. A failing lifecycle hook is not named: it is the last failed run in
     /// `status.recentRuns`.
-    #[doc(hidden)]
     #[must_use]
     pub fn blocked_by(&self) -> Option<BlockedBy> {
         let facts = self.facts();

@@ -97,8 +97,7 @@ impl App {
         }
     }
 
-    /// Internal. Why there can be no rollback now. Whoever wants one all the same asks again later.
-    #[doc(hidden)]
+    /// Why there can be no rollback now. Whoever wants one all the same asks again later.
     #[must_use]
     pub fn no_rollback(&self) -> Option<Failure> {
         let again = "once that is resolved, remove the annotation and set it again";

@@ -48,7 +48,7 @@ pub enum Rollout {
     Unassessed,
 }
 
-/// Internal. What an automatic rollback has to know of the newest change.
+/// What an automatic rollback has to know of the newest change.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ChangeProgress {
     pub(crate) id: String,
@@ -60,8 +60,7 @@ pub struct ChangeProgress {
 }
 
 impl App {
-    /// Internal. See [`ChangeProgress`].
-    #[doc(hidden)]
+    /// See [`ChangeProgress`].
     #[must_use]
     pub fn change_progress(&self) -> Option<ChangeProgress> {
         let change = self.changes().current.as_ref()?;

@@ -22,8 +22,7 @@ pub enum Task {
     Requirements,
     /// Make the values.
     Configure,
-    /// Internal. Make the values from the settings that run, because those of the spec are rejected.
-    #[doc(hidden)]
+    /// Make the values from the settings that run, because those of the spec are rejected.
     ConfigureAccepted,
     /// Start bindings, synchronise, run onStartup hooks.
     Enable(EnableAt),
@@ -42,11 +41,9 @@ pub enum Task {
     Rollback(RollbackAt),
     /// One global hook of a stage, by index.
     GlobalHook(Stage, usize),
-    /// Internal. Start the bindings for hooks that run outside a reconciliation.
-    #[doc(hidden)]
+    /// Start the bindings for hooks that run outside a reconciliation.
     StartBindings,
-    /// Internal. Run the `onFailure` hooks, if the last revision has failed and they have not run for it.
-    #[doc(hidden)]
+    /// Run the `onFailure` hooks, if the last revision has failed and they have not run for it.
     ReportFailure(ReportAt),
     /// Look for missing objects.
     CheckDrift,
@@ -151,8 +148,7 @@ pub enum EnableAt {
     Schedules,
     /// The webhooks of a module are registered.
     Webhooks,
-    /// Internal. The missing CRDs that the bindings of an application watch are created.
-    #[doc(hidden)]
+    /// The missing CRDs that the bindings of an application watch are created.
     Crds,
 }
 
@@ -163,11 +159,9 @@ pub enum RunAt {
     Before(usize),
     /// Rendering.
     Render,
-    /// Internal. The plan passes the gate before its hooks run.
-    #[doc(hidden)]
+    /// The plan passes the gate before its hooks run.
     Admit,
-    /// Internal. beforeApply hooks, by index.
-    #[doc(hidden)]
+    /// beforeApply hooks, by index.
     BeforeApply(usize),
     /// Applying.
     Apply,
@@ -219,14 +213,11 @@ impl DisableAt {
 pub enum RollbackAt {
     /// The number of "the revision before the last" is found out and written down.
     Pin,
-    /// Internal. What the hooks of a rollback to this revision need is queued.
-    #[doc(hidden)]
+    /// What the hooks of a rollback to this revision need is queued.
     Prepare(u32),
-    /// Internal. The plan passes the gate before its hooks run.
-    #[doc(hidden)]
+    /// The plan passes the gate before its hooks run.
     Admit(u32),
-    /// Internal. beforeApply hooks, by revision and index.
-    #[doc(hidden)]
+    /// beforeApply hooks, by revision and index.
     BeforeApply(u32, usize),
     /// The objects become those of this revision.
     Apply(u32),
@@ -248,7 +239,6 @@ impl RollbackAt {
 }
 
 /// How far the report of a failed revision has come.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq)]
 pub enum ReportAt {
     /// The release records are read. It has the reason code of the attempt, if this process has just made one.

@@ -46,15 +46,13 @@ impl Budget {
 }
 
 impl App {
-    /// Internal. Sets the rates of its budget.
-    #[doc(hidden)]
+    /// Sets the rates of its budget.
     #[must_use]
     pub fn with_budget(self, limits: &LimitOverrides) -> Self {
         Self { budget: Budget::new(limits), ..self }
     }
 
-    /// Internal. Each resource that is used up, with each hook that is a main cause of that.
-    #[doc(hidden)]
+    /// Each resource that is used up, with each hook that is a main cause of that.
     pub fn exceeded_budget(&self) -> impl Iterator<Item = (Resource, &str)> {
         let all =
             self.facts.throttled.iter().flat_map(|(throttle, hooks)| hooks.iter().map(move |hook| (throttle, hook)));

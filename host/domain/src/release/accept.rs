@@ -163,7 +163,7 @@ impl Usage {
     }
 }
 
-/// Internal. The likely scope of a kind that is not served yet, by naming convention: `ClusterIssuer`, `GatewayClass`. The
+/// The likely scope of a kind that is not served yet, by naming convention: `ClusterIssuer`, `GatewayClass`. The
 /// executor checks it before it writes.
 #[must_use]
 pub fn assumed_scope(gvk: &Gvk) -> Scope {
@@ -474,7 +474,6 @@ pub(super) fn expand_lists(rendered: Vec<Rendered>, problems: &mut Vec<Problem>)
 }
 
 /// The kinds that the release defines, by group and kind, and where their objects live.
-#[doc(hidden)]
 pub fn defined_kinds<'a>(rendered: impl IntoIterator<Item = &'a Rendered>) -> BTreeMap<(String, String), Scope> {
     let text = |object: &Value, pointer: &str| object.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
     rendered

@@ -1,4 +1,4 @@
-//! Internal. What an application's hooks may write of the release that has its name.
+//! What an application's hooks may write of the release that has its name.
 //!
 //! Hooks run before any plan, and the marks on an object do not tell whether the application has adopted that release.
 

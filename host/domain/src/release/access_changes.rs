@@ -1,4 +1,4 @@
-//! Internal. What a plan changes beside the objects: the attachments and the permissions.
+//! What a plan changes beside the objects: the attachments and the permissions.
 
 use super::identity::ReleaseIdentity;
 use crate::attachment::Resolved;

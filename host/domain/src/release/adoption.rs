@@ -14,24 +14,20 @@ mod values;
 mod verdict;
 
 pub use changes::{changed_fields, disruptive_changes};
-#[doc(hidden)]
 pub use flux::check_helm_releases;
-#[doc(hidden)]
 pub use number_types::IntegerSearch;
 pub use pins::{PinnedAnnotation, apply_pins, pin_annotations};
 pub use values::{
     drop_spent_nulls, inherited_values, settings_over, value_pointers, with_helm_values, without_helm_values,
     without_taken_back,
 };
-#[doc(hidden)]
 pub use verdict::Adoption;
 
-/// Internal. Stops a take-over of objects that have Helm's marks while Helm's records are not in the namespace. The values
+/// Stops a take-over of objects that have Helm's marks while Helm's records are not in the namespace. The values
 /// of that release are unknown, so the chart's defaults and new passwords would replace them.
 ///
 /// # Errors
 /// `AdoptionBlocked`, unless `marked` is empty or the user allows changes.
-#[doc(hidden)]
 pub fn check_unrecorded(marked: &[&ObjectRef], allows_changes: bool) -> Result<(), Failure> {
     let Some(first) = marked.first().filter(|_| !allows_changes) else { return Ok(()) };
     let others = if marked.len() > 1 { format!(" and {} more objects", marked.len() - 1) } else { String::new() };
@@ -45,8 +41,7 @@ pub fn check_unrecorded(marked: &[&ObjectRef], allows_changes: bool) -> Result<(
     )))
 }
 
-/// Internal. The denial of a take-over from a namespace that the grant does not list.
-#[doc(hidden)]
+/// The denial of a take-over from a namespace that the grant does not list.
 #[must_use]
 pub fn source_not_granted(namespace: &str) -> Failure {
     let message = format!("the grant does not allow taking release records from namespace {namespace:?}");

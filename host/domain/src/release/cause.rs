@@ -1,4 +1,4 @@
-//! Internal. Why a revision is made. It follows from the records, so a restart and a plan find the same cause.
+//! Why a revision is made. It follows from the records, so a restart and a plan find the same cause.
 
 pub use barbless_api::crd::RevisionCause;
 use barbless_api::crd::{ChangeOrigin, ChangeStatus};

@@ -1,4 +1,4 @@
-//! Internal. Which release an object belongs to. The PVCs of a StatefulSet carry no mark of their release, so their names and
+//! Which release an object belongs to. The PVCs of a StatefulSet carry no mark of their release, so their names and
 //! labels have to tell.
 
 use serde_json::Value;

@@ -12,8 +12,7 @@ use crate::failure::Failure;
 use crate::identity::ObjectRef;
 use crate::reason::Code;
 
-/// Internal. What an apply is for.
-#[doc(hidden)]
+/// What an apply is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ApplyPurpose {
     /// Its plan has other objects than the deployed revision.
@@ -123,9 +122,8 @@ pub fn own_rules(objects: &[ReleaseObject]) -> Vec<Rule> {
     rules
 }
 
-/// Internal. The rules for the fields of a conflict that a controller of the platform extends, each given with its manager. AKS adds terms
+/// The rules for the fields of a conflict that a controller of the platform extends, each given with its manager. AKS adds terms
 /// to the selectors of webhooks, and adds them again after every write: <https://github.com/Azure/AKS/issues/4002>.
-#[doc(hidden)]
 pub fn platform_rules<'a>(
     target: &ObjectRef,
     fields: impl IntoIterator<Item = (&'a str, &'a str)>,
@@ -146,8 +144,7 @@ pub fn take_all(objects: &[ReleaseObject]) -> Vec<Rule> {
     objects.iter().map(|it| take_object(&it.target)).collect()
 }
 
-/// Internal. The rule by which one object takes every field that it sets.
-#[doc(hidden)]
+/// The rule by which one object takes every field that it sets.
 #[must_use]
 pub fn take_object(target: &ObjectRef) -> Rule {
     Rule {

@@ -132,16 +132,14 @@ pub fn claim_ordinal(set: &Value, claim: &str) -> Option<u64> {
     ordinal.parse().ok()
 }
 
-/// Internal. `TEMPLATE-STATEFULSET` for each claim template of an object.
-#[doc(hidden)]
+/// `TEMPLATE-STATEFULSET` for each claim template of an object.
 pub fn claim_templates(set: &Value) -> impl Iterator<Item = String> {
     let templates = set["spec"]["volumeClaimTemplates"].as_array().into_iter().flatten();
     templates
         .filter_map(|it| Some(format!("{}-{}", it["metadata"]["name"].as_str()?, set["metadata"]["name"].as_str()?)))
 }
 
-/// Internal. Whether a live PVC holds data of the application with these manifests and earlier [`claim_templates`].
-#[doc(hidden)]
+/// Whether a live PVC holds data of the application with these manifests and earlier [`claim_templates`].
 #[must_use]
 pub fn is_claim_of(
     application: &ApplicationId,

@@ -1,4 +1,4 @@
-//! Internal. A rollout failure that a Deployment still reports after an apply has changed it.
+//! A rollout failure that a Deployment still reports after an apply has changed it.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Internal. Decides what an attempt does about a Helm hook that an earlier attempt has left unfinished.
+//! Decides what an attempt does about a Helm hook that an earlier attempt has left unfinished.
 //!
 //! Nothing goes on beside a hook whose container runs, and nothing replaces it.
 

@@ -120,9 +120,8 @@ pub fn refusal(seen: &Foreseen) -> Option<Failure> {
     }
 }
 
-/// Internal. The warning for a workload whose ServiceAccount is no longer rendered, and stays. The API server restores
+/// The warning for a workload whose ServiceAccount is no longer rendered, and stays. The API server restores
 /// `serviceAccountName` from the deprecated field `serviceAccount`, which nobody owns.
-#[doc(hidden)]
 #[must_use]
 pub fn surviving_account(rendered: &Value, foreseen: &Foreseen) -> Option<String> {
     let pointer = ["/spec/template/spec", "/spec/jobTemplate/spec/template/spec"]

@@ -164,8 +164,7 @@ pub fn is_kept(object: &Value) -> bool {
     Directives::of(object).is_kept()
 }
 
-/// Internal. Whether an uninstall leaves the object of this manifest. Helm does for any value of its resource policy.
-#[doc(hidden)]
+/// Whether an uninstall leaves the object of this manifest. Helm does for any value of its resource policy.
 #[must_use]
 pub fn outlives_uninstall(object: &Value) -> bool {
     is_kept(object) || object["metadata"]["annotations"].get("helm.sh/resource-policy").is_some()

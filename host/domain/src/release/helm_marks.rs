@@ -1,4 +1,4 @@
-//! Internal. The label and annotations by which Helm recognizes the objects of a release.
+//! The label and annotations by which Helm recognizes the objects of a release.
 
 use serde_json::{Value, json};
 

@@ -293,8 +293,7 @@ pub fn surplus(history: &[Revision], kept: usize) -> Vec<u32> {
     pruned(&Vec::from_iter(known), kept, [])
 }
 
-/// Internal. A revision and the objects that its record lists.
-#[doc(hidden)]
+/// A revision and the objects that its record lists.
 #[derive(Debug, Clone)]
 pub struct RevisionObjects<'a> {
     /// Its number.
@@ -305,12 +304,11 @@ pub struct RevisionObjects<'a> {
     pub objects: Vec<&'a ObjectRef>,
 }
 
-/// Internal. The revisions that are deleted before a new one is created, oldest first, so that with it there are at most
+/// The revisions that are deleted before a new one is created, oldest first, so that with it there are at most
 /// `kept`; 0 keeps all. The deployed revision and the `protected` ones stay even above that limit.
 ///
 /// Failed revisions go first, so that retries do not push good ones out. The exception is the last revision, which has the
 /// newest generated values.
-#[doc(hidden)]
 #[must_use]
 pub fn pruned(history: &[RevisionObjects<'_>], kept: usize, protected: impl IntoIterator<Item = u32>) -> Vec<u32> {
     let protected = Vec::from_iter(protected);
@@ -329,9 +327,8 @@ pub fn pruned(history: &[RevisionObjects<'_>], kept: usize, protected: impl Into
     numbers
 }
 
-/// Internal. Whether a change must read this revision. Those from the deployed one on have the generated values, and say which
+/// Whether a change must read this revision. Those from the deployed one on have the generated values, and say which
 /// objects exist and which must be kept.
-#[doc(hidden)]
 #[must_use]
 pub fn is_needed(history: &[RevisionObjects<'_>], number: u32) -> bool {
     Some(number) >= deployed_number(history)
@@ -341,9 +338,8 @@ fn deployed_number(history: &[RevisionObjects<'_>]) -> Option<u32> {
     history.iter().filter(|it| it.status == ReleaseStatus::Deployed).map(|it| it.number).max()
 }
 
-/// Internal. Those of the objects that a new revision drops, which its record has to list because no other would after
+/// Those of the objects that a new revision drops, which its record has to list because no other would after
 /// `pruned` are gone. It may fail before it has deleted them.
-#[doc(hidden)]
 #[must_use]
 pub fn carried_forward(history: &[RevisionObjects<'_>], pruned: &[u32], dropped: &[ObjectRef]) -> Vec<ObjectRef> {
     // Revisions before the deployed one say nothing about what is in the cluster.

@@ -1,4 +1,4 @@
-//! Internal. Keeps new code from running without its migration, when nobody has asked for the revision that brings it.
+//! Keeps new code from running without its migration, when nobody has asked for the revision that brings it.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Internal. The Jobs and Pods that the attempts of a change have started as Helm hooks.
+//! The Jobs and Pods that the attempts of a change have started as Helm hooks.
 //!
 //! Each revision stores the journal, and one that does not succeed passes it on. Helm's own `last_run` cannot serve: it has one
 //! entry for a hook that runs at several events, and does not say which change it belongs to.

@@ -1,4 +1,4 @@
-//! Internal. Which Helm hooks a revision runs, and how often a failed one runs again.
+//! Which Helm hooks a revision runs, and how often a failed one runs again.
 
 pub use barbless_api::crd::HelmHookMode;
 use barbless_api::crd::RevisionCause;

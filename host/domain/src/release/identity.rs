@@ -29,9 +29,8 @@ pub struct ReleaseIdentity {
     /// Whether `genCA` and its relatives generate ECDSA keys instead of RSA keys.
     #[serde(default)]
     pub ecdsa_certificates: bool,
-    /// Internal. Whether null entries of maps of strings are applied as empty strings. Releases that 0.1.1 or earlier installed
+    /// Whether null entries of maps of strings are applied as empty strings. Releases that 0.1.1 or earlier installed
     /// keep dropping them: a new key would change immutable selectors and restart Pods.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_empty_values: bool,
     /// Seed of the random stream of a release that 0.1.0 installed, in hexadecimal.
@@ -61,116 +60,90 @@ pub struct ReleaseIdentity {
     /// The permissions that its package requested. Absent in a release of 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_permissions: Option<Vec<Permission>>,
-    /// Internal. A warning for each of them that has a wildcard which the release does not need.
-    #[doc(hidden)]
+    /// A warning for each of them that has a wildcard which the release does not need.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub permission_warnings: Vec<String>,
-    /// Internal. The objects that existed before this upgrade added them. An automatic rollback leaves them.
-    #[doc(hidden)]
+    /// The objects that existed before this upgrade added them. An automatic rollback leaves them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub imported: BTreeSet<ObjectRef>,
-    /// Internal. Later settings that gave the same objects, and so made no revision. Hooks may depend on them.
-    #[doc(hidden)]
+    /// Later settings that gave the same objects, and so made no revision. Hooks may depend on them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub later_settings: Option<serde_json::Value>,
     /// The PackageRepository of a module. It protects the release if its Module is lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub module_repository: Option<String>,
-    /// Internal. The CRDs of `crds/` that this release created and nobody else has extended, each with a digest of its fields.
-    #[doc(hidden)]
+    /// The CRDs of `crds/` that this release created and nobody else has extended, each with a digest of its fields.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub own_definitions: BTreeMap<String, String>,
-    /// Internal. `TEMPLATE-STATEFULSET` of each claim template in this or an earlier revision. Their PVCs outlive them.
-    #[doc(hidden)]
+    /// `TEMPLATE-STATEFULSET` of each claim template in this or an earlier revision. Their PVCs outlive them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub claim_templates: BTreeSet<String>,
-    /// Internal. Whether its objects get [Helm's marks](super::helm_marks). Adding them later would be an upgrade.
-    #[doc(hidden)]
+    /// Whether its objects get [Helm's marks](super::helm_marks). Adding them later would be an upgrade.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_helm_marks: bool,
-    /// Internal. The names of the package's own hooks. Absent in the records of 0.1.1 and earlier.
-    #[doc(hidden)]
+    /// The names of the package's own hooks. Absent in the records of 0.1.1 and earlier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package_hooks: Option<Vec<String>>,
-    /// Internal. Whether the objects of its hooks get Deckhouse's name prefix.
-    #[doc(hidden)]
+    /// Whether the objects of its hooks get Deckhouse's name prefix.
     #[serde(default)]
     pub hook_object_names: ObjectNames,
-    /// Internal. The values beneath the settings, for `helm upgrade --reuse-values`. They are stored where Helm stores the
+    /// The values beneath the settings, for `helm upgrade --reuse-values`. They are stored where Helm stores the
     /// defaults of a chart. They are not signed, and no render reads them.
-    #[doc(hidden)]
     #[serde(skip)]
     pub chart_values: Map<String, Value>,
-    /// Internal. The secrets that a new revision has outside of its Secrets. They are stored beside the identity, because
+    /// The secrets that a new revision has outside of its Secrets. They are stored beside the identity, because
     /// they are not passed on to the next revision.
-    #[doc(hidden)]
     #[serde(skip)]
     pub copied_secrets: Vec<String>,
-    /// Internal. Whether the command line applied this revision, without an operator.
-    #[doc(hidden)]
+    /// Whether the command line applied this revision, without an operator.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_standalone: bool,
-    /// Internal. For such a revision: whether its package has delete hooks or `orphanResources`.
-    #[doc(hidden)]
+    /// For such a revision: whether its package has delete hooks or `orphanResources`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub uninstall_needs_package: bool,
-    /// Internal. What its package does in an uninstall, beside Helm hooks. Absent in the records of 0.1.2 and earlier.
-    #[doc(hidden)]
+    /// What its package does in an uninstall, beside Helm hooks. Absent in the records of 0.1.2 and earlier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uninstall_work: Option<UninstallWork>,
-    /// Internal. Its `beforeApply` and `onFailure` hooks. A rollback loads the package for them.
-    #[doc(hidden)]
+    /// Its `beforeApply` and `onFailure` hooks. A rollback loads the package for them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revision_hooks: Vec<String>,
-    /// Internal. The attachments that the objects of this revision were made with.
-    #[doc(hidden)]
+    /// The attachments that the objects of this revision were made with.
     #[serde(default, skip_serializing_if = "AppliedAttachments::is_empty")]
     pub attachments: AppliedAttachments,
-    /// Internal. The seed of the random numbers of `afterRender` hooks, in hexadecimal.
-    #[doc(hidden)]
+    /// The seed of the random numbers of `afterRender` hooks, in hexadecimal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after_render_seed: Option<String>,
-    /// Internal. JSON pointers of the settings and adopted values that templates saw as integers.
-    #[doc(hidden)]
+    /// JSON pointers of the settings and adopted values that templates saw as integers.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub integer_settings: BTreeSet<String>,
-    /// Internal. The last value of [`UPGRADE`](crate::request::UPGRADE) that a revision has carried out or replaced.
-    #[doc(hidden)]
+    /// The last value of [`UPGRADE`](crate::request::UPGRADE) that a revision has carried out or replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade_request: Option<String>,
-    /// Internal. Whether a label `heritage` of the templates stays. Releases of 0.1.2 and earlier keep replacing it, because
+    /// Whether a label `heritage` of the templates stays. Releases of 0.1.2 and earlier keep replacing it, because
     /// another value would be an upgrade.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_heritage: bool,
-    /// Internal. The change that made this revision. Absent in the records of 0.1.3 and earlier.
-    #[doc(hidden)]
+    /// The change that made this revision. Absent in the records of 0.1.3 and earlier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<RecordedChange>,
-    /// Internal. `spec.packageVersion`, if an update or an automatic rollback has selected this version in its place.
-    #[doc(hidden)]
+    /// `spec.packageVersion`, if an update or an automatic rollback has selected this version in its place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_version: Option<String>,
-    /// Internal. Set while a rollback holds.
-    #[doc(hidden)]
+    /// Set while a rollback holds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
-    /// Internal. Why this revision was made. Absent in the records of 0.1.4 and earlier, like the next two.
-    #[doc(hidden)]
+    /// Why this revision was made. Absent in the records of 0.1.4 and earlier, like the next two.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<RevisionOrigin>,
-    /// Internal. What its objects follow from.
-    #[doc(hidden)]
+    /// What its objects follow from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub basis: Option<RenderBasis>,
-    /// Internal. What its package says about Helm hooks.
-    #[doc(hidden)]
+    /// What its package says about Helm hooks.
     #[serde(default, skip_serializing_if = "HelmHookPolicy::is_default")]
     pub helm_hook_defaults: HelmHookPolicy,
 }
 
-/// Internal. What a revision stores of its change, beside the version, the settings and the attachments.
-#[doc(hidden)]
+/// What a revision stores of its change, beside the version, the settings and the attachments.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RecordedChange {
@@ -186,8 +159,7 @@ pub struct RecordedChange {
     pub is_follow_up: bool,
 }
 
-/// Internal. What a rollback holds against.
-#[doc(hidden)]
+/// What a rollback holds against.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Hold {
@@ -197,8 +169,7 @@ pub struct Hold {
     pub is_frozen: bool,
 }
 
-/// Internal. The attachments of one revision.
-#[doc(hidden)]
+/// The attachments of one revision.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct AppliedAttachments {
@@ -282,17 +253,15 @@ impl ReleaseIdentity {
 }
 
 impl ReleaseIdentity {
-    /// Internal. Whether only the library charts in `charts/` count if the package has no `Chart.yaml`. Releases with ECDSA
+    /// Whether only the library charts in `charts/` count if the package has no `Chart.yaml`. Releases with ECDSA
     /// certificates are those of version 0.1.0, which ignored that folder. Subcharts would add objects to them.
-    #[doc(hidden)]
     #[must_use]
     pub fn uses_only_library_subcharts(&self) -> bool {
         self.ecdsa_certificates
     }
 
-    /// Internal. Adds what an operator keeps of a release that the command line installed. The record is not signed, so
+    /// Adds what an operator keeps of a release that the command line installed. The record is not signed, so
     /// nothing that grants anything is among it.
-    #[doc(hidden)]
     #[must_use]
     pub fn continuing(self, standalone: Self) -> Self {
         let Self { name, ecdsa_certificates, generated_values, secret_settings, hook_object_names, .. } = standalone;

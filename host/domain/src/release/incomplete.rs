@@ -1,4 +1,4 @@
-//! Internal. A render that may lack objects only because something is absent or has failed. Dropping them needs approval.
+//! A render that may lack objects only because something is absent or has failed. Dropping them needs approval.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Internal. Which numbers templates see as integers.
+//! Which numbers templates see as integers.
 //!
 //! Helm reads each number of a values file as a float, and a whole number of `--set` as an integer. Templates can tell:
 //! `20261229` prints as `2.0261229e+07` if it is a float. JSON has no such difference, so the JSON pointers of the integers

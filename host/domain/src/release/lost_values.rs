@@ -1,4 +1,4 @@
-//! Internal. Decides whether an installation would put new passwords on the volumes of an earlier one.
+//! Decides whether an installation would put new passwords on the volumes of an earlier one.
 
 use std::collections::BTreeSet;
 

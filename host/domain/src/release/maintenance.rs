@@ -1,4 +1,4 @@
-//! Internal. How a revision treats manual edits when maintenance mode begins or ends.
+//! How a revision treats manual edits when maintenance mode begins or ends.
 
 use barbless_api::crd::RevisionCause;
 use serde_json::{Map, Value, json};

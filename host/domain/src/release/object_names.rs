@@ -1,11 +1,11 @@
-//! Internal. Whether the application hooks of module-sdk get Deckhouse's prefix `d8a-<instance>-` in the names of their objects.
+//! Whether the application hooks of module-sdk get Deckhouse's prefix `d8a-<instance>-` in the names of their objects.
 //!
 //! Components for contract 0.1.1 have no prefix. If a rebuilt one added it, the hooks of an installed application would
 //! lose their objects and act on others. So the first component of a release decides, and the release keeps that.
 
 use serde::{Deserialize, Serialize};
 
-/// Internal. How the names in the operations of a release's hooks are read.
+/// How the names in the operations of a release's hooks are read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum ObjectNames {

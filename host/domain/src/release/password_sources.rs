@@ -1,4 +1,4 @@
-//! Internal. Compares where two versions of a workload get a password from.
+//! Compares where two versions of a workload get a password from.
 
 use serde_json::Value;
 

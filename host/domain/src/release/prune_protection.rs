@@ -1,4 +1,4 @@
-//! Internal. The annotations that keep Argo CD's label tracking from pruning the objects of a release.
+//! The annotations that keep Argo CD's label tracking from pruning the objects of a release.
 //!
 //! They are added when an object is written, and patched into one that is found without them. They are not part of a revision, so
 //! they never cause an upgrade with its hooks, and a rollback does not remove them.

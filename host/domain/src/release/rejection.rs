@@ -1,4 +1,4 @@
-//! Internal. Decides whether the API server's rejection of a dry run also holds after the earlier steps of a plan.
+//! Decides whether the API server's rejection of a dry run also holds after the earlier steps of a plan.
 //!
 //! A dry run sees the cluster as it is now. If an earlier step may remove the cause, the object is untried, and not refused.
 

@@ -66,9 +66,8 @@ pub fn plan_removal(input: &RemovalInput<'_>) -> Plan {
     plan(input, true)
 }
 
-/// Internal. The same plan, but it ends once the deletions are accepted: an afterDeleteHelm hook may have to remove
+/// The same plan, but it ends once the deletions are accepted: an afterDeleteHelm hook may have to remove
 /// finalizers. Custom resources are still waited for if the release has a workload, which may be their controller.
-#[doc(hidden)]
 #[must_use]
 pub fn plan_removal_without_waiting(input: &RemovalInput<'_>) -> Plan {
     plan(input, false)

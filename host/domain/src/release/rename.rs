@@ -1,4 +1,4 @@
-//! Internal. Renaming an Application: a new one continues the release that a deleted one has kept.
+//! Renaming an Application: a new one continues the release that a deleted one has kept.
 //!
 //! The new Application plans an ordinary upgrade from the records of the former one. The first step of that plan is the
 //! [`Rename`]. The rename is unfinished until the new Application has begun a revision of its own.

@@ -51,9 +51,8 @@ pub fn rotation_requests(annotations: &BTreeMap<String, String>) -> BTreeSet<Str
     items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
 }
 
-/// Internal. The items that must not rotate again. A repeated command or a reverted commit brings back one that was removed. An
+/// The items that must not rotate again. A repeated command or a reverted commit brings back one that was removed. An
 /// item without a tag can be used again, but not by the repetition of a command that was rolled back.
-#[doc(hidden)]
 #[must_use]
 pub fn remembered_rotations(
     mut requested: BTreeSet<String>,
@@ -80,8 +79,7 @@ pub fn overwritten_keys<'a>(manifest: &'a Value, live: &Value) -> BTreeSet<&'a s
     secret_data(manifest).into_iter().filter(|(key, wanted)| differs(key, wanted)).map(|(key, _)| key).collect()
 }
 
-/// Internal. A Secret with the live values of the keys that it would overwrite.
-#[doc(hidden)]
+/// A Secret with the live values of the keys that it would overwrite.
 #[must_use]
 pub fn with_edited_data(manifest: &Value, live: &Value) -> Value {
     let mut edited = manifest.clone();
@@ -94,9 +92,8 @@ pub fn with_edited_data(manifest: &Value, live: &Value) -> Value {
     edited
 }
 
-/// Internal. Gives the `SECRET/KEY` entry of `manifests` the value that it has in the first of `newer` that has it. Returns
+/// Gives the `SECRET/KEY` entry of `manifests` the value that it has in the first of `newer` that has it. Returns
 /// whether there is one.
-#[doc(hidden)]
 pub fn carry_over<'a>(entry: &str, manifests: &mut [Rendered], newer: impl IntoIterator<Item = &'a Value>) -> bool {
     let Some((name, key)) = entry.split_once('/') else { return false };
     let is_named = |it: &Value| it["kind"] == "Secret" && it["metadata"]["name"] == name;
@@ -128,8 +125,7 @@ pub fn rotated_since(revision: u32, entries: &[&str]) -> Failure {
     )
 }
 
-/// Internal. The failure of an application whose name a deleted application of another package still holds.
-#[doc(hidden)]
+/// The failure of an application whose name a deleted application of another package still holds.
 #[must_use]
 pub fn values_of_another_package(id: &crate::identity::ApplicationId, package: &str) -> Failure {
     let secret = format!("sh.helm.release.v1.{}.suspended", id.release_name());
@@ -139,8 +135,7 @@ pub fn values_of_another_package(id: &crate::identity::ApplicationId, package: &
         .hint("use that package or another name; or delete the Secret, if no PVC needs its passwords any more")
 }
 
-/// Internal. The failure of an application whose name the kept release of another package still holds.
-#[doc(hidden)]
+/// The failure of an application whose name the kept release of another package still holds.
 #[must_use]
 pub fn release_of_another_package(id: &crate::identity::ApplicationId, package: &str) -> Failure {
     let message =

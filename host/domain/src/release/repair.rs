@@ -1,4 +1,4 @@
-//! Internal. Which missing objects come back before the Helm hooks of a change, and which stay missing.
+//! Which missing objects come back before the Helm hooks of a change, and which stay missing.
 
 use serde_json::Value;
 

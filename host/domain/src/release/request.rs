@@ -1,4 +1,4 @@
-//! Internal. The one answer to "was this requested?".
+//! The one answer to "was this requested?".
 //!
 //! The cause of a revision, the count of a hook's failures and the skipping of hooks that have succeeded all follow from a
 //! [`ReleaseRequest`]. Rotations, skipped hooks and the values of hooks are no part of it, so none of them runs a migration.

@@ -1,4 +1,4 @@
-//! Internal. Finds the passwords that a rollback would put back after a later revision has replaced and written them.
+//! Finds the passwords that a rollback would put back after a later revision has replaced and written them.
 //!
 //! A password is known by the name of its setting, by the key of its Secret, or as a secret setting inside the value of such a key.
 

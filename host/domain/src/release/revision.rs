@@ -1,4 +1,4 @@
-//! Internal. The decisions about the next revision of a release: what it stores, and what it is compared with.
+//! The decisions about the next revision of a release: what it stores, and what it is compared with.
 //!
 //! The engine reads the records, renders the templates and passes the gate. Each step between those is a function here.
 

@@ -1,4 +1,4 @@
-//! Internal. What the stored revisions imply for a rollback and for maintenance, so that a restart or a retry loses nothing.
+//! What the stored revisions imply for a rollback and for maintenance, so that a restart or a retry loses nothing.
 
 use super::history::{self, Revision};
 use super::hook_journal::ObjectStage;

@@ -1,4 +1,4 @@
-//! Internal. Tells an approval that was pruned together with its Application from one that was revoked.
+//! Tells an approval that was pruned together with its Application from one that was revoked.
 
 use std::time::Duration;
 

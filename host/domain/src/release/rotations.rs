@@ -1,4 +1,4 @@
-//! Internal. Decides which items of the annotation `rotate-secrets` a render carries out, and what they mean for a rollback.
+//! Decides which items of the annotation `rotate-secrets` a render carries out, and what they mean for a rollback.
 
 use std::collections::BTreeSet;
 

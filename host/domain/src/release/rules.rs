@@ -1,4 +1,4 @@
-//! Internal. The one table of the guards that depend on who applies a change, and on who has asked for it.
+//! The one table of the guards that depend on who applies a change, and on who has asked for it.
 
 use crate::application::{Intent, ReconcileMode};
 

@@ -1,4 +1,4 @@
-//! Internal. Compares the schemas of two copies of a CRD. The API server prunes a field that the schema no longer has from
+//! Compares the schemas of two copies of a CRD. The API server prunes a field that the schema no longer has from
 //! every object, so dropping one deletes data.
 
 use std::collections::BTreeMap;
@@ -23,8 +23,7 @@ pub fn replace(own: &mut BTreeMap<String, String>, live: Option<&Value>, new: &V
     }
 }
 
-/// Internal. Whether `own` has a CRD with the fields of this one.
-#[doc(hidden)]
+/// Whether `own` has a CRD with the fields of this one.
 #[must_use]
 pub fn is_recorded(own: &BTreeMap<String, String>, definition: &Value) -> bool {
     own.get(definition["metadata"]["name"].as_str().unwrap_or_default()) == Some(&digest(definition))

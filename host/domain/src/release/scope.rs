@@ -1,4 +1,4 @@
-//! Internal. What the confirmation of a plan covers, and whether a later plan stays within it.
+//! What the confirmation of a plan covers, and whether a later plan stays within it.
 //!
 //! A confirmation covers the inputs, the revision that the plan starts from, each write that cannot be undone by applying the
 //! earlier input again, and the [`ObjectChanges`].

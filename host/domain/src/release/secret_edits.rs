@@ -1,4 +1,4 @@
-//! Internal. The data that somebody has put into the Secrets of a release, and that no revision has yet.
+//! The data that somebody has put into the Secrets of a release, and that no revision has yet.
 //!
 //! An edit may be a password that somebody has chosen. The newest record keeps it for when the Secret is deleted.
 

@@ -1,4 +1,4 @@
-//! Internal. `spec.release` of an Application.
+//! `spec.release` of an Application.
 
 use std::time::Duration;
 

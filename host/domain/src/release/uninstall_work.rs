@@ -1,4 +1,4 @@
-//! Internal. What an uninstall needs the package for. Records store it, because it matters when the package is unavailable.
+//! What an uninstall needs the package for. Records store it, because it matters when the package is unavailable.
 
 use serde::{Deserialize, Serialize};
 

@@ -13,7 +13,7 @@ use crate::package::dotted;
 /// Fields that are reported for one object.
 const FIELDS_MAX: usize = 10;
 
-/// Internal. A message with the template, the fields and the remedy, if the object has such values. It quotes none of them.
+/// A message with the template, the fields and the remedy, if the object has such values. It quotes none of them.
 #[must_use]
 pub fn unquoted_values(Rendered { object, source }: &Rendered) -> Option<String> {
     let text = |pointer| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Internal. Decides when the apply of a StatefulSet first grows its PVCs and replaces it, and what the new one keeps.
+//! Decides when the apply of a StatefulSet first grows its PVCs and replaces it, and what the new one keeps.
 //!
 //! The API server refuses every change of `volumeClaimTemplates`. So the StatefulSet is deleted without its Pods and PVCs, and
 //! its successor adopts them: <https://kubernetes.io/docs/tasks/administer-cluster/use-cascading-deletion/#set-orphan-deletion-policy>.

@@ -7,8 +7,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Memo, Snapshot, SnapshotItem, Sum};
 
-/// Internal. How a snapshot differs from the previous one of its binding.
-#[doc(hidden)]
+/// How a snapshot differs from the previous one of its binding.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct SnapshotDelta {
     /// The digest of the previous snapshot, in hexadecimal.
@@ -17,8 +16,7 @@ pub struct SnapshotDelta {
     pub changes: Vec<ItemChange>,
 }
 
-/// Internal. The new state of one object.
-#[doc(hidden)]
+/// The new state of one object.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ItemChange {
     /// Its namespace and name.
@@ -42,15 +40,13 @@ impl SnapshotDelta {
 }
 
 impl Snapshot {
-    /// Internal. Set if it was made from the previous snapshot.
-    #[doc(hidden)]
+    /// Set if it was made from the previous snapshot.
     #[must_use]
     pub fn delta(&self) -> Option<&SnapshotDelta> {
         self.delta.as_ref()
     }
 
-    /// Internal. The objects that may hold a secret.
-    #[doc(hidden)]
+    /// The objects that may hold a secret.
     #[must_use]
     pub fn sensitive_items(&self) -> &[Arc<SnapshotItem>] {
         self.sensitive.as_ref().unwrap_or(&self.items)

@@ -56,16 +56,14 @@ impl RunOutcome {
         }
     }
 
-    /// Internal. The operations that a failed run discards, if others would be applied. They must pass the grant too.
-    #[doc(hidden)]
+    /// The operations that a failed run discards, if others would be applied. They must pass the grant too.
     pub fn discarded_operations(&self) -> impl Iterator<Item = &Operation> {
         let applies_some = self.end.is_failure() && self.operations.iter().any(|it| it.on_failure);
         self.operations.iter().filter(move |it| applies_some && !it.on_failure)
     }
 
-    /// Internal. The failure of this run, if the refusal of a discarded operation keeps the others from being applied. It does
+    /// The failure of this run, if the refusal of a discarded operation keeps the others from being applied. It does
     /// if the operation is denied or malformed, but not if its kind is not served: the run may have failed for that reason.
-    #[doc(hidden)]
     #[must_use]
     pub fn withheld_by(&self, hook: &str, refusal: &Failure) -> Option<Failure> {
         let what = match Code::parse(&refusal.reason) {

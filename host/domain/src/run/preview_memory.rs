@@ -11,8 +11,7 @@ use crate::reason::Code;
 /// How many times the output of one run a plan can keep.
 const OUTPUTS_PER_PLAN: u64 = 8;
 
-/// Internal. A real run drops each object after its operation. A plan keeps the state before and after each of them, for all runs.
-#[doc(hidden)]
+/// A real run drops each object after its operation. A plan keeps the state before and after each of them, for all runs.
 #[derive(Debug, Clone, Default)]
 pub struct PreviewMemory {
     bytes: u64,

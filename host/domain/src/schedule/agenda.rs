@@ -15,8 +15,7 @@ pub struct Agenda<T> {
     seen: i64,
 }
 
-/// Internal. One time of a schedule.
-#[doc(hidden)]
+/// One time of a schedule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Occurrence {
     /// The last time that has come.
@@ -43,8 +42,7 @@ fn last_due(schedule: &Schedule, zone: &Zone, first: i64, now: i64) -> i64 {
 }
 
 impl Agenda<(String, String)> {
-    /// Internal. Continues a schedule of a hook where the status has left it, unless its crontab has changed.
-    #[doc(hidden)]
+    /// Continues a schedule of a hook where the status has left it, unless its crontab has changed.
     pub fn resume(&mut self, status: &ScheduleStatus, crontab: &str) {
         let Ok(handled) = status.handled_until.parse::<jiff::Timestamp>() else { return };
         for ((hook, name), schedule, next) in &mut self.entries {
@@ -80,8 +78,7 @@ impl<T> Agenda<T> {
         self.occurrences(now_unix_ms).into_iter().map(|(what, _)| what).collect()
     }
 
-    /// Internal. As [`Self::due`], with the times.
-    #[doc(hidden)]
+    /// As [`Self::due`], with the times.
     pub fn occurrences(&mut self, now_unix_ms: i64) -> Vec<(&T, Occurrence)> {
         let back = i64::try_from(CLOCK_SET_BACK.as_millis()).unwrap_or(i64::MAX);
         let set_back = self.seen.saturating_sub(now_unix_ms) > back;

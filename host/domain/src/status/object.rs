@@ -1,4 +1,4 @@
-//! Internal. Makes `status` of an Application or Module from the state of its pipeline.
+//! Makes `status` of an Application or Module from the state of its pipeline.
 
 use barbless_api::crd::{ApplicationStatus, Condition, CurrentVersion, PendingApproval, PendingDeletion, Summary, Url};
 use jiff::Timestamp;
@@ -9,9 +9,8 @@ use crate::application::status::{StatusHistory, keep_transition_times};
 use crate::pipeline::App;
 
 impl App {
-    /// Internal. The whole status for the conditions of an [`Effect::WriteStatus`](crate::effect::Effect::WriteStatus). The
+    /// The whole status for the conditions of an [`Effect::WriteStatus`](crate::effect::Effect::WriteStatus). The
     /// settings, URLs and outputs in it are not redacted.
-    #[doc(hidden)]
     #[must_use]
     pub fn application_status(&self, conditions: &Status, history: StatusHistory) -> ApplicationStatus {
         let mut status = ApplicationStatus::from(conditions);

@@ -135,8 +135,7 @@ impl UpdateStatus {
         self
     }
 
-    /// Internal. The same if the release record says that its version has replaced that of the spec, with or without a policy.
-    #[doc(hidden)]
+    /// The same if the release record says that its version has replaced that of the spec, with or without a policy.
     #[must_use]
     pub fn restored(mut self, spec: &UpdateSpec, deployed: &str, replaced: &str) -> Self {
         if self.selected.is_some() || replaced != spec.package_version || deployed == spec.version() {
@@ -169,8 +168,7 @@ impl UpdateStatus {
         self.selection(spec).map(|it| it.version.as_str())
     }
 
-    /// Internal. Puts the selected version, and the rollback to it, into the input of the application.
-    #[doc(hidden)]
+    /// Puts the selected version, and the rollback to it, into the input of the application.
     pub fn select(&self, spec: &UpdateSpec, input: &mut ApplicationInput) {
         let spec = &spec.with_upgrade_request(input.requests.upgrade.clone());
         self.select_version(spec, input);

@@ -1,4 +1,4 @@
-//! Internal. Keeps a hook from reading its own earlier output. See docs/internals/decisions/0034.
+//! Keeps a hook from reading its own earlier output. See docs/internals/decisions/0034.
 //!
 //! A value that a hook sets before the render is *derived* if the hook would compute it again from its input. It is stored like
 //! any other, so that a release can be rendered while its hooks wait. But the hook does not see it in its next run, and it is
@@ -98,7 +98,6 @@ impl Patches {
     }
 }
 
-#[doc(hidden)]
 impl Values {
     /// The result is not checked against the schema, which may require what a hook is about to set.
     fn without(&self, is_left_out: impl Fn(&Patch) -> bool) -> Self {
@@ -114,19 +113,19 @@ impl Values {
         self.followed_by(Self { patches, own: computed(Arc::clone(&self.own.settings), values), ..self.clone() })
     }
 
-    /// Internal. The documents without anything that hooks have set.
+    /// The documents without anything that hooks have set.
     #[must_use]
     pub fn without_hooks(&self) -> Computed {
         self.without(|_| true).computed().clone()
     }
 
-    /// Internal. The same without what these hooks have derived.
+    /// The same without what these hooks have derived.
     #[must_use]
     pub fn without_derived(&self, hooks: &[String]) -> Self {
         self.without(|it| hooks.contains(&it.hook) && self.patches.is_derived(it))
     }
 
-    /// Internal. The same without the changes of a hook that are not classified, if it has any.
+    /// The same without the changes of a hook that are not classified, if it has any.
     #[must_use]
     pub fn without_unclassified(&self, hook: &str) -> Option<Self> {
         let is_open = |it: &Patch| it.hook == hook && may_be_derived(&it.change);
@@ -134,7 +133,7 @@ impl Values {
             .then(|| self.without(is_open))
     }
 
-    /// Internal. The same without what a hook has derived, and does not set again with these changes.
+    /// The same without what a hook has derived, and does not set again with these changes.
     #[must_use]
     pub fn without_abandoned(&self, hook: &str, changes: &[ValuesChange]) -> Self {
         self.without(|it| {
@@ -142,21 +141,21 @@ impl Values {
         })
     }
 
-    /// Internal. The pointers of what a hook has stored outside `/internal`.
+    /// The pointers of what a hook has stored outside `/internal`.
     #[must_use]
     pub fn public_pointers(&self, hook: &str) -> Vec<String> {
         let own = self.patches.entries.iter().filter(|it| it.hook == hook && may_be_derived(&it.change));
         own.map(|it| it.change.pointer.clone()).collect()
     }
 
-    /// Internal. The documents without those values, and without any value of the hook.
+    /// The documents without those values, and without any value of the hook.
     #[must_use]
     pub fn without_state(&self, hook: &str) -> [Computed; 2] {
         [self.without(|it| it.hook == hook && may_be_derived(&it.change)), self.without(|it| it.hook == hook)]
             .map(|it| it.computed().clone())
     }
 
-    /// Internal. The classification of changes that only repeat what the hook has stored.
+    /// The classification of changes that only repeat what the hook has stored.
     #[must_use]
     pub fn known_derived(&self, hook: &str, changes: &[ValuesChange]) -> Option<Derived> {
         let mut derived = Derived::new();
@@ -167,7 +166,7 @@ impl Values {
         Some(derived)
     }
 
-    /// Internal. Stores the classification of a hook's changes.
+    /// Stores the classification of a hook's changes.
     pub fn mark_derived(&mut self, hook: &str, derived: &Derived) {
         let Patches { entries, derived: marks, .. } = &mut self.patches;
         for pointer in entries.iter().filter(|it| it.hook == hook).map(|it| &it.change.pointer) {

@@ -1,4 +1,4 @@
-//! Internal. Which values of hooks outlive the code that set them. See `docs/authoring/generated-values.md`.
+//! Which values of hooks outlive the code that set them. See `docs/authoring/generated-values.md`.
 //!
 //! A stored change is *generated* once a Secret contains its value. When an attachment changes or a hook is removed, its
 //! generated changes are *carried over*, and its other changes are dropped.
@@ -114,9 +114,8 @@ fn follow_rename(entry: &mut Patch, before: &BTreeMap<String, String>, now: &BTr
     }
 }
 
-#[doc(hidden)]
 impl Patches {
-    /// Internal. What stays when a package with these hooks and attachments is activated.
+    /// What stays when a package with these hooks and attachments is activated.
     #[must_use]
     pub fn for_hooks(&self, hooks: &BTreeSet<String>, attachments: &[Resolved]) -> Self {
         let before = &self.provenance.attachments;
@@ -166,7 +165,7 @@ impl Patches {
         }
     }
 
-    /// Internal. Takes these attachments for the authors of changes that were stored without a digest, as 0.1.2 did.
+    /// Takes these attachments for the authors of changes that were stored without a digest, as 0.1.2 did.
     pub fn attribute_to(&mut self, attachments: &[Resolved]) {
         if self.provenance.is_empty() && !self.entries.is_empty() {
             self.provenance.attachments = code_digests(attachments);
@@ -174,7 +173,7 @@ impl Patches {
         }
     }
 
-    /// Internal. Marks the changes whose values the Secrets among these manifests contain.
+    /// Marks the changes whose values the Secrets among these manifests contain.
     pub fn mark_generated<'a>(&mut self, manifests: impl IntoIterator<Item = &'a Value>) {
         self.mark_contained_in(search::secrets(manifests));
     }
@@ -215,14 +214,14 @@ impl Patches {
         self.entries.iter().filter_map(|it| Some((it, it.change.value.as_ref()?, *known.get(&it.change.pointer)?)))
     }
 
-    /// Internal. The keys of these manifests' Secrets that contain a generated value.
+    /// The keys of these manifests' Secrets that contain a generated value.
     pub fn generated_keys<'a>(&self, manifests: impl IntoIterator<Item = &'a Value>) -> BTreeSet<SecretKey> {
         let texts = search::texts_of(self.generated().map(|(_, value, _)| value));
         let entries = search::entries(manifests).into_iter();
         entries.filter(|(_, content)| texts.iter().any(|it| search::contains(content, it))).map(|it| it.0).collect()
     }
 
-    /// Internal. The keys that have a rotated value in the `current` manifests, and another one in the `earlier` ones.
+    /// The keys that have a rotated value in the `current` manifests, and another one in the `earlier` ones.
     pub fn rotated_keys<'a>(
         &self,
         current: impl IntoIterator<Item = &'a Value>,
@@ -239,19 +238,18 @@ impl Patches {
     }
 }
 
-#[doc(hidden)]
 impl Values {
-    /// Internal. See [`Patches::mark_generated`].
+    /// See [`Patches::mark_generated`].
     pub fn mark_generated<'a>(&mut self, manifests: impl IntoIterator<Item = &'a Value>) {
         self.patches.mark_generated(manifests);
     }
 
-    /// Internal. Marks the changes whose values these operations write to a Secret.
+    /// Marks the changes whose values these operations write to a Secret.
     pub fn mark_written(&mut self, operations: &[Operation]) {
         self.patches.mark_written(operations);
     }
 
-    /// Internal. Notes the code with which a hook has just changed the values.
+    /// Notes the code with which a hook has just changed the values.
     pub fn note_author(&mut self, hook: &str, attachments: &[Resolved]) {
         let Patches { entries, provenance, .. } = &mut self.patches;
         let Some(author) = attachments.iter().find(|it| attachment::owner(hook) == Some(&it.attachment.name)) else {
@@ -261,7 +259,7 @@ impl Values {
         provenance.retain(entries);
     }
 
-    /// Internal. Notes a run that was committed, with its operations.
+    /// Notes a run that was committed, with its operations.
     pub fn note_run(&mut self, hook: &str, trigger: &Trigger, operations: &[Operation]) {
         if *trigger == Trigger::Lifecycle(Stage::BeforeHelm) {
             // The hook has seen the values and left them alone. If it replaces one later, it means to.

@@ -41,22 +41,19 @@ pub(super) fn refuse(name: &str, value: Option<&Value>, is_module: bool) -> Opti
 }
 
 impl ValuesChange {
-    /// Internal. The pointer under which an output is kept.
-    #[doc(hidden)]
+    /// The pointer under which an output is kept.
     #[must_use]
     pub fn output_pointer(name: &str) -> String {
         format!("{PREFIX}{name}")
     }
 
-    /// Internal. The name of the output that a pointer stands for.
-    #[doc(hidden)]
+    /// The name of the output that a pointer stands for.
     #[must_use]
     pub fn output_name(pointer: &str) -> Option<&str> {
         pointer.strip_prefix(PREFIX)
     }
 
-    /// Internal. Whether it sets or removes an output.
-    #[doc(hidden)]
+    /// Whether it sets or removes an output.
     #[must_use]
     pub fn is_output(&self) -> bool {
         name(self).is_some()
@@ -64,8 +61,7 @@ impl ValuesChange {
 }
 
 impl Patches {
-    /// Internal. The outputs that hooks have set.
-    #[doc(hidden)]
+    /// The outputs that hooks have set.
     #[must_use]
     pub fn outputs(&self) -> BTreeMap<String, String> {
         let changes = self.entries.iter().map(|it| &it.change);
@@ -87,8 +83,7 @@ impl Patches {
 }
 
 impl Values {
-    /// Internal. The document as a test case checks it: with each output under the key that a hook sets.
-    #[doc(hidden)]
+    /// The document as a test case checks it: with each output under the key that a hook sets.
     #[must_use]
     pub fn with_outputs(&self) -> Value {
         let mut document = Value::clone(&self.computed().values);

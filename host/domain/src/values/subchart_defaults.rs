@@ -1,4 +1,4 @@
-//! Internal. Lays the defaults of subcharts beneath the values, as Helm does.
+//! Lays the defaults of subcharts beneath the values, as Helm does.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Internal. A run of a hook that is stored before its operations, so that another process can finish it.
+//! A run of a hook that is stored before its operations, so that another process can finish it.
 //!
 //! Its values alone would not do: a hook that finds them set does not repeat the operations that were never applied.
 
@@ -54,9 +54,8 @@ impl UnfinishedRun {
     }
 }
 
-#[doc(hidden)]
 impl Patches {
-    /// Internal. Adds the values of a run whose hook is gone. [`Self::for_hooks`] keeps those that it wrote to a Secret.
+    /// Adds the values of a run whose hook is gone. [`Self::for_hooks`] keeps those that it wrote to a Secret.
     pub fn add_abandoned(&mut self, run: &UnfinishedRun) {
         for change in &run.values {
             self.store(&run.hook, change);

@@ -103,8 +103,7 @@ impl Endpoint {
         Sum::of(&self.token(route)) == Sum::of(&token)
     }
 
-    /// Internal. What a replica shows to another to get the machine code of this name.
-    #[doc(hidden)]
+    /// What a replica shows to another to get the machine code of this name.
     #[must_use]
     pub fn machine_code_token(&self, name: &str) -> String {
         hex::encode(&Sum::of(&(&self.key, "machine code", name)).digest[..16])

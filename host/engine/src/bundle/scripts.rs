@@ -89,8 +89,7 @@ fn hooks_component(texts: &Texts) -> Option<Vec<u8>> {
     component(texts, |path, text| is_script(path) && imports_sdk(text))
 }
 
-/// Internal. Whether a script imports something from the SDK.
-#[doc(hidden)]
+/// Whether a script imports something from the SDK.
 #[must_use]
 pub fn imports_sdk(text: &str) -> bool {
     let mut names = ["\"barbless\"", "'barbless'"].into_iter().flat_map(|name| text.match_indices(name));

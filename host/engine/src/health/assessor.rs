@@ -81,7 +81,6 @@ impl Assessor {
     }
 
     /// Whether a check is known to exist for the kind of this object. Components do not declare their kinds.
-    #[doc(hidden)]
     pub fn covers(&self, object: &Value) -> bool {
         self.0.checks.covers(object)
     }

@@ -114,8 +114,7 @@ impl Process {
         self.metered_transport(client.clone()).into_client()
     }
 
-    /// Internal. The same as a transport.
-    #[doc(hidden)]
+    /// The same as a transport.
     #[must_use]
     pub fn metered_transport(&self, client: kube::Client) -> Transport {
         let process = self.clone();

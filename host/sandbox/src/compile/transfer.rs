@@ -1,4 +1,4 @@
-//! Internal. Machine code that goes from one process of the operator to another, so that it is compiled once.
+//! Machine code that goes from one process of the operator to another, so that it is compiled once.
 
 use std::fs::File;
 use std::io::Take;

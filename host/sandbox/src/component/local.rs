@@ -24,12 +24,11 @@ pub(super) struct LocalBuilds {
     winch: Arc<Inner>,
 }
 
-/// Internal. Records that this user has built the component with this digest. If it replaces an earlier build, that
+/// Records that this user has built the component with this digest. If it replaces an earlier build, that
 /// one's record and machine code are deleted, so that edits do not fill the disk.
 ///
 /// # Errors
 /// If the cache folder cannot be written.
-#[doc(hidden)]
 pub fn record_local_build(cache: &Path, digest: &str, replaces: Option<&str>) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(cache)?;
     fs::write(record(cache, digest), [])?;
@@ -52,11 +51,10 @@ fn hexadecimal(digest: &str) -> &str {
 }
 
 impl Sandbox {
-    /// Internal. A sandbox that compiles the components of [`record_local_build`] quickly, where Winch is supported.
+    /// A sandbox that compiles the components of [`record_local_build`] quickly, where Winch is supported.
     ///
     /// # Errors
     /// [`SandboxError`].
-    #[doc(hidden)]
     pub fn for_development(config: Config) -> Result<Self, SandboxError> {
         let mut sandbox = Self::new(config.clone())?;
         let Some(cache) = config.cache.clone() else { return Ok(sandbox) };

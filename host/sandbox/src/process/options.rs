@@ -7,7 +7,7 @@ use crate::component::Component;
 use crate::contract::v0_1;
 use crate::prepared::Prepared;
 
-/// Internal. What a `process-hooks` component has to know about its package and release. A replay needs the same.
+/// What a `process-hooks` component has to know about its package and release. A replay needs the same.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ProcessOptions {
@@ -18,8 +18,7 @@ pub struct ProcessOptions {
 }
 
 impl Prepared {
-    /// Internal. The same with other options.
-    #[doc(hidden)]
+    /// The same with other options.
     #[must_use]
     pub fn with_process_options(&self, options: ProcessOptions) -> Self {
         let mut prepared = self.clone();
@@ -27,8 +26,7 @@ impl Prepared {
         prepared
     }
 
-    /// Internal. Its options.
-    #[doc(hidden)]
+    /// Its options.
     #[must_use]
     pub fn process_options(&self) -> ProcessOptions {
         self.process_options
@@ -36,15 +34,13 @@ impl Prepared {
 }
 
 impl Component {
-    /// Internal. Whether it exports `process-hooks` of contract 0.1.1. Such a component keeps the behaviour of that release.
-    #[doc(hidden)]
+    /// Whether it exports `process-hooks` of contract 0.1.1. Such a component keeps the behaviour of that release.
     #[must_use]
     pub fn has_first_process_contract(&self) -> bool {
         self.process_version() == Some("0.1.1")
     }
 
-    /// Internal. Whether it exports a later `process-hooks`, and was not written with the JavaScript SDK of 0.1.2.
-    #[doc(hidden)]
+    /// Whether it exports a later `process-hooks`, and was not written with the JavaScript SDK of 0.1.2.
     #[must_use]
     pub fn follows_addon_operator(&self) -> bool {
         self.process_version().is_some() && !self.has_first_process_contract() && !v0_1::is_javascript(self.imports())

@@ -67,11 +67,10 @@ pub async fn foresee(client: kube::Client, sandbox: Sandbox, wish: &PlanRequest)
     Ok(Box::pin(foresee_review(client, sandbox, wish)).await?.document)
 }
 
-/// Internal. The same, with all that commands show.
+/// The same, with all that commands show.
 ///
 /// # Errors
 /// As [`foresee`].
-#[doc(hidden)]
 pub async fn foresee_review(client: kube::Client, sandbox: Sandbox, wish: &PlanRequest) -> Result<Review, Report> {
     let cluster = Cluster::new(harmless(client));
     let local = LocalPlatform::complete(None, true, &[], &cluster.version().await?);

@@ -29,8 +29,7 @@ pub struct GeneratedValues {
     pub(super) replacements: Vec<Replacement>,
 }
 
-/// Internal. A generated string in a field of an object. It has no `Debug`, because it is secret.
-#[doc(hidden)]
+/// A generated string in a field of an object. It has no `Debug`, because it is secret.
 pub struct Password<'a> {
     /// The kind of the object.
     pub kind: &'a str,
@@ -145,21 +144,18 @@ impl GeneratedValues {
         })
     }
 
-    /// Internal. The `SECRET/KEY` entries that have one of them.
-    #[doc(hidden)]
+    /// The `SECRET/KEY` entries that have one of them.
     pub fn secret_keys(&self) -> BTreeSet<String> {
         let fields = self.entries.iter().filter(|entry| !entry.dormant).flat_map(Entry::field_names);
         fields.filter_map(Field::secret_key).map(|(secret, key)| format!("{secret}/{key}")).collect()
     }
 
-    /// Internal. The name and key of each Secret entry that has or had one of them, also one that `lookup` keeps.
-    #[doc(hidden)]
+    /// The name and key of each Secret entry that has or had one of them, also one that `lookup` keeps.
     pub fn all_secret_keys(&self) -> impl Iterator<Item = (String, String)> {
         self.entries.iter().flat_map(Entry::field_names).filter_map(Field::secret_key)
     }
 
-    /// Internal. The random strings in objects. `earlier` are the values of the deployed revision.
-    #[doc(hidden)]
+    /// The random strings in objects. `earlier` are the values of the deployed revision.
     pub fn passwords<'a>(&'a self, earlier: &Self) -> Vec<Password<'a>> {
         let is_password =
             |it: &&Entry| !it.dormant && (it.function.starts_with("rand") || it.function.starts_with("uuid"));
@@ -203,8 +199,7 @@ impl GeneratedValues {
         !rotated.is_empty()
     }
 
-    /// Internal. Gives a Secret, or one of its keys, the values of an earlier state again.
-    #[doc(hidden)]
+    /// Gives a Secret, or one of its keys, the values of an earlier state again.
     pub fn undo_rotation(&mut self, secret: &str, key: Option<&str>, earlier: &Self) {
         let keys_of = |entry: &Entry| Vec::from_iter(entry.field_names().filter_map(Field::secret_key));
         let is_named =
@@ -220,28 +215,24 @@ impl GeneratedValues {
         self.entries.extend(earlier.entries.iter().filter(|it| is_named(it)).cloned());
     }
 
-    /// Internal. Forgets the values that only annotations of Pods depend on. Charts use them to restart Pods in an upgrade:
+    /// Forgets the values that only annotations of Pods depend on. Charts use them to restart Pods in an upgrade:
     /// <https://helm.sh/docs/howto/charts_tips_and_tricks/#automatically-roll-deployments>.
-    #[doc(hidden)]
     pub fn forget_pod_annotations(&mut self) {
         self.entries.retain(|entry| !is_for_pod_annotations(entry));
     }
 
-    /// Internal. Also forgets those in labels of Pods and in names of Jobs.
-    #[doc(hidden)]
+    /// Also forgets those in labels of Pods and in names of Jobs.
     pub fn forget_triggers(&mut self) {
         self.entries.retain(|entry| !is_trigger(entry));
     }
 
-    /// Internal. Replaces those values with the ones of an earlier state.
-    #[doc(hidden)]
+    /// Replaces those values with the ones of an earlier state.
     pub fn restore_triggers(&mut self, earlier: Self) {
         self.forget_triggers();
         self.entries.extend(earlier.entries.into_iter().filter(is_trigger));
     }
 
-    /// Internal. Takes the passwords that somebody has put into Secrets, where no `lookup` can find them.
-    #[doc(hidden)]
+    /// Takes the passwords that somebody has put into Secrets, where no `lookup` can find them.
     pub fn follow_edits_of(&mut self, secrets: &[serde_json::Value], namespace: &str) {
         let live = super::fields::Fields::of(secrets, namespace);
         let mut edited = Vec::new();

@@ -18,11 +18,10 @@ pub fn declaration(name: &str, text: &str) -> Result<HookDeclaration, Vec<Proble
     declaration_within(name, text, &mut DocumentBudget::new(FILE_MEMORY_BYTES))
 }
 
-/// Internal. [`declaration`] for one of several hooks that share a budget.
+/// [`declaration`] for one of several hooks that share a budget.
 ///
 /// # Errors
 /// The same.
-#[doc(hidden)]
 pub fn declaration_within(
     name: &str,
     text: &str,

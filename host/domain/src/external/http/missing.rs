@@ -11,7 +11,7 @@ use crate::grant::Interface;
 /// Endings of names that resolve inside a cluster or a private network.
 const INTERNAL_SUFFIXES: [&str; 3] = [".svc", ".local", ".internal"];
 
-/// Internal. The fields to add to a grant. It is displayed as a remedy.
+/// The fields to add to a grant. It is displayed as a remedy.
 #[derive(Debug, Default)]
 pub struct MissingGrant {
     /// Set if there is no grant yet, so that the text is a complete one.

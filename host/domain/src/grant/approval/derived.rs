@@ -5,9 +5,8 @@ use super::{Approval, ApprovalRequest};
 use crate::grant::Permission;
 use crate::grant::difference::added;
 
-#[doc(hidden)]
 impl ApprovalRequest<'_> {
-    /// Internal. The permissions of the approval that covers most of the others. Approvals do not add up.
+    /// The permissions of the approval that covers most of the others. Approvals do not add up.
     #[must_use]
     pub fn widest(&self, approvals: &[Approval]) -> Vec<Permission> {
         let applies = |it: &&Approval| it.applies_to(self.repository, self.package, self.application.namespace());
@@ -16,7 +15,7 @@ impl ApprovalRequest<'_> {
         all.iter().max_by_key(|it| (covered(it), it.len())).map(|it| (*it).clone()).unwrap_or_default()
     }
 
-    /// Internal. [`Self::widest`] and the permissions of this request. Once approved, that is the widest approval.
+    /// [`Self::widest`] and the permissions of this request. Once approved, that is the widest approval.
     #[must_use]
     pub fn with_widest(&self, approvals: &[Approval]) -> Vec<Permission> {
         let widest = self.widest(approvals);

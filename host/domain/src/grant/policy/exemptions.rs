@@ -69,7 +69,6 @@ impl Exemptions {
     }
 
     /// Whether the revision that stored them was checked with today's rules. Internal.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_current(&self) -> bool {
         self.edition >= EDITION
@@ -77,7 +76,6 @@ impl Exemptions {
 
     /// Exempts a revision that is not [current](Self::is_current) from the rules that were added since. `stored` are the
     /// exemptions of that revision. Call it after all stored exemptions are merged. Internal.
-    #[doc(hidden)]
     pub fn inherit(&mut self, stored: Option<&Self>, version: Option<&str>, manifests: &[(&ObjectRef, &Value)]) {
         let review = Review::of_manifests(manifests, &[]);
         let is_of_cgroups = |need: &&Need| matches!(need, Need::Other(Requirement(Rule::Pod { setting, .. })) if pod_security::is_of_cgroups(setting));

@@ -17,7 +17,6 @@ const OWNER_DEPTH_MAX: usize = 8;
 const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// A read that the policy needs. Internal.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Query {
     /// One object.
@@ -27,7 +26,6 @@ pub enum Query {
 }
 
 /// The result of a [`Query`]. Internal.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub enum Answer {
     /// What exists.

@@ -87,8 +87,7 @@ pub(super) fn is_of_cgroups(setting: &str) -> bool {
     setting == HOST_CGROUPS || setting.starts_with(CGROUP_MOUNT_MODE)
 }
 
-/// Internal. A warning if a level applies to some of the objects, and the server may have rules that are not checked.
-#[doc(hidden)]
+/// A warning if a level applies to some of the objects, and the server may have rules that are not checked.
 #[must_use]
 pub fn unknown_rules<'a>(
     level: PodSecurity,

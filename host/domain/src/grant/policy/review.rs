@@ -15,7 +15,6 @@ use crate::manifest::marks::is_create_only;
 use crate::operation::precheck::EarlierOperations;
 
 /// What a write needs, before the cluster is asked. Internal.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Review<'a> {
     /// With the first object that has each need.

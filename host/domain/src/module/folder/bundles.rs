@@ -46,9 +46,8 @@ impl Folder {
             .hint(format!("{guess}correct --bundle, or define the bundle by creating {file}")))
     }
 
-    /// Internal. A warning for each switch of a module which the folder does not have. It is no error, because
+    /// A warning for each switch of a module which the folder does not have. It is no error, because
     /// editions share these files, and a module can come from a repository.
-    #[doc(hidden)]
     #[must_use]
     pub fn unmatched_switches(&self, bundle: &str, files: &PackageSource) -> Vec<String> {
         let keys = Vec::from_iter(self.modules.iter().map(|(module, _)| values_key(&module.name)));

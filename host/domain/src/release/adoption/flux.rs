@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::identity::ApplicationId;
 use crate::reason::Code;
 
-/// Internal. Fails if one of these HelmReleases is for the release and is not suspended.
+/// Fails if one of these HelmReleases is for the release and is not suspended.
 ///
 /// # Errors
 /// `AdoptionBlocked`.

@@ -16,7 +16,7 @@ use crate::request::TAKE_OVER_ALLOW_CHANGES;
 /// Limits the renders of one search. Only numbers whose type changes the output cost further renders.
 const TRIALS_MAX: usize = 256;
 
-/// Internal. Call [`Self::next_trial`] and [`Self::record`] in turn.
+/// Call [`Self::next_trial`] and [`Self::record`] in turn.
 #[derive(Debug)]
 pub struct IntegerSearch {
     recorded: Words,

@@ -40,8 +40,7 @@ pub fn with_helm_values(package: &Arc<Package>, settings: Value, stored: &Map<St
     (package, merged)
 }
 
-/// Internal. The stored values without those that the settings take back with a null.
-#[doc(hidden)]
+/// The stored values without those that the settings take back with a null.
 #[must_use]
 pub fn without_taken_back(stored: &Map<String, Value>, settings: &Value) -> Map<String, Value> {
     let kept = stored.iter().filter_map(|(key, value)| match (value, settings.get(key)) {
@@ -54,8 +53,7 @@ pub fn without_taken_back(stored: &Map<String, Value>, settings: &Value) -> Map<
     kept.collect()
 }
 
-/// Internal. The settings that give `effective` over the stored values, and repeat none of them.
-#[doc(hidden)]
+/// The settings that give `effective` over the stored values, and repeat none of them.
 #[must_use]
 pub fn settings_over(stored: &Map<String, Value>, effective: &Map<String, Value>) -> Map<String, Value> {
     let changed = effective.iter().filter(|(key, value)| stored.get(*key) != Some(value)).map(|(key, value)| {
@@ -69,9 +67,8 @@ pub fn settings_over(stored: &Map<String, Value>, effective: &Map<String, Value>
     changed.chain(taken_back).collect()
 }
 
-/// Internal. Removes the nulls that only take back a stored value. Helm passes a null on to the templates unless it meets
+/// Removes the nulls that only take back a stored value. Helm passes a null on to the templates unless it meets
 /// one of the `defaults`.
-#[doc(hidden)]
 pub fn drop_spent_nulls(merged: &mut Value, stored: &Map<String, Value>, defaults: &Value) {
     let Some(members) = merged.as_object_mut() else { return };
     for (key, earlier) in stored.iter().filter(|(_, earlier)| !earlier.is_null()) {
@@ -101,8 +98,7 @@ pub fn without_helm_values(effective: &Value, given: &Value, stored: &Map<String
     shown.collect()
 }
 
-/// Internal. The stored values that the settings do not override.
-#[doc(hidden)]
+/// The stored values that the settings do not override.
 #[must_use]
 pub fn inherited_values(stored: &Map<String, Value>, given: &Value) -> Map<String, Value> {
     let inherited = stored.iter().filter_map(|(key, value)| match (value, given.get(key)) {
@@ -116,8 +112,7 @@ pub fn inherited_values(stored: &Map<String, Value>, given: &Value) -> Map<Strin
     inherited.collect()
 }
 
-/// Internal. JSON pointers that cover these values. If there are too many, the deepest maps are named as wholes.
-#[doc(hidden)]
+/// JSON pointers that cover these values. If there are too many, the deepest maps are named as wholes.
 #[must_use]
 pub fn value_pointers(values: &Map<String, Value>) -> Vec<String> {
     const POINTERS_MAX: usize = 500;

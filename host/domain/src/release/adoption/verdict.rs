@@ -14,7 +14,7 @@ use crate::request::{FIELD_CONFLICTS, TAKE_OVER_ALLOW_CHANGES};
 /// Differences listed in a failure. The message has to fit into a condition.
 const LISTED_MAX: usize = 20;
 
-/// Internal. An adoption that has not succeeded yet.
+/// An adoption that has not succeeded yet.
 #[derive(Debug)]
 pub struct Adoption<'a> {
     /// The name and the version of the chart in Helm's current revision.

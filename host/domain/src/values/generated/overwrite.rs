@@ -39,8 +39,7 @@ pub struct Overwrite {
 }
 
 impl Values {
-    /// Internal. The overwrites in a run's changes of which it matters whether they are random.
-    #[doc(hidden)]
+    /// The overwrites in a run's changes of which it matters whether they are random.
     #[must_use]
     pub fn overwrites(&self, hook: &str, changes: &[ValuesChange]) -> Vec<Overwrite> {
         let provenance = &self.patches.provenance;
@@ -103,9 +102,8 @@ impl Values {
         }
     }
 
-    /// Internal. Notes as rotations the overwrites that a run has copied from these objects or projections. A rollback does not
+    /// Notes as rotations the overwrites that a run has copied from these objects or projections. A rollback does not
     /// change their source.
-    #[doc(hidden)]
     pub fn note_copies<'a>(&mut self, overwrites: &[Overwrite], sources: impl Iterator<Item = &'a Value>) {
         let texts = BTreeSet::from_iter(sources.flat_map(search::texts));
         for copy in overwrites.iter().filter(|it| it.new.as_str().is_some_and(|new| texts.contains(new))) {
@@ -113,9 +111,8 @@ impl Values {
         }
     }
 
-    /// Internal. Compares overwrites with the changes of a run that had other random numbers. Returns those that must be
+    /// Compares overwrites with the changes of a run that had other random numbers. Returns those that must be
     /// undone, and notes the other random ones as rotations.
-    #[doc(hidden)]
     pub fn judge_overwrites(&mut self, mut overwrites: Vec<Overwrite>, second_run: &[ValuesChange]) -> Vec<Overwrite> {
         let second = changed(&self.own.values, second_run).unwrap_or_default();
         overwrites.retain(|it| second.pointer(&it.pointer) != Some(&it.new));

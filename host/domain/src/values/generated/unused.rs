@@ -155,8 +155,7 @@ impl Patches {
         next.without(hook)
     }
 
-    /// Internal. The secrets in the generated values that the current version does not use.
-    #[doc(hidden)]
+    /// The secrets in the generated values that the current version does not use.
     #[must_use]
     pub fn unused_secrets(&self) -> Vec<String> {
         let mut texts = texts_of(self.provenance.unused.iter().filter_map(|it| it.entry.change.value.as_ref()));

@@ -34,8 +34,7 @@ fn not_running() -> Failure {
 }
 
 impl Handle {
-    /// Internal. The redacted response to a request of this user.
-    #[doc(hidden)]
+    /// The redacted response to a request of this user.
     pub async fn serve_action(&self, user: &str, request: &ActionRequest) -> Result<Value, Failure> {
         let parts = self.parts.upgrade().ok_or_else(not_running)?;
         Box::pin(self.respond(&parts, user, request)).await.map_err(|mut failure| {

@@ -51,8 +51,7 @@ pub struct PlanSubject {
 }
 
 impl PlanSubject {
-    /// Internal. The note of a plan for a paused application. The input of its dry run has no pause.
-    #[doc(hidden)]
+    /// The note of a plan for a paused application. The input of its dry run has no pause.
     #[must_use]
     pub fn pause_note(input: &ApplicationInput) -> Option<String> {
         let note = "the Application is paused: none of this happens until spec.paused is removed";

@@ -71,8 +71,7 @@ impl HookTestRunner {
         Ok(Self { package: parts.packages.current()?, parts })
     }
 
-    /// Internal. The runner whose hooks also have their bindings for these settings.
-    #[doc(hidden)]
+    /// The runner whose hooks also have their bindings for these settings.
     pub async fn with_bindings_for(&self, values: &Values) -> Result<Self, Failure> {
         let package =
             Box::pin(settings_bindings::bind(&self.parts.packages, Arc::clone(&self.package), values.computed()))
@@ -126,8 +125,7 @@ impl HookTestRunner {
             .map(|values| with_global(&self.parts.env, values))
     }
 
-    /// Internal. The values with the defaults of subcharts.
-    #[doc(hidden)]
+    /// The values with the defaults of subcharts.
     #[must_use]
     pub fn with_subcharts(&self, documents: Computed) -> Arc<Value> {
         subcharts::with_defaults(&self.parts.packages, documents).values

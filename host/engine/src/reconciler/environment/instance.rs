@@ -214,8 +214,7 @@ impl Instance {
         }
     }
 
-    /// Internal. Leaves it to the caller to fire the schedules.
-    #[doc(hidden)]
+    /// Leaves it to the caller to fire the schedules.
     #[must_use]
     pub fn without_schedule_timers(self) -> Self {
         Self { has_schedule_timers: false, ..self }

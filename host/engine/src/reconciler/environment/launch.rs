@@ -134,8 +134,7 @@ pub(super) enum Runner {
 }
 
 impl Instance {
-    /// Internal. The configuration for [`start`](crate::reconciler::start), or for a dry run.
-    #[doc(hidden)]
+    /// The configuration for [`start`](crate::reconciler::start), or for a dry run.
     #[must_use]
     pub fn launch(role: Role, id: ApplicationId, bundles: Arc<dyn Bundles>, grants: Grants) -> Self {
         let base = Self::new(id, bundles, grants);
@@ -219,29 +218,25 @@ impl Instance {
         Self { is_development, ..self }
     }
 
-    /// Internal. For a plan, which is the same for the same input. The release itself gets a seed that nobody knows.
-    #[doc(hidden)]
+    /// For a plan, which is the same for the same input. The release itself gets a seed that nobody knows.
     #[must_use]
     pub fn for_plan(self, now: Time) -> Self {
         Self { known_seed: Some(Seed::of(&self.id)), moment: Some(now), ..self }
     }
 
-    /// Internal. For a run that must stay within the plan that its user has confirmed.
-    #[doc(hidden)]
+    /// For a run that must stay within the plan that its user has confirmed.
     #[must_use]
     pub fn within(self, confirmed: PlanScope) -> Self {
         Self { confirmed: Some(Arc::new(confirmed)), ..self }
     }
 
-    /// Internal. For the operator, which finds out which approvals were deleted together with the Application.
-    #[doc(hidden)]
+    /// For the operator, which finds out which approvals were deleted together with the Application.
     #[must_use]
     pub fn with_pruned_approvals(self, approvals: watch::Receiver<Vec<Approval>>) -> Self {
         Self { pruned_approvals: Some(approvals), ..self }
     }
 
-    /// Internal. For the dry run of an Application whose sources are not written yet either.
-    #[doc(hidden)]
+    /// For the dry run of an Application whose sources are not written yet either.
     #[must_use]
     pub fn with_draft_sources(self, draft_sources: Vec<serde_json::Value>) -> Self {
         Self { draft_sources, ..self }

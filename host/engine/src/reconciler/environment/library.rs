@@ -54,8 +54,7 @@ impl Library {
         Ok((compiled, Loan { _slot: slot }))
     }
 
-    /// Internal. The component that has been loading for the longest time, with its package.
-    #[doc(hidden)]
+    /// The component that has been loading for the longest time, with its package.
     #[must_use]
     pub fn loading(&self) -> Option<String> {
         self.1.oldest()

@@ -61,9 +61,8 @@ pub async fn plan_uninstall(
 }
 
 impl Handle {
-    /// Internal. What deleting the Application would do, if its release does not stay. The delete hooks run with their grant, but
+    /// What deleting the Application would do, if its release does not stay. The delete hooks run with their grant, but
     /// write nothing and send no HTTP request.
-    #[doc(hidden)]
     pub async fn plan_uninstall(&self, skip_hooks: bool, deletes_data: bool) -> Result<ScopedReview, Failure> {
         let not_loaded = || Code::NotConfigured.failure("the package is not loaded");
         let parts = self.parts.upgrade().ok_or_else(not_loaded)?;
