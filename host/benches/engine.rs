@@ -57,7 +57,7 @@ async fn main() {
     let package = package(&component);
     let config = barbless_devcluster::Config { controllers: false, ..Default::default() };
     let devcluster = DevCluster::start(config).await.unwrap();
-    let cluster = Cluster::new(barbless::app::client_of(&devcluster));
+    let cluster = Cluster::new(barbless_engine::setup::client_by(devcluster.router(), "default"));
     cluster.establish_crds().await.unwrap();
     let id = ApplicationId::new("default", "bench").unwrap();
     cluster.create_application(&id, "bench", "1.0.0", &json!({})).await.unwrap();

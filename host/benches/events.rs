@@ -20,7 +20,6 @@ use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use barbless::notice::Notice;
 use barbless_cluster::{Observation, WatchSpec};
 use barbless_domain::event::Event;
 use barbless_domain::hook::{Change, HookDeclaration, KubernetesBinding, Projection, Trigger, WatchEventType};
@@ -28,6 +27,7 @@ use barbless_domain::identity::Gvk;
 use barbless_domain::limits::LimitOverrides;
 use barbless_domain::run::SnapshotState;
 use barbless_domain::snapshot::{self, Projected, SnapshotStore};
+use barbless_engine::progress::Notice;
 use futures::StreamExt as _;
 use it::support::{TestEngine, component, nothing, package};
 use kube::api::{Api, DynamicObject, Patch, PatchParams, PostParams};

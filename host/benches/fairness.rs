@@ -61,7 +61,12 @@ async fn main() {
         let api = DevCluster::start(Config::default()).await.unwrap();
         let server = api.serve(([127, 0, 0, 1], 0).into()).await.unwrap();
         write(&folder.join("kubeconfig"), server.kubeconfig(None).as_bytes());
-        return Box::pin(measure(Cluster::new(barbless::app::client_by(api.router(), "default")), folder, only)).await;
+        return Box::pin(measure(
+            Cluster::new(barbless_engine::setup::client_by(api.router(), "default")),
+            folder,
+            only,
+        ))
+        .await;
     }
     let Ok(envtest::Source::Programs(programs)) = envtest::source() else { panic!("run tests/envtest/build first") };
     let programs = envtest::Programs::new(&programs).unwrap();

@@ -108,7 +108,7 @@ impl Installation {
     async fn start(folder: &Path, flags: &str) -> Self {
         write(&folder.join("config"), CONFIG);
         let api = DevCluster::start(Config::default()).await.unwrap();
-        let cluster = Cluster::new(barbless::app::client_by(api.router(), "default"));
+        let cluster = Cluster::new(barbless_engine::setup::client_by(api.router(), "default"));
         cluster.establish_crds().await.unwrap();
         let server = api.serve(([127, 0, 0, 1], 0).into()).await.unwrap();
         write(&folder.join("kubeconfig"), server.kubeconfig(None).as_bytes());

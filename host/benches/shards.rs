@@ -43,7 +43,7 @@ async fn main() {
 
 async fn measure(count: usize, shards: usize, component: &[u8]) {
     let api = DevCluster::start(Config::default()).await.unwrap();
-    let cluster = Cluster::new(barbless::app::client_by(api.router(), "default"));
+    let cluster = Cluster::new(barbless_engine::setup::client_by(api.router(), "default"));
     let (server, folder) = (api.serve(([127, 0, 0, 1], 0).into()).await.unwrap(), tempfile::tempdir().unwrap());
     prepare(&cluster, folder.path(), 0, component).await;
     let mut operators = Vec::from_iter((0..shards).map(|replica| {

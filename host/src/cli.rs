@@ -18,7 +18,6 @@ mod help;
 mod history;
 mod install;
 mod manifests;
-mod namespace;
 pub mod package;
 mod permissions;
 mod run;
@@ -37,7 +36,6 @@ pub use history::{Listing, Logs, Replay, Runs, Selection, Test};
 pub use install::HistoryFlags;
 pub(crate) use install::whole_seconds;
 pub use install::{Crds, Install, Manifests, PodSecurityLevel, Uninstall, Upgrade};
-pub use namespace::NamespaceFlag;
 pub use permissions::Permissions;
 pub use run::RunAction;
 pub use source::{AttachFlags, ChartSource, ValueFlags};
@@ -121,9 +119,6 @@ pub enum Command {
     Logs(Logs),
     /// Replay a recorded run with its own component or another, and compare the results.
     Replay(Replay),
-    /// Describe a component: imports, hooks, requested interfaces, digest and size.
-    #[command(hide = true)]
-    Inspect(Inspect),
     /// Look into the operator and into components.
     #[command(subcommand, name = "debug")]
     DebugTool(DebugTool),
@@ -311,29 +306,12 @@ pub struct Render {
     /// the package's requirements.
     #[arg(long, value_name = "FILE")]
     pub platform: Option<PathBuf>,
-    /// Settings of a package, or values of a chart (YAML or JSON files or URLs, `-` for standard input; later ones win).
-    #[arg(short = 'f', long = "values", value_name = "FILE")]
-    pub values: Vec<PathBuf>,
-    /// Set values (`a.b=1,c[0]=x,d={y,z}`); numbers, booleans and null keep their types.
-    #[arg(long, value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
-    /// Set string values (`key=value,...`).
-    #[arg(long, value_name = "KEY=TEXT")]
-    pub set_string: Vec<String>,
-    /// Set JSON values (`key=json,...`), or pass one JSON object.
-    #[arg(long, value_name = "KEY=JSON")]
-    pub set_json: Vec<String>,
-    /// Set values from the contents of files (`key=path,...`).
-    #[arg(long, value_name = "KEY=FILE")]
-    pub set_file: Vec<String>,
-    /// Set one literal string value (`key=value`), without parsing the value.
-    #[arg(long, value_name = "KEY=TEXT")]
-    pub set_literal: Vec<String>,
+    /// Its settings or values.
     #[command(flatten)]
-    pub namespace_flag: NamespaceFlag,
+    pub values: ValueFlags,
     /// Namespace of the release. Default: $HELM_NAMESPACE, then for `template` that of the context, then `default`.
-    #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default", hide_default_value = true)]
-    pub namespace: String,
+    #[arg(short, long, env = "BARBLESS_NAMESPACE")]
+    pub namespace: Option<String>,
     /// Name of the release, which can also precede the chart. Default: the name of the package, or `release-name`.
     #[arg(long)]
     pub name: Option<String>,
@@ -388,12 +366,6 @@ pub struct Render {
 }
 
 impl Render {
-    /// The released fields of this struct, as the other commands have them.
-    pub(crate) fn value_flags(&self) -> ValueFlags {
-        let Self { values, set, set_string, set_json, set_file, set_literal, .. } = self.clone();
-        ValueFlags { values, set, set_string, set_json, set_file, set_literal }
-    }
-
     /// Whether a flag is given that only a local rendering can follow.
     #[must_use]
     pub fn has_local_flags(&self) -> bool {
@@ -401,13 +373,36 @@ impl Render {
         let switches = [self.no_hooks, self.skip_tests, self.is_upgrade, self.skip_schema_validation, self.repeatable];
         lists.iter().any(|list| !list.is_empty())
             || switches.contains(&true)
-            || !self.value_flags().is_empty()
+            || !self.values.is_empty()
             || !self.source.is_empty()
             || !self.attachments.attach.is_empty()
             || self.name.is_some()
             || self.platform.is_some()
             || self.kube_version.is_some()
             || self.limits.overrides() != barbless_domain::limits::LimitOverrides::default()
+    }
+}
+
+/// The formats of a plan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum PlanOutput {
+    /// Human-readable text.
+    Table,
+    /// One JSON document.
+    Json,
+    /// One YAML document.
+    Yaml,
+    /// A comment for a pull request.
+    Markdown,
+}
+
+impl From<PlanOutput> for Output {
+    fn from(output: PlanOutput) -> Self {
+        match output {
+            PlanOutput::Table | PlanOutput::Markdown => Self::Table,
+            PlanOutput::Json => Self::Json,
+            PlanOutput::Yaml => Self::Yaml,
+        }
     }
 }
 
@@ -427,11 +422,9 @@ pub struct Plan {
     /// else `platform` of `dev.yaml`, else one that meets the package's requirements.
     #[arg(long, value_name = "FILE")]
     pub platform: Option<PathBuf>,
-    #[command(flatten)]
-    pub namespace_flag: NamespaceFlag,
     /// Namespace of the release. Default: $HELM_NAMESPACE, or that of the context.
-    #[arg(short, long, env = "BARBLESS_NAMESPACE", default_value = "default", hide_default_value = true)]
-    pub namespace: String,
+    #[arg(short, long, env = "BARBLESS_NAMESPACE")]
+    pub namespace: Option<String>,
     /// Name of the release, which can also precede the chart. Default: the name of the package.
     #[arg(long)]
     pub name: Option<String>,
@@ -513,11 +506,9 @@ pub struct Plan {
     /// Timeout for computing the plan; with --manifests, for each Application.
     #[arg(long, default_value = "120s", value_parser = duration)]
     pub timeout: Duration,
-    #[command(flatten)]
-    pub(crate) markdown: manifests::MarkdownFlag,
     /// Output format.
-    #[arg(short, long, default_value = "table", value_parser = manifests::MarkdownFlag::parser())]
-    pub output: Output,
+    #[arg(short, long, value_enum, default_value = "table")]
+    pub output: PlanOutput,
     /// Limits of hooks.
     #[command(flatten)]
     pub limits: barbless_engine::flags::Limits,
@@ -544,7 +535,7 @@ impl Plan {
     }
 }
 
-/// `barbless inspect`
+/// `barbless debug inspect`
 #[derive(Debug, Args)]
 pub struct Inspect {
     /// The component file (.wasm).

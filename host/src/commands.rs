@@ -12,7 +12,7 @@ mod build;
 mod completions;
 mod crds;
 mod debug;
-pub(crate) mod dev;
+mod dev;
 mod devcluster;
 mod eject;
 mod health;
@@ -22,7 +22,7 @@ mod lint;
 mod manifests;
 mod names;
 mod new;
-pub(crate) mod operator;
+mod operator;
 mod package;
 mod permissions;
 pub(crate) mod plan;
@@ -80,13 +80,12 @@ fn dispatch(command: Command) -> Result<Exit, Report> {
             runtime()?.block_on(Box::pin(install::rollback::command(&args))).map_err(install::for_command)
         }
         Command::Debug(command) => runtime()?.block_on(debug::command(&command)),
-        Command::DebugTool(tool) => dispatch(tool.into()),
+        Command::DebugTool(tool) => runtime()?.block_on(debug::tool(&tool)),
         Command::Eject(args) => runtime()?.block_on(eject::command(&args)),
         Command::Ui(args) => runtime()?.block_on(web::command(&args)),
         Command::Runs(args) => runs::runs(&args),
         Command::Logs(args) => runs::logs(&args),
         Command::Replay(args) => runtime()?.block_on(replay::command(&args)),
-        Command::Inspect(args) => runtime()?.block_on(inspect::command(&args)),
         Command::Completions { shell } => completions::command(shell),
         Command::Crds => crds::command(),
         Command::CompileComponent => {

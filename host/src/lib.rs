@@ -1,7 +1,6 @@
 //! Barbless: runs the hooks of Kubernetes packages in a WebAssembly sandbox and drives the life of each package.
 //!
-//! This crate is the command line: [`cli`] parses the arguments and [`app::run`] runs the command. It also re-exports the
-//! stable items of `barbless-engine` and `barbless-operator`.
+//! This crate is the command line: [`cli`] parses the arguments and [`run`] runs the command.
 #![forbid(unsafe_code)]
 
 mod attach_flags;
@@ -16,10 +15,9 @@ mod local_cluster;
 mod local_package;
 mod local_platform;
 mod output;
-mod released;
 mod source;
 pub mod telemetry;
 pub mod ui;
 mod value_flags;
 
-pub use released::*;
+pub use commands::{compile_component, run};

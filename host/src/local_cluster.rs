@@ -72,8 +72,7 @@ fn may_replace(path: &Path) -> Result<(), Report> {
 }
 
 /// A client of the API in this process.
-#[must_use]
-pub fn client_of(devcluster: &DevCluster) -> kube::Client {
+pub(crate) fn client_of(devcluster: &DevCluster) -> kube::Client {
     client_by(devcluster.router(), "default")
 }
 

@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use barbless::cli::{Cli, Command};
-use barbless::report::Report;
 use barbless_domain::reason::Code;
+use barbless_engine::report::Report;
 use clap::Parser as _;
 
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
@@ -30,7 +30,7 @@ fn run() -> Result<ExitCode, Report> {
     let cli = Cli::parse_from(barbless::cli::from_helm_form(std::env::args_os().collect())?);
     if matches!(cli.command, Command::CompileComponent) {
         // The child of the sandbox: nothing else is started in it.
-        return Ok(barbless::app::compile_component());
+        return Ok(barbless::compile_component());
     }
-    barbless::app::run(cli).map(ExitCode::from)
+    barbless::run(cli).map(ExitCode::from)
 }

@@ -27,28 +27,6 @@ const COMMAND_FILTER: &str = "warn,barbless::progress=info,barbless::application
 /// What `--debug` logs.
 const DEBUG_FILTER: &str = "warn,barbless=debug";
 
-/// Released module paths that a `--log-level` filter may name, and the modules that log in their place.
-const LOG_TARGETS: &[(&str, &[&str])] = &[
-    ("barbless::bundle", &["barbless_engine::bundle"]),
-    ("barbless::catalogue", &["barbless_catalog"]),
-    ("barbless::debug", &["barbless_operator::inspect_api"]),
-    ("barbless::dev", &["barbless::commands::dev", "barbless::local_package"]),
-    ("barbless::driver", &["barbless_engine::reconciler"]),
-    ("barbless::driver::report", &["barbless_engine::reconciler::control::status"]),
-    ("barbless::health", &["barbless_engine::health"]),
-    ("barbless::https", &["barbless_operator::server"]),
-    ("barbless::metrics", &["barbless_engine::metrics"]),
-    ("barbless::modules", &["barbless_operator::module_controller"]),
-    (
-        "barbless::operator",
-        &["barbless_operator::controller", "barbless_operator::fleet", "barbless_operator::admission"],
-    ),
-    ("barbless_engine::reconciler::report", &["barbless_engine::reconciler::control::status"]),
-    ("barbless_operator::catalog", &["barbless_catalog"]),
-    ("barbless_operator=", &["barbless_catalog="]),
-    ("barbless::runs", &["barbless_engine::run_store"]),
-];
-
 /// Sends the remaining spans when it is dropped.
 #[derive(Debug)]
 #[must_use]
@@ -79,7 +57,7 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
         None => COMMAND_FILTER,
     };
     let quiet = if filter.contains("kube") { "" } else { QUIET_KUBE };
-    let filter = EnvFilter::try_new(format!("{quiet}{},{SPANS}=off", with_moved_targets(filter))).map_err(|error| {
+    let filter = EnvFilter::try_new(format!("{quiet}{filter},{SPANS}=off")).map_err(|error| {
         Report::new(Code::BadFlag.as_str(), format!("--log-level {filter:?}: {error}"))
             .hint("for example 'info', or 'barbless=debug,warn'")
     })?;
@@ -112,28 +90,4 @@ pub fn start(cli: &Cli) -> Result<Telemetry, Report> {
         tracing::warn!(error, "traces are not exported");
         None
     })))
-}
-
-/// Repeats each directive that names a released module path for the modules that log in its place.
-fn with_moved_targets(filter: &str) -> String {
-    let moved = filter.split(',').flat_map(|directive| {
-        LOG_TARGETS.iter().filter_map(|(old, new)| Some((directive.trim().strip_prefix(old)?, *new)))
-    });
-    let added = moved.flat_map(|(rest, targets)| targets.iter().map(move |target| format!(",{target}{rest}")));
-    std::iter::once(filter.to_owned()).chain(added).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_filter_that_names_a_released_module_still_selects_its_logs() {
-        assert_eq!(
-            super::with_moved_targets("warn,barbless::driver::release=debug,barbless::hook=off"),
-            "warn,barbless::driver::release=debug,barbless::hook=off,barbless_engine::reconciler::release=debug"
-        );
-        assert_eq!(
-            super::with_moved_targets("barbless_operator=debug"),
-            "barbless_operator=debug,barbless_catalog=debug"
-        );
-    }
 }

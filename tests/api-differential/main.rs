@@ -121,7 +121,7 @@ async fn compare(requests: u64, seed: u64, only: Option<u64>, trace: bool) -> Ex
             return ExitCode::FAILURE;
         }
     };
-    let clients = (barbless::app::client_of(&devcluster), plane.client());
+    let clients = (barbless_engine::setup::client_by(devcluster.router(), "default"), plane.client());
     for (name, client) in [("the development cluster", &clients.0), ("the real server", &clients.1)] {
         if let Err(why) = objects::define(client).await {
             eprintln!("{name} does not take the definition of the test: {why}");

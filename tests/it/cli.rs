@@ -89,7 +89,7 @@ fn render_prints_what_helm_template_prints() {
 
 #[test]
 fn inspect_tells_what_a_component_asks_for() {
-    let output = barbless(&["inspect", "examples/minimal/hooks/minimal-hooks.wasm", "-o", "json"]);
+    let output = barbless(&["debug", "inspect", "examples/minimal/hooks/minimal-hooks.wasm", "-o", "json"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
     let facts: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(facts["digest"].as_str().unwrap().starts_with("sha256:"));
@@ -110,7 +110,7 @@ fn crds_are_printed_as_yaml_documents() {
 fn errors_have_a_code_a_place_and_a_hint_and_go_to_standard_error() {
     let cases: [(&[&str], i32, &str); 13] = [
         (&["dev", "/nowhere", "--once"], 5, "error[PackageNotFound]"),
-        (&["inspect", "README.md"], 1, "error[ComponentNotWasm]"),
+        (&["debug", "inspect", "README.md"], 1, "error[ComponentNotWasm]"),
         (&["render", "tests"], 5, "error[NoPackage]"),
         (&["render", "examples/minimal", "--name", "Not_A_Name"], 2, "error[BadName]"),
         (&["render", "examples/minimal", "--namespace", "a.b"], 2, "error[BadName]"),
@@ -164,7 +164,7 @@ fn a_devcluster_says_where_it_is_serves_and_ends_when_it_is_told_to() {
 
 #[test]
 fn inspect_can_do_without_running_the_component() {
-    let output = barbless(&["inspect", "examples/minimal/hooks/minimal-hooks.wasm", "--no-run", "-o", "json"]);
+    let output = barbless(&["debug", "inspect", "examples/minimal/hooks/minimal-hooks.wasm", "--no-run", "-o", "json"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
     let facts: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(facts["hooks"], serde_json::json!([]), "nothing was asked");

@@ -12,10 +12,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use barbless::cli::{Cli, Command};
-use barbless::operator::{Config, Operator};
 use barbless_cluster::Cluster;
 use barbless_devcluster::DevCluster;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_operator::config::Config;
+use barbless_operator::controller::Operator;
 use clap::Parser as _;
 use serde_json::{Value, json};
 
@@ -47,7 +48,7 @@ impl Release {
 
 /// The released component whose hook `token` generates `internal.token`, and the rest of its package.
 pub(crate) fn token_package() -> barbless_domain::package::PackageSource {
-    let mut source = barbless::bundle::read(&V0_1_0.fixture("package")).unwrap();
+    let mut source = barbless_engine::bundle::read(&V0_1_0.fixture("package")).unwrap();
     let component = std::fs::read(RecordedState::unpack(V0_1_0).path("compat-hooks.wasm")).unwrap();
     source.insert("hooks/compat-hooks.wasm", component).unwrap();
     source
@@ -141,7 +142,13 @@ impl RecordedCluster {
         let operator_config = release.fixture(operator_config);
         let data_dir = Some(state.path("cluster/cluster").into());
         let server = DevCluster::start(barbless_devcluster::Config { data_dir, ..Default::default() }).await.unwrap();
-        Self { api: Cluster::new(barbless::app::client_of(&server)), server, state, release, operator_config }
+        Self {
+            api: Cluster::new(barbless_engine::setup::client_by(server.router(), "default")),
+            server,
+            state,
+            release,
+            operator_config,
+        }
     }
 
     /// The upgrade step for an operator without its webhook.
@@ -193,7 +200,7 @@ impl RecordedCluster {
         let cli = Cli::try_parse_from([&command, &["--config", &config, "--packages", &packages], flags].concat());
         let Command::Operator(arguments) = cli.unwrap().command else { panic!("not the operator command") };
         let config = Config::new(&arguments, self.release.operator_namespace).unwrap();
-        let client = barbless::app::client_of(&self.server);
+        let client = barbless_engine::setup::client_by(self.server.router(), "default");
         let operator = Box::pin(Operator::start(client, sandbox(), config)).await.unwrap();
         TestOperator::spawn(operator)
     }

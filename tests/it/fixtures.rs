@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use barbless::runs::RunLog;
+use barbless_engine::run_store::RunLog;
 use serde_json::{Value, json};
 
 use crate::runs::{beat, example, written};
@@ -176,7 +176,7 @@ async fn a_run_becomes_a_case_that_passes() {
 
 /// The files of a bundle in another folder.
 fn copy(from: &Path, to: &Path) {
-    let source = barbless::bundle::read(from).unwrap();
+    let source = barbless_engine::bundle::read(from).unwrap();
     for (path, bytes) in source.iter() {
         let path = to.join(path);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();

@@ -1,9 +1,9 @@
 //! The life of an application, from installation to the last object.
 
-use barbless::bundle;
 use barbless_domain::event::Event;
 use barbless_domain::pipeline::App;
 use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
+use barbless_engine::bundle;
 use serde_json::json;
 
 use crate::support::{TestEngine, built, eventually, nothing, package};

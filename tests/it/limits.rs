@@ -45,8 +45,9 @@ fn a_flag_raises_a_limit_and_a_replay_uses_the_recorded_one() {
 #[test]
 fn a_limit_of_components_names_its_key_and_can_be_changed() {
     for flags in [&[][..], &["--no-run"]] {
-        let inspect =
-            |limit| barbless(&[&["inspect", "tests/guests/allocating.wasm", "--limit", limit], flags].concat());
+        let inspect = |limit| {
+            barbless(&[&["debug", "inspect", "tests/guests/allocating.wasm", "--limit", limit], flags].concat())
+        };
         let error = text(&inspect("functions=3").stderr);
         assert!(error.contains("ComponentTooLarge") && error.contains("limits.functions"), "{error}");
         assert_eq!(inspect("functions=50000").status.code(), Some(0));
@@ -113,7 +114,7 @@ async fn snapshots_beyond_their_limit_stop_the_hook_until_they_fit_again() {
 #[tokio::test]
 async fn a_list_for_a_hook_has_at_most_ten_thousand_objects() {
     let devcluster = barbless_devcluster::DevCluster::start(barbless_devcluster::Config::default()).await.unwrap();
-    let cluster = barbless_cluster::Cluster::new(barbless::app::client_by(devcluster.router(), "default"));
+    let cluster = barbless_cluster::Cluster::new(barbless_engine::setup::client_by(devcluster.router(), "default"));
     for index in 0..10_001 {
         let metadata = json!({"name": format!("c{index}"), "labels": {"last": (index == 10_000).to_string()}});
         let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
@@ -146,12 +147,12 @@ async fn a_repository_has_four_downloads_at_a_time() {
     let spec = json!({"registry": {"repo": format!("{}/p", listener.local_addr().unwrap()), "scheme": "HTTP"}});
     tokio::spawn(axum::serve(listener, registry).into_future());
     let devcluster = barbless_devcluster::DevCluster::start(barbless_devcluster::Config::default()).await.unwrap();
-    let cluster = barbless_cluster::Cluster::new(barbless::app::client_by(devcluster.router(), "default"));
+    let cluster = barbless_cluster::Cluster::new(barbless_engine::setup::client_by(devcluster.router(), "default"));
     cluster.establish_crds().await.unwrap();
     let repository = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "PackageRepository", "metadata": {"name": "r"}, "spec": spec});
     cluster.apply_object("test", "default", &repository).await.unwrap();
 
-    let bundles = barbless::catalogue::Catalogue::new(cluster, Vec::new(), None).bundles(Some("r"), "shop");
+    let bundles = barbless_catalog::Catalogue::new(cluster, Vec::new(), None).bundles(Some("r"), "shop");
     let downloads =
         futures::future::join_all(["1.0.0", "2.0.0", "3.0.0", "4.0.0", "5.0.0"].map(|it| bundles.fetch(it)));
     let observer = async {

@@ -1,6 +1,6 @@
 //! Measurements of a package that lives its life: what is exported, and how long.
 
-use barbless::bundle;
+use barbless_engine::bundle;
 use serde_json::json;
 
 use crate::support::{Polling, TestEngine, built};

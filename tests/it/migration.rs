@@ -67,7 +67,7 @@ fn inspect_shows_the_bindings_that_are_in_force() {
     let inspect = |text: &str, output: &str| {
         std::fs::write(hooks.join("bindings/greet.yaml"), text).unwrap();
         let output = barbless_command()
-            .args(["inspect", "h.wasm", "-o", output])
+            .args(["debug", "inspect", "h.wasm", "-o", output])
             .current_dir(&hooks)
             .env("XDG_CACHE_HOME", root().join(env!("CARGO_TARGET_TMPDIR")))
             .output()

@@ -5,15 +5,17 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 use std::sync::Arc;
 
-use barbless::bundle;
-use barbless::driver::instance::{Bundles, Grants};
-use barbless::plan::{Change, Document, PlanRequest, foresee};
-use barbless::report::Exit;
+use crate::support::plan::{PlanRequest, foresee};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Grant;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::queue::Time;
+use barbless_engine::bundle;
+use barbless_engine::bundle::Bundles;
+use barbless_engine::reconciler::Grants;
+use barbless_engine::report::Exit;
+use barbless_engine::review::{Change, Document};
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
@@ -43,9 +45,7 @@ pub(crate) fn wish(engine: &TestEngine, name: &str, source: &PackageSource, sett
         settings,
         maintenance: false,
         take_over: false,
-        resource_requests: Vec::new(),
         rules: Vec::new(),
-        skip_helm_hooks: false,
         show_secrets: false,
         now: NOW,
         cluster: "the cluster of a test".to_owned(),
@@ -61,7 +61,7 @@ async fn plan(engine: &TestEngine, wish: &PlanRequest) -> Document {
         let response = tower::ServiceExt::oneshot(api.clone(), request);
         Box::pin(async move { response.await.unwrap() })
     });
-    let client = barbless::app::client_by(relay.router(), engine.namespace());
+    let client = barbless_engine::setup::client_by(relay.router(), engine.namespace());
     let document = foresee(client, engine.services.sandbox.clone(), wish).await.unwrap();
     let journal = relay.journal();
     assert!(!journal.is_empty());

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless::report::{Exit, Report};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Reason;
+use barbless_engine::report::{Exit, Report};
 
 use crate::support::{barbless, root, text};
 

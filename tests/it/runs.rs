@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::Output;
 use std::sync::Arc;
 
-use barbless::runs::{Archive, RunLog};
 use barbless_domain::event::Event;
 use barbless_domain::run::RunRecord;
+use barbless_engine::run_store::{Archive, RunLog};
 use serde_json::{Value, json};
 
 use crate::support::{Polling, TestApplication, TestEngine, barbless, built, component, package, root, text};
@@ -40,7 +40,7 @@ pub(crate) fn written(data: &Path, records: &[Arc<RunRecord>]) {
 /// Installs a package of the examples under its own name.
 pub(crate) async fn example(engine: &TestEngine, name: &str, settings: Value) -> TestApplication {
     engine.kubernetes("1.37.0");
-    let source = barbless::bundle::read(&built(&format!("examples/{name}"))).unwrap();
+    let source = barbless_engine::bundle::read(&built(&format!("examples/{name}"))).unwrap();
     let app = engine.install(name, source, settings).await;
     engine.cluster.patch_application(&app.id, &json!({"packageVersion": "0.1.0"})).await.unwrap();
     app.ready().await;

@@ -21,6 +21,7 @@ mod guests;
 pub(crate) mod helm;
 mod operator;
 mod packages;
+pub(crate) mod plan;
 mod platform;
 mod polling;
 mod recorder;

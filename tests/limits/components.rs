@@ -4,7 +4,7 @@ use crate::guest::Guest;
 use crate::harness::{Folder, MIB, Outcome, assert_limit, repeat};
 
 fn inspect(component: &[u8]) -> Outcome {
-    Folder::empty().file("a.wasm", component).run(&["inspect", "a.wasm", "--no-run"])
+    Folder::empty().file("a.wasm", component).run(&["debug", "inspect", "a.wasm", "--no-run"])
 }
 
 /// These components export no hooks, so within the limit they fail a later check.
@@ -79,7 +79,7 @@ fn maximum_of_each_key() {
         ("responseMemory", 4096 * MIB, ""),
     ] {
         assert_limit(maximum, &[&format!("{key} must be")], |value| {
-            folder.run(&["inspect", "a.wasm", "--no-run", "--limit", &format!("{key}={value}{unit}")])
+            folder.run(&["debug", "inspect", "a.wasm", "--no-run", "--limit", &format!("{key}={value}{unit}")])
         });
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use barbless_domain::application::AnnotationRequests;
 use barbless_domain::application::Intent;
 use barbless_domain::application::status;
 use barbless_domain::event::Failure;
@@ -9,7 +10,6 @@ use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::reason::Code;
 use barbless_domain::request::ROLLBACK_TO;
-use barbless_domain::request::Requests;
 use barbless_domain::update::UpdateStatus;
 use futures::{Stream, StreamExt};
 use jiff::Timestamp;
@@ -369,13 +369,13 @@ impl Cluster {
     pub async fn change_requests(
         &self,
         id: &ApplicationId,
-        change: impl Fn(Requests) -> BTreeMap<&'static str, Option<String>> + Sync,
+        change: impl Fn(AnnotationRequests) -> BTreeMap<&'static str, Option<String>> + Sync,
     ) -> Result<Option<BTreeMap<&'static str, Option<String>>>, Error> {
         let mut written = BTreeMap::new();
         let changed = self.change(id, |live| {
             let annotations: BTreeMap<String, String> =
                 serde_json::from_value(live["metadata"]["annotations"].clone()).unwrap_or_default();
-            written = change(Requests::of(&annotations));
+            written = change(AnnotationRequests::read(&annotations).0);
             written.retain(|name, value| value.is_some() || annotations.contains_key(*name));
             Some(json!({"annotations": written}))
         });

@@ -13,9 +13,6 @@ use crate::application::MANAGER;
 use crate::request::Target;
 use crate::{Cluster, Error, WatchEvent, WatchSpec};
 
-/// The name of their CRD.
-pub(crate) const CRD: &str = "applicationapprovals.deckhouse.io";
-
 fn gvk() -> Gvk {
     crate::crd::gvk("ApplicationApproval")
 }

@@ -12,17 +12,9 @@ impl Cluster {
         let (mut installable, mut foreign) = (Vec::new(), Vec::new());
         for crd in crds() {
             let Ok(target) = ObjectRef::of(&crd) else { continue };
-            match self.get(&target).await {
-                // An RBAC role written for 0.1.0 lists the other CRDs by name.
-                Err(error) if error.code() == Some(403) && target.name == crate::approval::CRD => {
-                    tracing::warn!(error = error.chain(), "a CRD is not installed; grants with asApproved need it");
-                }
-                live => match live?.filter(|live| !is_ours(live)) {
-                    Some(live) => {
-                        foreign.push(format!("{} (field managers {:?})", target.name, schema_managers(&live)))
-                    }
-                    None => installable.push(crd),
-                },
+            match self.get(&target).await?.filter(|live| !is_ours(live)) {
+                Some(live) => foreign.push(format!("{} (field managers {:?})", target.name, schema_managers(&live))),
+                None => installable.push(crd),
             }
         }
         if foreign.is_empty() {

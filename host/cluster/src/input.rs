@@ -1,4 +1,4 @@
-//! Reads the input of a live Application, and finds out whether its deletion keeps the release.
+//! Finds out whether the deletion of an Application keeps the release.
 //!
 //! The garbage collector removes the finalizer `orphan` moments after `kubectl delete --cascade=orphan`, so an operator that
 //! is down or busy never sees it. Before that, it removes the owner reference from every dependent. Each Application
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::application::{MANAGER, reference};
 use crate::crd::{DeletionPolicy, GROUP, VERSION};
 use crate::request::{Target, annotation, metadata};
-use crate::{Cluster, Error, SeenApplication, SeenModule, harmless};
+use crate::{Cluster, Error, SeenApplication, harmless};
 
 /// On a marker: the UID of its Application.
 const MARKER_OF: &str = "packages.deckhouse.io/application-uid";
@@ -49,27 +49,6 @@ impl SeenApplication {
 }
 
 impl Cluster {
-    /// The input of the live Application or Module, with its retention; the default if there is none.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn live_input(&self, id: &ApplicationId) -> Result<ApplicationInput, Error> {
-        let object = match self.get(&reference(id)).await {
-            Err(Error::KindNotServed { .. }) => None,
-            found => found?,
-        };
-        let Some(object) = object else { return Ok(ApplicationInput::default()) };
-        if id.is_module() {
-            return Ok(SeenModule::input_of(&object));
-        }
-        let seen = crate::application::seen(id, &object)?;
-        let mut input = seen.selected_input();
-        if seen.is_deleting() {
-            input.observed.retention = self.retention(&seen).await?;
-        }
-        Ok(input)
-    }
-
     /// Who has last written an Application, as its managed fields tell.
     ///
     /// # Errors

@@ -152,7 +152,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Creates a Lease, or replaces it if the object names a `resourceVersion`. `None` if somebody else was first. Internal.
+    /// Creates a Lease, or replaces it if the object names a `resourceVersion`. `None` if somebody else was first.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.

@@ -293,6 +293,3 @@ impl std::fmt::Debug for Cluster {
         f.debug_struct("Cluster").finish_non_exhaustive()
     }
 }
-
-/// The former name of [`PlannedChange`].
-pub use self::PlannedChange as Outlook;

@@ -27,15 +27,12 @@ pub struct SeenModule {
     pub uid: String,
     /// The namespace of its release.
     pub namespace: String,
-    /// Its requests and what its status says. Settings and maintenance are in the ModuleConfig.
-    #[deprecated(since = "0.1.3", note = "`Desired` is deprecated")]
-    #[allow(deprecated, reason = "the field is deprecated with its type")]
-    pub desired: barbless_domain::event::Desired,
+    /// Its version, its requests and what its status says. Settings and maintenance are in the ModuleConfig.
+    pub input: ApplicationInput,
     /// The effective settings that were applied last; `null` if they did not fit into the status.
     pub applied: Option<Value>,
 }
 
-#[allow(deprecated, reason = "the struct cannot gain a field, so `desired` holds its generation and status")]
 impl SeenModule {
     /// Reads a Module; what cannot be read counts as absent.
     #[must_use]
@@ -46,7 +43,7 @@ impl SeenModule {
             name: text("name"),
             uid: text("uid"),
             namespace: ModuleSpec::deserialize(&object["spec"]).unwrap_or_default().namespace,
-            desired: (&Self::input_of(object)).into(),
+            input: Self::input_of(object),
             applied: status
                 .last_applied_configuration
                 .or(status.last_applied_configuration_omitted.then_some(Value::Null)),
@@ -54,8 +51,7 @@ impl SeenModule {
     }
 
     /// The input that a Module gives. Its settings are unknown: they are in the ModuleConfig.
-    #[must_use]
-    pub fn input_of(object: &Value) -> ApplicationInput {
+    fn input_of(object: &Value) -> ApplicationInput {
         let spec = ApplicationSpec {
             package_version: ModuleSpec::deserialize(&object["spec"]).unwrap_or_default().version,
             settings: Some(Value::Null),
@@ -73,19 +69,19 @@ impl SeenModule {
     /// `metadata.generation`.
     #[must_use]
     pub fn generation(&self) -> i64 {
-        self.desired.generation
+        self.input.observed.generation
     }
 
     /// `spec.version`.
     #[must_use]
     pub fn version(&self) -> &str {
-        &self.desired.version
+        self.input.version()
     }
 
     /// What its status says.
     #[must_use]
     pub fn recorded(&self) -> &Recorded {
-        &self.desired.recorded
+        &self.input.observed.recorded
     }
 }
 

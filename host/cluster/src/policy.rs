@@ -12,7 +12,7 @@ use crate::{Cluster, Record, SuspendedRelease};
 
 impl Cluster {
     /// The needs of a write, each with the first object that has it. A write without selectors, claim templates and Ingress
-    /// backends causes no request. Internal.
+    /// backends causes no request.
     ///
     /// # Errors
     /// If a read fails for another reason than RBAC.
@@ -76,7 +76,7 @@ impl Cluster {
     }
 }
 
-/// The exemptions of a release; nothing if it has never installed this package. Internal.
+/// The exemptions of a release; nothing if it has never installed this package.
 #[must_use]
 pub fn stored_exemptions(
     package: &str,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use barbless_domain::application::{ApplicationInput, status};
 use barbless_domain::depends_on::{ApplicationRef, DependencyNode};
-use barbless_domain::event::{Event, Recorded};
+use barbless_domain::event::Recorded;
 use barbless_domain::gitops;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::json::budget::has_unreadable_part;
@@ -27,10 +27,6 @@ pub struct SeenApplication {
     pub id: ApplicationId,
     /// Its uid, for Events.
     pub uid: String,
-    /// The fields that release 0.1.0 had.
-    #[deprecated(since = "0.1.3", note = "read `application`, or use `SeenApplication::event`")]
-    #[allow(deprecated, reason = "the field is deprecated with its type")]
-    pub desired: barbless_domain::event::Desired,
     /// The whole object.
     pub application: Arc<Application>,
 }
@@ -57,14 +53,7 @@ pub(crate) fn parse(object: &Value) -> Result<SeenApplication, MalformedApplicat
     let application = Application::deserialize(object).map_err(|error| bad(Code::BadApplication, error.to_string()))?;
     let id = id.with_release(application.spec.release.as_ref().and_then(|it| it.name.as_deref()));
     let id = id.map_err(|error| bad(Code::BadName, format!("spec.release.name: {error}")))?;
-    #[allow(deprecated, reason = "released programs read this field")]
-    let seen = SeenApplication {
-        id,
-        uid: text("uid"),
-        desired: (&input_of(&application)).into(),
-        application: Arc::new(application),
-    };
-    Ok(seen)
+    Ok(SeenApplication { id, uid: text("uid"), application: Arc::new(application) })
 }
 
 fn input_of(application: &Application) -> ApplicationInput {
@@ -88,17 +77,6 @@ impl SeenApplication {
         self.application.metadata.finalizers.iter().flatten().any(|it| it == FINALIZER)
     }
 
-    /// The event that tells a reconciler of this object. `spec.settingsFrom` and `spec.dependsOn` are not evaluated.
-    #[must_use]
-    pub fn event(&self) -> Event {
-        let mut input = self.input();
-        // The reconciler then finds out whether the deletion keeps the release.
-        input.observed.is_partial = input.observed.is_deleting;
-        Event::Input(Box::new(input))
-    }
-}
-
-impl SeenApplication {
     /// What the object alone says.
     #[must_use]
     pub fn input(&self) -> ApplicationInput {

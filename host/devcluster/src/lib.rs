@@ -416,12 +416,3 @@ impl Server {
 fn crypto_provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
-
-/// The former name of [`FaultInjector`].
-pub use self::FaultInjector as Weather;
-/// The former name of [`FaultKind`].
-pub use self::FaultKind as Blow;
-/// The former name of [`FaultRates`].
-pub use self::FaultRates as Odds;
-/// The former name of [`InjectedFault`].
-pub use self::InjectedFault as Struck;

@@ -115,7 +115,7 @@ impl Review {
     }
 
     /// The field with which the request starts an adoption or changes what it will do, if any. Such a request needs access to
-    /// the records of the Helm release. Internal.
+    /// the records of the Helm release.
     #[must_use]
     pub fn take_over_change(&self) -> Option<String> {
         let (new, old) = (&self.new, self.old.as_ref().unwrap_or(&Value::Null));

@@ -143,13 +143,13 @@ impl Trust {
         self.as_requested
     }
 
-    /// Whether users without access to the records of a Helm release may adopt it. Internal.
+    /// Whether users without access to the records of a Helm release may adopt it.
     #[must_use]
     pub fn allows_take_over(&self) -> bool {
         self.take_over
     }
 
-    /// Whether the records of a Helm release may be taken from this other namespace. Internal.
+    /// Whether the records of a Helm release may be taken from this other namespace.
     #[must_use]
     pub fn allows_take_over_from(&self, namespace: &str) -> bool {
         any(&self.take_over_from, namespace)

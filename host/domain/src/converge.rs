@@ -17,9 +17,6 @@ use crate::application::ApplicationInput;
 use crate::budget::{Bucket, Resource};
 use crate::effect::{Cause, Signal};
 use crate::event::{Event, Failure, Loaded};
-#[allow(deprecated, reason = "its released path")]
-#[doc(inline)]
-pub use crate::legacy::scheduler::DesiredState;
 use crate::limits;
 use crate::queue::{Backoff, OnFailure, Position, Queue, Ticket, Time};
 use crate::requirement::Platform;
@@ -44,10 +41,6 @@ pub use task::{Phase, QueueId, Reason, Task};
 /// One thing that happened.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
-    /// What is wanted of these modules changed. It is the first input, with all of them and the global hooks.
-    #[deprecated(since = "0.1.3", note = "`Desired` is deprecated")]
-    #[allow(deprecated, reason = "the variant is deprecated with its type")]
-    Configured(Vec<(ModuleId, DesiredState)>),
     /// The input of these modules changed. It is the first input, with all of them and the global hooks.
     Specified(Vec<(ModuleId, ModuleInput)>),
     /// A module tells something.
@@ -266,11 +259,6 @@ impl Scheduler {
     pub fn step(&mut self, input: Input, now: Time) -> Vec<Output> {
         self.now = now;
         match input {
-            #[allow(deprecated, reason = "released programs send it")]
-            Input::Configured(wishes) => {
-                let inputs = wishes.into_iter().map(|(id, wish)| (id, wish.into()));
-                return self.step(Input::Specified(inputs.collect()), now);
-            }
             Input::Specified(wishes) => {
                 self.wishes = wishes;
                 self.retry_postponed_removals();
@@ -444,7 +432,3 @@ impl Scheduler {
         self.out.push(Output::Tell(module, Box::new(event)));
     }
 }
-
-/// The former name of [`DesiredState`].
-#[allow(deprecated, reason = "its released path")]
-pub use self::DesiredState as Wish;

@@ -15,9 +15,6 @@ use crate::budget::HookUsage;
 use crate::drift::{Correction, DriftReport};
 use crate::health::ApplicationHealth;
 use crate::hook::{Change, HookDeclaration, Stage, Trigger};
-#[allow(deprecated, reason = "its released path")]
-#[doc(inline)]
-pub use crate::legacy::desired::Desired;
 use crate::operation::AfterFailure;
 use crate::pipeline::{DeletionStep, Turn};
 pub use crate::progress::Recorded;
@@ -31,10 +28,6 @@ use crate::status::StatusCondition;
 /// One thing that happened.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
-    /// The `Application` appeared or changed.
-    #[deprecated(since = "0.1.3", note = "use `SeenApplication::event`, which has the whole spec")]
-    #[allow(deprecated, reason = "the variant is deprecated with its type")]
-    Observed(Desired),
     /// The `Application` appeared or changed.
     Input(Box<ApplicationInput>),
     /// The objects in the cluster are those of these settings. It comes before the answer to a render or an apply.

@@ -1,13 +1,9 @@
 //! Builders of what tests are about: declarations of hooks and wishes of users, plain unless said otherwise.
-#![allow(
-    deprecated,
-    reason = "the tests describe inputs with the flat released type, which also covers its conversion"
-)]
 
-use serde_json::json;
-
-use crate::event::{Desired, Released};
+use crate::event::Released;
 use crate::hook::{Binding, HookDeclaration, KubernetesBinding, Projection, ScheduleBinding, Stage, WatchEventType};
+
+pub(crate) mod input_builder;
 
 /// A hook of queue `main` whose failures count.
 pub(crate) fn hook(name: &str, bindings: Vec<Binding>) -> HookDeclaration {
@@ -49,11 +45,6 @@ pub(crate) fn objects(name: &str) -> KubernetesBinding {
         group: None,
         include_snapshots_from: Vec::new(),
     }
-}
-
-/// An application of this version without settings or special wishes.
-pub(crate) fn desired(version: &str) -> Desired {
-    Desired { generation: 1, version: version.to_owned(), settings: json!({}), ..Desired::default() }
 }
 
 /// A first revision that ended well.

@@ -39,7 +39,6 @@ pub mod hook;
 pub mod install;
 pub mod json;
 pub mod leftovers;
-mod legacy;
 pub mod limits;
 mod manifest;
 pub mod metrics;

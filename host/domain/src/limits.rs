@@ -200,10 +200,6 @@ pub const UNINSTALL_DEADLINE: Duration = Duration::from_secs(5 * 60);
 pub const TIMEOUT_NAMES: usize = 5;
 /// Applies that one reconciliation may make because hooks after the apply changed values: the first, and one more.
 pub const APPLIES_PER_RUN: u32 = 2;
-/// Reconciliations that event hooks may cause one after the other without an outside change, before they are paced by
-/// back-off: a hook that changes values each time it runs must not keep the host busy for ever.
-#[deprecated(since = "0.1.3", note = "has no effect; see `Limit::ReconciliationsPerMinute`")]
-pub const VALUES_LOOP: u32 = 10;
 /// Attempts to get the package of an application that is being deleted, before it is removed without its orphans.
 /// An installed application whose delete hooks have yet to run waits without a limit.
 pub const REMOVAL_LOAD_ATTEMPTS: u32 = 6;
@@ -213,10 +209,6 @@ pub const REMOVAL_LOAD_PAUSE: Duration = Duration::from_secs(30);
 pub const TERMINATING_HOOK_ATTEMPTS: u32 = 3;
 /// Objects of one cluster-wide binding whose failed filter is retried. Others are filtered again when they change.
 pub const FILTER_RETRY_OBJECTS: usize = 64;
-/// How long hooks have to leave the values alone before [`VALUES_LOOP`] is counted anew: who changes them now and then is
-/// no loop.
-#[deprecated(since = "0.1.3", note = "has no effect; see `Limit::ReconciliationsPerMinute`")]
-pub const VALUES_QUIET: Duration = Duration::from_secs(10 * 60);
 /// Tasks in one queue. There is at most one for each schedule, and for events and synchronization of each hook, so
 /// [`HOOKS_PER_PACKAGE`] and [`BINDINGS_PER_PACKAGE`] are bounds of it, with room to spare.
 pub const QUEUE_TASKS: usize = 4096;

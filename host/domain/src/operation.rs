@@ -269,9 +269,6 @@ impl fmt::Display for OperationResult {
     }
 }
 
-/// The former name of [`PartialResult`].
-pub use self::PartialResult as Half;
-
 #[cfg(test)]
 mod tests {
     use super::*;

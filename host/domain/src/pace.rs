@@ -34,6 +34,3 @@ impl RateLimiter {
         self.full_at = full_at.min(now.after(Duration::from_millis(whole)));
     }
 }
-
-/// The former name of [`RateLimiter`].
-pub use self::RateLimiter as Pace;

@@ -22,7 +22,6 @@ use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Event, Loaded};
 use crate::hook::{HookDeclaration, Stage, Trigger};
 use crate::identity::ApplicationId;
-use crate::legacy::desired::DesiredCache;
 use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::reason::Code;
 use crate::release::tracking::Tracking;
@@ -123,7 +122,6 @@ pub struct App {
     mode: ReconcileMode,
     /// The input that it runs with: without expired requests, and with what a rollback has restored.
     input: Tracked<Option<Arc<ApplicationInput>>>,
-    pub(crate) desired_cache: DesiredCache,
     change: change::ChangeState,
     /// Why the last operation of the lifecycle began.
     cause: Cause,
@@ -168,8 +166,6 @@ pub struct App {
 pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     let mut out = Vec::new();
     match event {
-        #[allow(deprecated, reason = "released programs send it")]
-        Event::Observed(desired) => app.receive(desired.into(), now, &mut out),
         Event::Input(input) => app.receive(*input, now, &mut out),
         Event::Attempt(progress) => app.attempt_progressed(*progress, now),
         Event::HelmHookRunning(hook) => _ = app.change.surviving_hooks.insert(*hook),
@@ -276,7 +272,6 @@ impl App {
             intervals,
             mode: ReconcileMode::Continuous,
             input: Tracked::default(),
-            desired_cache: DesiredCache::default(),
             change: change::ChangeState::default(),
             cause: Cause::Scheduled,
             follow_up: None,
@@ -489,7 +484,6 @@ impl App {
 
     fn observed(&mut self, new: &Arc<ApplicationInput>, now: Time, out: &mut Vec<Effect>) {
         let old = self.input.replace(Arc::clone(new));
-        self.desired_cache = DesiredCache::default();
         if !new.detects_drift() {
             self.facts.edited.clear();
         }

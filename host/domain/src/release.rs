@@ -532,6 +532,3 @@ pub fn defined_by<'a>(objects: impl IntoIterator<Item = &'a Value>) -> BTreeSet<
         .filter_map(|object| Some((text(object, "/spec/group")?, text(object, "/spec/names/kind")?)))
         .collect()
 }
-
-/// The former name of [`ContainerRef`].
-pub use self::ContainerRef as Speaker;

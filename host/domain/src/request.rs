@@ -3,9 +3,6 @@
 //!
 //! A value that cannot be read counts as not given and is told: it neither stops the application nor passes in silence.
 
-#[doc(inline)]
-pub use crate::legacy::requests::Requests;
-
 pub(crate) mod refused;
 #[cfg(test)]
 mod tests;

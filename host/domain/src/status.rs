@@ -45,7 +45,7 @@ pub const HELD_UP_BY: &str = "blocked by ";
 /// Reasons of conditions that do not hold although nothing failed.
 const WANTED: [&str; 3] = [Code::ApplyingManifests.as_str(), Code::SettingsChanged.as_str(), Code::RolledBack.as_str()];
 
-/// Whether a reason code says that a grant, the policy, a signature check or RBAC refused something. Internal.
+/// Whether a reason code says that a grant, the policy, a signature check or RBAC refused something.
 #[must_use]
 pub fn is_denial(reason: &str) -> bool {
     ExitClass::of(reason) == ExitClass::Denied || [BAD_VERIFICATION, "Forbidden"].contains(&reason)

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, Error, LeaseHolder, MODULE, crd};
-use barbless_domain::approval::{APPROVAL_REQUIRED, requested_id};
+use barbless_domain::application::AnnotationRequests;
+use barbless_domain::approval::APPROVAL_REQUIRED;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::reason::Code;
-use barbless_domain::request::Requests;
 use barbless_engine::documents::{
     ApplicationRow, ApplicationSummary, PendingDeletion, Redacted, Status, Tree, convert,
 };
@@ -289,7 +289,7 @@ fn tree_secrets(release: &Release, tree: &tree::Tree, show_secrets: bool) -> Sec
 /// The document of an Application or Module, without `operator`.
 pub fn status(application: &Value) -> Status {
     let (metadata, status) = (&application["metadata"], &application["status"]);
-    let requests = Requests::of(&convert(&metadata["annotations"]));
+    let (requests, _) = AnnotationRequests::read(&convert(&metadata["annotations"]));
     Status {
         summary: summary(application),
         tip: convert(&status["summary"]["tip"]),
@@ -309,19 +309,11 @@ pub fn status(application: &Value) -> Status {
         deletion_step: convert(&status["deletionStep"]),
         suspension_step: convert(&status["suspensionStep"]),
         pending_approval: status["pendingApproval"].clone(),
-        pending_deletion: pending_deletion(status),
+        pending_deletion: convert(&status["pendingDeletion"]),
         blocked_by: convert(&status["blockedBy"]),
         update: convert(&status["update"]),
         operator: Default::default(),
     }
-}
-
-fn pending_deletion(status: &Value) -> Option<PendingDeletion> {
-    convert::<Option<PendingDeletion>>(&status["pendingDeletion"]).or_else(|| {
-        // An operator of 0.1.1 has the ID only in a message.
-        let condition = list(&status["conditions"]).iter().find(|it| it["reason"] == APPROVAL_REQUIRED)?;
-        Some(PendingDeletion { id: requested_id(text_of(&condition["message"]))?.to_owned(), objects: Vec::new() })
-    })
 }
 
 /// Describes a pending deletion for people.

@@ -70,7 +70,7 @@ fn secure_routes(shared: &Arc<Shared>) -> axum::Router {
 
 impl Operator {
     /// Checks, without writing, that no other operator manages the same namespaces. [`Self::run`] checks that too, but only
-    /// after [`Self::start`] has applied CRDs and certificates. Internal.
+    /// after [`Self::start`] has applied CRDs and certificates.
     ///
     /// # Errors
     /// `OperatorConflict`.

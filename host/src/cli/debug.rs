@@ -22,18 +22,6 @@ pub enum DebugCommand {
     Why(One),
     /// Show the objects of a release with their dependents, and their health.
     Tree(One),
-    /// Show the task queues of the operator: those of modules (addon-operator) and of Applications (marketplace).
-    #[command(subcommand, hide = true)]
-    Queue(Queue),
-    /// Show the objects that the hooks of a release see.
-    #[command(hide = true)]
-    Snapshots(Snapshots),
-    /// Show which releases may run, their unmet requirements, and when their hooks are due.
-    #[command(hide = true)]
-    Scheduler(Many),
-    /// Print the operator's internal state for releases: internal conditions, package, grant, hooks, values.
-    #[command(hide = true, mut_arg("output", |output| output.default_value("yaml")))]
-    Dump(Many),
     /// Retry failed tasks now, or reconcile an idle Application.
     Retry(Retry),
     /// Skip some hooks, until --undo.
@@ -62,19 +50,6 @@ pub enum DebugTool {
     Dump(Many),
     /// Describe a component: imports, hooks, requested interfaces, digest and size.
     Inspect(Inspect),
-}
-
-/// The released command that does the same.
-impl From<DebugTool> for Command {
-    fn from(tool: DebugTool) -> Self {
-        match tool {
-            DebugTool::Queue(args) => Self::Debug(DebugCommand::Queue(args)),
-            DebugTool::Snapshots(args) => Self::Debug(DebugCommand::Snapshots(args)),
-            DebugTool::Scheduler(args) => Self::Debug(DebugCommand::Scheduler(args)),
-            DebugTool::Dump(args) => Self::Debug(DebugCommand::Dump(args)),
-            DebugTool::Inspect(args) => Self::Inspect(args),
-        }
-    }
 }
 
 /// Which cluster, as whom, and where its operator is.
@@ -221,7 +196,7 @@ pub struct Recorded {
     pub output: Output,
 }
 
-/// `barbless queue`
+/// `barbless debug queue`
 #[derive(Debug, Subcommand)]
 pub enum Queue {
     /// One line for each queue, with its first task.
@@ -230,7 +205,7 @@ pub enum Queue {
     Dump(Many),
 }
 
-/// `barbless snapshots`
+/// `barbless debug snapshots`
 #[derive(Debug, Args)]
 pub struct Snapshots {
     /// Of which release.

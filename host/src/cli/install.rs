@@ -169,7 +169,7 @@ impl Install {
         Self {
             name,
             chart: plan.package.clone(),
-            namespace: plan.namespace_flag.given(&plan.namespace).map(str::to_owned),
+            namespace: plan.namespace.as_deref().filter(|it| !it.is_empty()).map(str::to_owned),
             create_namespace: false,
             yes: false,
             dry_run: true,

@@ -2,12 +2,8 @@
 
 use std::path::PathBuf;
 
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, ValueEnum as _};
+use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches};
 
-use super::Output;
-
-const MARKDOWN: &str = "markdown";
 /// The arguments that have an effect beside `--manifests`. The others would contradict the manifests.
 const COMPATIBLE: [&str; 17] = [
     "package",
@@ -66,39 +62,5 @@ impl FromArgMatches for ManifestsFlag {
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
         self.paths.extend(Self::from_arg_matches(matches)?.paths);
         Ok(())
-    }
-}
-
-/// Whether `--output` is `markdown`, which the released type of that field lacks. It must precede that field.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct MarkdownFlag {
-    pub(crate) is_set: bool,
-}
-
-impl MarkdownFlag {
-    pub(super) fn parser() -> impl TypedValueParser<Value = Output> {
-        let markdown = PossibleValue::new(MARKDOWN).help("A comment for a pull request");
-        let all = Output::value_variants().iter().filter_map(Output::to_possible_value).chain([markdown]);
-        PossibleValuesParser::new(all).map(|text| Output::from_str(&text, false).unwrap_or(Output::Table))
-    }
-}
-
-impl FromArgMatches for MarkdownFlag {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        Ok(Self { is_set: matches.get_raw("output").into_iter().flatten().any(|it| it == MARKDOWN) })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
-        Self::from_arg_matches(matches).map(|new| *self = new)
-    }
-}
-
-impl Args for MarkdownFlag {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
     }
 }

@@ -18,7 +18,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::cli::{self, DebugCommand, Format, Listing, Many, Named, One, Queue};
+use crate::cli::{self, DebugCommand, DebugTool, Format, Listing, Many, Named, One, Queue};
 use crate::output;
 pub(crate) use dev_client::DEV_TOKEN_PREFIX;
 pub(crate) use session::{Session, needs_operator};
@@ -48,13 +48,6 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
         DebugCommand::Status(args) => one(args, View::Status, plain, text::status).await,
         DebugCommand::Why(args) => one(args, View::Why, plain, text::why).await,
         DebugCommand::Tree(args) => one(args, View::Tree, plain, text::tree).await,
-        DebugCommand::Queue(Queue::List(args)) => queues(args, text::queues).await,
-        DebugCommand::Queue(Queue::Dump(args)) => queues(args, text::tasks).await,
-        DebugCommand::Snapshots(args) => {
-            one(&args.one, View::Snapshots, Options { hook: args.hook.clone(), ..plain }, text::snapshots).await
-        }
-        DebugCommand::Scheduler(args) => many(args, View::Scheduler, plain, text::scheduler).await,
-        DebugCommand::Dump(args) => many(args, View::Dump, plain, text::dump).await,
         DebugCommand::Retry(args) => annotate(&args.named, args.output, requests::retry).await,
         DebugCommand::Approve(args) => Box::pin(approve::command(args)).await,
         DebugCommand::History(args) => {
@@ -71,6 +64,21 @@ pub(crate) async fn command(command: &DebugCommand) -> Result<Exit, Report> {
             let skip = requests::Skip { hooks: args.hooks.clone(), delete_hooks: args.delete_hooks, undo: args.undo };
             annotate(&args.named, args.output, async |session, scope| requests::skip(session, scope, &skip).await).await
         }
+    }
+}
+
+/// Runs a command of `barbless debug`.
+pub(crate) async fn tool(tool: &DebugTool) -> Result<Exit, Report> {
+    let plain = Options::default();
+    match tool {
+        DebugTool::Queue(Queue::List(args)) => queues(args, text::queues).await,
+        DebugTool::Queue(Queue::Dump(args)) => queues(args, text::tasks).await,
+        DebugTool::Snapshots(args) => {
+            one(&args.one, View::Snapshots, Options { hook: args.hook.clone(), ..plain }, text::snapshots).await
+        }
+        DebugTool::Scheduler(args) => many(args, View::Scheduler, plain, text::scheduler).await,
+        DebugTool::Dump(args) => many(args, View::Dump, plain, text::dump).await,
+        DebugTool::Inspect(args) => super::inspect::command(args).await,
     }
 }
 

@@ -1,4 +1,4 @@
-//! `barbless inspect`: what a component is and what it asks for.
+//! `barbless debug inspect`: what a component is and what it asks for.
 
 use std::collections::BTreeMap;
 

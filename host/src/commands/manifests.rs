@@ -33,7 +33,8 @@ pub(super) async fn plan(args: &Plan) -> Result<Exit, Report> {
         }
         PlanTarget::Empty | PlanTarget::Kept(_) => None,
     };
-    let namespace = args.namespace_flag.given(&args.namespace).or(live.as_ref().map(LiveCluster::default_namespace));
+    let namespace =
+        args.namespace.as_deref().filter(|it| !it.is_empty()).or(live.as_ref().map(LiveCluster::default_namespace));
     let (mut planner, commit) =
         open(&args.manifests.paths, namespace, &args.package, args.platform.as_deref(), &args.limits).await?;
     planner.shows_secrets = args.show_secrets;
@@ -72,7 +73,7 @@ pub(super) async fn render(args: &Render) -> Result<Exit, Report> {
         )
         .hint("to see what the manifests do in a cluster, use barbless plan --manifests"));
     }
-    let namespace = args.namespace_flag.given(&args.namespace);
+    let namespace = args.namespace.as_deref().filter(|it| !it.is_empty());
     let (planner, commit) =
         open(&args.manifests.paths, namespace, &args.package, args.platform.as_deref(), &args.limits).await?;
     commit.require_applications()?;

@@ -18,7 +18,7 @@ use barbless_sandbox::Sandbox;
 use tokio::sync::watch;
 
 use self::target::PlanTarget;
-use crate::cli::Plan as Args;
+use crate::cli::{Output, Plan as Args, PlanOutput};
 use crate::local_package;
 use crate::local_platform::LocalPlatform;
 use crate::output::{self, coloured};
@@ -26,11 +26,8 @@ use crate::output::{self, coloured};
 mod development;
 pub(super) mod markdown;
 mod module;
-mod request;
 pub(super) mod target;
 pub(crate) mod text;
-
-pub use request::{PlanRequest, foresee, foresee_review};
 
 /// The first line of a plan that no cluster was asked for.
 const NO_CLUSTER: &str = "no cluster: this is the plan of an installation in an empty one\n";
@@ -64,7 +61,7 @@ impl PlanSettings {
 ///
 /// # Errors
 /// A report for the user, if there is no plan or something stands in its way.
-pub async fn command(args: &Args) -> Result<Exit, Report> {
+pub(crate) async fn command(args: &Args) -> Result<Exit, Report> {
     markdown::check_flags(args)?;
     let target = PlanTarget::of(args)?;
     let first_line = if matches!(target, PlanTarget::Empty) { NO_CLUSTER } else { "" };
@@ -73,7 +70,7 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
         let message = format!("planning did not finish within {:?}", args.timeout);
         Err(Report::new(Code::TimedOut.as_str(), message).hint("increase --timeout"))
     })?;
-    output::document(args.output, &review, || match args.markdown.is_set {
+    output::document(args.output.into(), &review, || match args.output == PlanOutput::Markdown {
         true => markdown::print(&[markdown::Section::of(&review)]),
         false => format!("{first_line}{}", text::print(&review, coloured())),
     })?;
@@ -85,7 +82,7 @@ pub async fn command(args: &Args) -> Result<Exit, Report> {
             message: problem.message.clone(),
             place: None,
             // The text of the plan has it.
-            hint: problem.hint.clone().filter(|_| !problem.denied || args.output != crate::cli::Output::Table),
+            hint: problem.hint.clone().filter(|_| !problem.denied || Output::from(args.output) != Output::Table),
             exit: document.exit(),
         }),
     }

@@ -8,7 +8,7 @@ const SIGNING_RELEASES: [Release; 5] = [V0_1_1, V0_1_2, V0_1_3, V0_1_4, V0_1_5];
 
 /// Whether each record of the application is authentic, and whether the suspended release is.
 async fn signatures(cluster: &RecordedCluster, key_namespace: &str) -> (Vec<bool>, bool) {
-    let api = Cluster::new(barbless::app::client_of(&cluster.server));
+    let api = Cluster::new(barbless_engine::setup::client_by(cluster.server.router(), "default"));
     api.load_record_key(key_namespace, [0; 32]).await.unwrap();
     let history = api.release_history(&application()).await.unwrap();
     let suspended = api.suspended_release(&ApplicationId::new("team-a", "dependent").unwrap()).await.unwrap();
@@ -67,7 +67,7 @@ async fn the_approval_lets_the_application_run_until_it_is_deleted() {
 
         let path = "/apis/deckhouse.io/v1alpha1/applicationapprovals";
         let request = axum::http::Request::delete(path).body(Vec::new()).unwrap();
-        barbless::app::client_of(&cluster.server).request_text(request).await.unwrap();
+        barbless_engine::setup::client_by(cluster.server.router(), "default").request_text(request).await.unwrap();
         cluster.wait_for_application("the revocation", |it| condition(it, "Stalled") == "True/AwaitingApproval").await;
         operator.stop().await;
     }

@@ -13,6 +13,9 @@ use crate::support::{async_barbless_command, operator_log};
 /// The reason codes that a release had, and the flags as `COMMAND FLAG`. The changelog has an upgrade step for each.
 const REMOVED: &[&str] = &["barbless render --random", "HookErasesFields", "HooksIgnored"];
 
+/// The commands that are now below `barbless debug`.
+const MOVED_TO_DEBUG: &[&str] = &["dump", "inspect", "queue", "scheduler", "snapshots"];
+
 /// The lines of a list, from all releases.
 fn lines(name: &str) -> BTreeSet<String> {
     let texts = RELEASES.map(|release| std::fs::read_to_string(release.fixture(name)).unwrap());
@@ -44,7 +47,11 @@ fn commands_flags_and_environment_variables_exist() {
     cli.build();
     for line in lines("commands.txt") {
         let (path, options) = line.split_once(':').unwrap();
-        let command = path.split(' ').skip(1).fold(&cli, |parent, name| parent.find_subcommand(name).expect(path));
+        let mut names = Vec::from_iter(path.split(' ').skip(1));
+        if names.first().is_some_and(|it| MOVED_TO_DEBUG.contains(it)) {
+            names.insert(0, "debug");
+        }
+        let command = names.iter().fold(&cli, |parent, name| parent.find_subcommand(name).expect(path));
         let mut known = BTreeSet::new();
         for argument in command.get_arguments() {
             let long = argument.get_all_aliases().into_iter().flatten().chain(argument.get_long());
@@ -75,7 +82,7 @@ async fn routes_and_metrics_are_served() {
     let operator = cluster.operator(&[]).await;
     cluster.set_word("third").await;
 
-    let index = get(barbless::debug::api::router(Arc::clone(&operator.shared)), "/api/v1").await;
+    let index = get(barbless_operator::inspect_api::router(Arc::clone(&operator.shared)), "/api/v1").await;
     operator.stop().await;
 
     // Probes and process metrics are set up once per process.
@@ -102,8 +109,8 @@ async fn routes_and_metrics_are_served() {
             fetch(&address, &route).await;
         }
     }
-    assert_eq!(barbless::operator::admission::PATH, "/validate/v1alpha1/applications");
-    assert_eq!(barbless::https::TUNNEL_PATH, "/tunnel");
+    assert_eq!(barbless_operator::admission::PATH, "/validate/v1alpha1/applications");
+    assert_eq!(barbless_operator::server::TUNNEL_PATH, "/tunnel");
     assert_eq!(barbless_domain::webhook::registration::ROOT, "/modules/");
     assert_metrics(&fetch(&address, "/metrics").await);
 }

@@ -14,7 +14,7 @@ fn the_components_load() {
         (V0_1_4, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet", "backup"]),
         (V0_1_5, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet", "backup", "order"]),
     ] {
-        let description = stdout(&["inspect", &RecordedState::unpack(release).path(component), "-o", "json"]);
+        let description = stdout(&["debug", "inspect", &RecordedState::unpack(release).path(component), "-o", "json"]);
         assert!(hooks.iter().all(|hook| description.contains(&format!("\"{hook}\""))), "{description}");
     }
 }

@@ -305,7 +305,7 @@ async fn what_changed_is_given_with_the_trigger_also_when_it_is_gone() {
 async fn a_rate_limit_collects_what_happens_meanwhile() {
     let engine = TestEngine::new().await;
     let limit = "settings: {executionMinInterval: 5s, executionBurst: 1}\n";
-    let before = barbless::driver::now().0;
+    let before = barbless_engine::reconciler::now().0;
     let app = engine.install("n", scripted(&[("quiet", &format!("{limit}{OWN}{TICK}"))]), nothing()).await;
     app.ready().await;
     // The synchronization has used up the allowance.

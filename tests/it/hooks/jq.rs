@@ -1,6 +1,6 @@
 //! What jq programs give, as filters of bindings; and how a filter that fails is told.
 
-use barbless::plan::foresee;
+use crate::support::plan::foresee;
 use barbless_domain::hook::{KubernetesBinding, Trigger, WatchEventType};
 use barbless_domain::pipeline::App;
 use barbless_domain::snapshot::{Projected, SnapshotStore};
@@ -234,7 +234,7 @@ async fn an_object_that_the_filter_cannot_take_is_told_and_holds_up_no_deletion(
         entries.find(|it| is_of_more(&it.task.trigger) && it.running.is_none()).map(|it| it.not_before)
     };
     eventually("the change to be due", async || {
-        due(&app.handle.state()).filter(|due| *due < barbless::driver::now()).ok_or_else(String::new)
+        due(&app.handle.state()).filter(|due| *due < barbless_engine::reconciler::now()).ok_or_else(String::new)
     })
     .await;
     // Another hook that becomes due later passes it.

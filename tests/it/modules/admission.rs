@@ -8,7 +8,8 @@ async fn module_configs_are_checked_at_admission() {
     platform.put("modules/db", &module("db", ""));
     let operator = platform.operator(&[]).await;
     platform.ready("db").await;
-    let webhook = barbless::app::client_by(barbless::operator::admission::router(operator.shared.clone()), "default");
+    let webhook =
+        barbless_engine::setup::client_by(barbless_operator::admission::router(operator.shared.clone()), "default");
     let review = async |name: &str, old: Option<Value>, spec: Value| {
         let object = |spec: Value| json!({"metadata": {"name": name}, "spec": spec});
         let operation = if old.is_some() { "UPDATE" } else { "CREATE" };

@@ -49,7 +49,7 @@ fn the_example_lives_twice_on_a_kept_cluster_and_its_runs_replay() {
 fn commands_take_a_single_module_or_say_why_not() {
     for (line, code, part) in [
         ("build @", 0, "teams.wasm"),
-        ("inspect @/modules/teams/hooks/teams.wasm", 0, "check-enabled"),
+        ("debug inspect @/modules/teams/hooks/teams.wasm", 0, "check-enabled"),
         ("test @/modules/teams", 0, "2 passed"),
         ("test @/global-hooks", 0, "1 passed"),
         ("render @/modules/020-cluster-info", 0, "name: \"unnamed\""),
@@ -142,17 +142,17 @@ async fn both_queue_systems_and_each_module_are_shown_with_nothing_but_a_kubecon
         let line = format!("{line} --kubeconfig {}", kubeconfig.display());
         eventually(part, async || says(&line, code, part)).await
     };
-    let queues = shows("queue list", 0, "default.banner").await;
+    let queues = shows("debug queue list", 0, "default.banner").await;
     for parts in [["addon-operator", "main"], ["addon-operator", "module/teams"], ["marketplace", "default.banner"]] {
         assert!(queues.lines().any(|line| line.split_whitespace().take(2).eq(parts)), "{queues}");
     }
     for (line, code, part) in [
         ("get module/", 0, "priority-classes"),
         ("status module/teams", 0, "state         Ready"),
-        ("scheduler module/", 0, "headroomEnabled disables it"),
+        ("debug scheduler module/", 0, "headroomEnabled disables it"),
         ("tree module/teams", 0, "ResourceQuota/team"),
-        ("snapshots module/teams -o wide", 0, "team-web"),
-        ("dump module/teams", 0, "pods: 50"),
+        ("debug snapshots module/teams -o wide", 0, "team-web"),
+        ("debug dump module/teams", 0, "pods: 50"),
         ("render module/cluster-info", 0, "playground"),
         ("render default/banner", 0, "Welcome to playground"),
         ("runs module/", 0, "beforeAll"),
@@ -163,7 +163,7 @@ async fn both_queue_systems_and_each_module_are_shown_with_nothing_but_a_kubecon
         ("status module/teams", 0, "HooksSkipped"),
         ("retry module/roles", 0, "retry="),
         ("why module/nosuch", 5, "ModuleNotFound"),
-        ("dump module/nosuch", 5, "ModuleNotFound"),
+        ("debug dump module/nosuch", 5, "ModuleNotFound"),
     ] {
         shows(line, code, part).await;
     }

@@ -28,7 +28,7 @@ pub(crate) async fn starts(platform: &TestPlatform) -> usize {
 /// An operator with a cache folder of its own.
 async fn replica(platform: &TestPlatform, name: &str, compiler: &str, flags: &[&str]) -> TestOperator {
     let env = &platform.env;
-    let sandbox = barbless::app::sandbox_with(PathBuf::from(compiler), Some(env.path(name))).unwrap();
+    let sandbox = barbless_engine::setup::sandbox_with(PathBuf::from(compiler), Some(env.path(name))).unwrap();
     let own = [format!("--modules={}", env.path("platform").display()), format!("--identity={name}")];
     let flags = [&[&own[0], &own[1], "--module-retry-first=1s"], flags].concat();
     env.operator_with(env.api.seen_by_the_program(env.api.router()), sandbox, &flags).await

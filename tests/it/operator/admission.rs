@@ -1,6 +1,6 @@
 //! The webhook, called by the API server over TLS.
 
-use barbless::operator::admission::PATH;
+use barbless_operator::admission::PATH;
 use serde_json::{Value, json};
 
 use crate::support::{NEEDS_DB, OperatorEnv, TestOperator, component, eventually, plain};

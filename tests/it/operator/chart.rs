@@ -167,7 +167,7 @@ type Forbidden = Arc<Mutex<BTreeSet<String>>>;
 /// The API as a ServiceAccount of the test's namespace.
 fn as_account(env: &OperatorEnv, name: &str) -> (kube::Client, Forbidden) {
     let (router, forbidden) = router_as(env, name);
-    (barbless::app::client_by(router, env.api.namespace()), forbidden)
+    (barbless_engine::setup::client_by(router, env.api.namespace()), forbidden)
 }
 
 pub(crate) fn router_as(env: &OperatorEnv, name: &str) -> (axum::Router, Forbidden) {

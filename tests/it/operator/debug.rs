@@ -13,7 +13,7 @@ use crate::support::{NEEDS_DB, SECURE, TestCli, built, component, eventually, ou
 async fn why_names_the_crashing_container_and_notices_that_the_operator_is_down() {
     let cli = TestCli::new().await;
     let (env, namespace) = (&cli.env, cli.env.api.namespace());
-    env.publish(&barbless::bundle::read(&built("examples/broken")).unwrap());
+    env.publish(&barbless_engine::bundle::read(&built("examples/broken")).unwrap());
     env.cluster.create_application(&env.id("shop"), "broken", "0.1.0", &json!({})).await.unwrap();
     cli.shows("why shop", &["operator: has not reported on generation 1"]).await;
     let operator = env.operator_on(env.api.router(), &[]).await;
@@ -24,7 +24,7 @@ async fn why_names_the_crashing_container_and_notices_that_the_operator_is_down(
     cli.shows(&format!("why {namespace}/shop"), &chain).await;
     cli.shows("tree shop", &["\n└─ Deployment/", "\n   └─ ReplicaSet/", "\n      └─ Pod/"]).await;
     for (line, code, reason) in [
-        ("queue list", 5, "OperatorNotFound"),
+        ("debug queue list", 5, "OperatorNotFound"),
         ("why nosuch", 5, "ApplicationNotFound"),
         ("retry nosuch", 5, "ApplicationNotFound"),
         ("status a/b -n c", 2, "BadName"),
@@ -59,10 +59,10 @@ async fn the_commands_that_why_suggests_for_a_failing_hook_work() {
     let why = cli.json("why web", &["hook 'before'", "--run"]).await;
     let next = |index: usize| why["next"][index]["command"].as_str().unwrap().strip_prefix("barbless ").unwrap();
     cli.shows(next(0), &["hook          before", "beforeHelm fails"]).await;
-    cli.shows("queue list", &["before", "BackOff", "beforeHelm fails"]).await;
-    cli.shows("dump web -o table", &["HooksProcessed", "HookFailed"]).await;
+    cli.shows("debug queue list", &["before", "BackOff", "beforeHelm fails"]).await;
+    cli.shows("debug dump web -o table", &["HooksProcessed", "HookFailed"]).await;
     cli.shows(next(1), &["set packages.deckhouse.io/retry="]).await;
-    cli.shows("queue dump web -o json", &["\"failures\": 2"]).await;
+    cli.shows("debug queue dump web -o json", &["\"failures\": 2"]).await;
     assert!(!cli.shows("runs --failed -o wide", &["HookError"]).await.contains("startup"));
     assert_eq!(cli.shows("logs web --tail 1", &["before error:"]).await.lines().count(), 1);
     assert_eq!(cli.run("runs 99999").await.0, 5);
@@ -76,10 +76,10 @@ async fn the_commands_that_why_suggests_for_a_failing_hook_work() {
     assert!(requests.skip_hooks.is_empty() && !requests.skip_delete_hooks);
 
     env.install("waiting", "needy", json!({})).await;
-    cli.shows("scheduler", &["RequirementsUnmet", ">= 1", "Scheduled"]).await;
+    cli.shows("debug scheduler", &["RequirementsUnmet", ">= 1", "Scheduled"]).await;
     // An application whose package is not loaded has one queue, and not those of all others.
     env.install("lost", "nosuch", json!({})).await;
-    assert_eq!(cli.json("queue dump lost", &["Deploy"]).await["items"].as_array().unwrap().len(), 1);
+    assert_eq!(cli.json("debug queue dump lost", &["Deploy"]).await["items"].as_array().unwrap().len(), 1);
     let (exit, text) = cli.run(&format!("render {}/lost", env.api.namespace())).await;
     assert!(exit == 1 && text.contains("NotConfigured"), "{text}");
 }
@@ -101,14 +101,18 @@ async fn secrets_are_masked_in_every_view_and_render_shows_what_is_applied() {
     env.ready("web").await;
     let render = format!("render {}/web", env.api.namespace());
     let run = format!("runs {}", cli.json("logs web --tail 1", &["db "]).await["run"]);
-    for (line, secret) in
-        [("dump", word), (&render, word), ("snapshots web -o wide", encoded), ("logs web", encoded), (&run, encoded)]
-    {
+    for (line, secret) in [
+        ("debug dump", word),
+        (&render, word),
+        ("debug snapshots web -o wide", encoded),
+        ("logs web", encoded),
+        (&run, encoded),
+    ] {
         cli.shows(&format!("{line} --show-secrets"), &[secret]).await;
         let masked = cli.shows(line, &["(redacted)"]).await;
         assert!(!masked.contains(word) && !masked.contains(encoded), "{line}: {masked}");
     }
-    cli.shows("scheduler web", &["0 0 29 2 *", "-02-29T00:00:00Z"]).await;
+    cli.shows("debug scheduler web", &["0 0 29 2 *", "-02-29T00:00:00Z"]).await;
     let rendered =
         cli.json(&format!("{render} --show-secrets"), &["web-config", "packages.deckhouse.io/instance"]).await;
     for object in rendered["items"].as_array().unwrap().iter().map(|item| &item["object"]) {

@@ -12,13 +12,15 @@ mod updates;
 
 use std::sync::Arc;
 
-use barbless::catalogue::Catalogue;
 use barbless::cli::{Cli, Command};
-use barbless::operator::{Config, Operator, admission};
+use barbless_catalog::Catalogue;
 use barbless_cluster::Cluster;
 use barbless_domain::catalogue::usage::{Kind, REPOSITORY_FINALIZER, VERSION_FINALIZER};
 use barbless_domain::catalogue::{DRAFT_LABEL, EXISTS_LABEL, SCAN_ANNOTATION, VersionId};
 use barbless_domain::package::PackageSource;
+use barbless_operator::admission;
+use barbless_operator::config::Config;
+use barbless_operator::controller::Operator;
 use base64::prelude::*;
 use clap::Parser as _;
 use registry::Registry;
@@ -41,7 +43,7 @@ async fn a_bundle_keeps_its_digest_from_folder_to_layout_to_registry_and_back() 
     assert!(run("push source ROOT").await.unwrap().ends_with(&built), "the same files are the same image");
     assert_eq!(run("pull ROOT/shop:stable -o copy").await.unwrap(), built);
     assert_eq!(run(&format!("pull ROOT/{built} -o files --unpack")).await.unwrap(), built);
-    assert_eq!(barbless::bundle::read(&registry.path("files")).unwrap(), source);
+    assert_eq!(barbless_engine::bundle::read(&registry.path("files")).unwrap(), source);
 
     registry.write(&source.with("values.yaml", "a: 1"));
     for (outcome, expected) in [
@@ -84,7 +86,8 @@ async fn wait_for_catalog_object(env: &OperatorEnv, kind: Kind, name: &str, hold
 /// The catalogue as the leader of a whole cluster keeps it. The operators of an `OperatorEnv` have one namespace.
 async fn scanner(env: &OperatorEnv) -> AbortOnDropHandle<()> {
     env.api.alone().await;
-    let cluster = Cluster::new(barbless::app::client_by(env.api.seen_by_the_program(env.api.router()), "default"));
+    let cluster =
+        Cluster::new(barbless_engine::setup::client_by(env.api.seen_by_the_program(env.api.router()), "default"));
     let catalogue = Catalogue::new(cluster.clone(), vec![env.path("packages")], None);
     catalogue.read_secrets_in(env.api.namespace());
     AbortOnDropHandle::new(tokio::spawn(async move { catalogue.run(cluster, None).await }))
@@ -97,7 +100,7 @@ async fn reviews<const N: usize>(env: &OperatorEnv, specs: [Value; N]) -> [Value
     };
     let config = Config::new(&args, env.api.namespace()).unwrap();
     let replica = Box::pin(Operator::start(env.api.client(), crate::support::sandbox(), config)).await.unwrap();
-    let webhook = barbless::app::client_by(admission::router(Arc::clone(replica.shared())), "default");
+    let webhook = barbless_engine::setup::client_by(admission::router(Arc::clone(replica.shared())), "default");
     let mut answers = specs;
     for spec in &mut answers {
         let object = json!({"metadata": {"namespace": env.api.namespace(), "name": "b"}, "spec": spec});

@@ -55,7 +55,7 @@ async fn commands_find_the_replica_of_a_namespace() {
     one_shard_each(&[&first, &second]).await;
     for namespace in &namespaces {
         cli.shows(&format!("runs -n {namespace}"), &["startup"]).await;
-        cli.shows(&format!("dump {namespace}/web"), &["hello"]).await;
+        cli.shows(&format!("debug dump {namespace}/web"), &["hello"]).await;
         let mut plan = cli.program();
         plan.arg("plan").arg(env.path("packages/shop/1.0.0")).args(["--name", "web", "-n", namespace, "-o", "json"]);
         let output = plan.output().await.unwrap();

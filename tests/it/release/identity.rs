@@ -1,9 +1,9 @@
 //! `.Release.Name` is chosen once.
 
-use barbless::driver::instance::Grants;
 use barbless_cluster::Record;
 use barbless_domain::package::PackageSource;
 use barbless_domain::request::ROLLBACK_TO;
+use barbless_engine::reconciler::Grants;
 use serde_json::json;
 
 use crate::support::chart::{chart, config_map, deployment, service};

@@ -460,7 +460,7 @@ async fn a_failed_or_empty_read_does_not_pass_for_no_data() {
         _ => next.run(request).await,
     };
     let router = env.api.seen_by_the_program(env.api.router().layer(axum::middleware::from_fn(broken)));
-    let cluster = barbless_cluster::Cluster::new(barbless::app::client_by(router.clone(), "default"));
+    let cluster = barbless_cluster::Cluster::new(barbless_engine::setup::client_by(router.clone(), "default"));
     let listed = cluster.list(&barbless_domain::identity::Gvk::parse("v1", "LimitRange").unwrap(), None, "").await;
     assert!(listed.unwrap_err().chain().contains("not a list"));
 

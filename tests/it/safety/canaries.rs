@@ -116,13 +116,13 @@ async fn no_output_has_a_canary(log_format: &str) {
     let made = env.object("v1", "Secret", "made").await;
     let generated = String::from_utf8(STANDARD.decode(made["data"]["generated"].as_str().unwrap()).unwrap()).unwrap();
     let canaries = ["Canary-", "CanaryPem", "73914628501", generated.strip_prefix("user:").unwrap()];
-    cli.shows("dump web --show-secrets", &["Canary-sourced"]).await;
+    cli.shows("debug dump web --show-secrets", &["Canary-sourced"]).await;
 
     plant(env, "watched").await;
     let logs = cli.shows("logs web --tail 1 -o json", &["watched {"]).await;
     assert_clean("logs", &logs, &canaries);
     let run = format!("runs {} -o json", serde_json::from_str::<Value>(&logs).unwrap()["run"]);
-    for line in [&run, "snapshots web -o json"] {
+    for line in [&run, "debug snapshots web -o json"] {
         assert_clean(line, &cli.shows(line, &["(redacted)"]).await, &canaries);
     }
     let plan = format!("plan {} --name web -n {namespace}", env.path("packages/leaky/1.0.0").display());
@@ -132,7 +132,7 @@ async fn no_output_has_a_canary(log_format: &str) {
         let application =
             env.wait_for_application("web", evidence, |it| it["status"].to_string().contains(evidence)).await;
         assert_clean("the status", &application["status"].to_string(), &canaries);
-        assert_clean("dump", &cli.shows("dump web -o json", &[evidence]).await, &canaries);
+        assert_clean("dump", &cli.shows("debug dump web -o json", &[evidence]).await, &canaries);
         assert_clean("why", &cli.shows("why web", &[evidence]).await, &canaries);
         let rendered = cli.run(&format!("render {namespace}/web")).await.1;
         let planned = format!("{:?}", env.program().args(plan.split(' ')).output().await.unwrap());
@@ -146,7 +146,7 @@ async fn no_output_has_a_canary(log_format: &str) {
     plant(env, "filtered").await;
 
     let having = |text: String, part| if text.contains::<&str>(part) { Ok(text) } else { Err(text) };
-    assert_clean("dump", &cli.shows("dump web -o json", &["/filtered"]).await, &canaries);
+    assert_clean("dump", &cli.shows("debug dump web -o json", &["/filtered"]).await, &canaries);
     Box::pin(assert_web_ui_is_clean(&cli, &canaries)).await;
     let events = eventually("Events", async || having(json!(env.list("Event", "").await).to_string(), "spilled")).await;
     assert_clean("an Event", &events, &canaries);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 /// A cluster on which `manager` has applied the last CRD with these labels and another schema.
 async fn cluster_with(manager: &str, labels: &Value) -> (DevCluster, Cluster) {
     let api = DevCluster::start(Config::default()).await.unwrap();
-    let cluster = Cluster::new(barbless::app::client_by(api.router(), "default"));
+    let cluster = Cluster::new(barbless_engine::setup::client_by(api.router(), "default"));
     let mut crd = crds().pop().unwrap();
     crd["metadata"]["labels"] = labels.clone();
     crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["other"] = json!({"type": "string"});

@@ -1,9 +1,9 @@
 //! A run applies nothing if the ownership or the policy denies one of its operations.
 
-use barbless::driver::instance::Grants;
 use barbless_domain::configuration::Trust;
 use barbless_domain::operation::OperationResult;
 use barbless_domain::package::document::Document;
+use barbless_engine::reconciler::Grants;
 use serde_json::json;
 
 use crate::support::{TestEngine, nothing, plain, stop, with_script};

@@ -72,7 +72,7 @@ async fn a_failed_group_keeps_its_kinds_and_is_not_retried() {
         [(Mode::Stale, missing, 0), (Mode::Omitted, busy, 1), (Mode::Legacy, busy, 1), (Mode::Legacy, missing, 1)]
     {
         let (router, outage) = proxy(&env, mode, code);
-        let cluster = Cluster::new(barbless::app::client_by(router, "default"));
+        let cluster = Cluster::new(barbless_engine::setup::client_by(router, "default"));
         for active in [false, true] {
             outage.active.store(active, SeqCst);
             cluster.forget_kinds();
@@ -94,7 +94,7 @@ async fn a_failed_group_keeps_its_kinds_and_is_not_retried() {
 async fn a_group_that_was_removed_goes() {
     let env = OperatorEnv::new().await;
     let (router, outage) = proxy(&env, Mode::Omitted, StatusCode::NOT_FOUND);
-    let cluster = Cluster::new(barbless::app::client_by(router, "default"));
+    let cluster = Cluster::new(barbless_engine::setup::client_by(router, "default"));
     for removed in [false, true] {
         outage.active.store(removed, SeqCst);
         cluster.forget_kinds();

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless::driver::instance::{Bundles, Grants};
-use barbless::driver::{self, Instance};
 use barbless_domain::event::Event;
 use barbless_domain::package::PackageSource;
 use barbless_domain::queue::Time;
 use barbless_domain::request::{ROLLBACK_TO, ROTATE_SECRETS};
+use barbless_engine::bundle::Bundles;
+use barbless_engine::reconciler::Grants;
+use barbless_engine::reconciler::{self, Instance};
 use serde_json::{Value, json};
 
 use crate::support::{
@@ -275,14 +276,14 @@ async fn a_certificate_is_renewed_without_any_change() {
     let start = async |moment| {
         let mut instance = Instance::new(app.id.clone(), Arc::clone(&app.bundles) as Arc<dyn Bundles>, Grants::AsAsked);
         (instance.moment, instance.intervals.restoration) = (moment, Duration::from_millis(500));
-        let handle = driver::start(Arc::clone(&engine.services), instance);
+        let handle = reconciler::start(Arc::clone(&engine.services), instance);
         handle.send(Event::Input(Box::new(input.clone()))).await;
         handle.wait_for(|app| app.is_idle() && app.status().summary.state == "Ready").await.unwrap();
         handle
     };
     let data = async || app.object("v1", "Secret", "tls").await.unwrap()["data"].take();
     // Renewal is due after two days, which is shortly after the second start.
-    crate::support::stop(&start(Some(Time(driver::now().0 - 2 * 86_400_000 + 9_000))).await).await;
+    crate::support::stop(&start(Some(Time(reconciler::now().0 - 2 * 86_400_000 + 9_000))).await).await;
     let old = data().await;
     let handle = start(None).await;
     let new =

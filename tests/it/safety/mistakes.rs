@@ -1,11 +1,12 @@
 //! Mistakes in the operator's configuration, flags and modules folder delete no PVC or Namespace, and can be undone.
 
 use barbless::cli::{Cli, Command};
-use barbless::operator::{Config, Operator};
-use barbless::report::Report;
 use barbless_cluster::crd;
 use barbless_domain::identity::Gvk;
 use barbless_domain::package::PackageSource;
+use barbless_engine::report::Report;
+use barbless_operator::config::Config;
+use barbless_operator::controller::Operator;
 use clap::Parser as _;
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;

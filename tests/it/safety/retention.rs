@@ -269,8 +269,9 @@ async fn objects_of_helm_without_a_record_block_an_adoption() {
 #[ignore = "real: starts a real control plane"]
 async fn deleting_the_crd_on_a_real_control_plane_keeps_the_release() {
     use barbless::cli::{Cli, Command};
-    use barbless::operator::{Config, Operator};
     use barbless_domain::identity::{ApplicationId, Gvk};
+    use barbless_operator::config::Config;
+    use barbless_operator::controller::Operator;
     use clap::Parser as _;
 
     let plane = match envtest::source() {

@@ -169,7 +169,7 @@ fn a_js_file_is_javascript_and_may_still_have_types() {
 
 #[tokio::test]
 async fn the_first_script_needs_no_compiler() {
-    let sandbox = barbless::app::sandbox_with("/nonexistent".into(), None).unwrap();
+    let sandbox = barbless_engine::setup::sandbox_with("/nonexistent".into(), None).unwrap();
     let script = ("a.js", "import { hook } from 'barbless'; hook('a', { beforeHelm: 1 }, () => {});");
     let component = sandbox.load(barbless_sandbox::javascript::component(&[script], &[])).await.unwrap();
     assert_eq!(component.hooks()[0].name, "a");

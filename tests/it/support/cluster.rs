@@ -121,7 +121,7 @@ impl TestCluster {
 
     /// A client whose namespace is that of the test.
     pub(crate) fn client(&self) -> kube::Client {
-        barbless::app::client_by(deletions::observed(self.router()), self.namespace())
+        barbless_engine::setup::client_by(deletions::observed(self.router()), self.namespace())
     }
 
     /// What was asked, oldest first. What was answered and not heard is left out: it was asked again.

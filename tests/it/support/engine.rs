@@ -5,10 +5,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use barbless::driver::instance::{Bundles, Grants};
-use barbless::driver::{self, Handle, Instance, Services};
-use barbless::notice::Notices;
-use barbless::runs::RunLog;
 use barbless_cluster::{ApplicationEvent, ApplicationStatus, Cluster, crd};
 use barbless_devcluster::Config;
 use barbless_domain::event::{Event, Failure};
@@ -17,6 +13,11 @@ use barbless_domain::package::PackageSource;
 use barbless_domain::pipeline::App;
 use barbless_domain::requirement::{Platform, parse_version};
 use barbless_domain::run::RunRecord;
+use barbless_engine::bundle::Bundles;
+use barbless_engine::progress::Notices;
+use barbless_engine::reconciler::Grants;
+use barbless_engine::reconciler::{self, Handle, Instance, Services};
+use barbless_engine::run_store::RunLog;
 use barbless_sandbox::Sandbox;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
@@ -54,7 +55,7 @@ pub(crate) struct TestEngine {
 pub(crate) fn sandbox() -> Sandbox {
     // The same folder as that of the programs that tests start with this `XDG_CACHE_HOME`.
     let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("barbless/components");
-    barbless::app::sandbox_with(PathBuf::from(env!("CARGO_BIN_EXE_barbless")), Some(cache)).unwrap()
+    barbless_engine::setup::sandbox_with(PathBuf::from(env!("CARGO_BIN_EXE_barbless")), Some(cache)).unwrap()
 }
 
 impl TestEngine {
@@ -71,19 +72,19 @@ impl TestEngine {
         let of_the_program = match api.has_faults() || deletions::has_slow_observer() {
             true => {
                 let router = api.seen_by_the_program(api.router());
-                Cluster::new(barbless::app::client_by(router, api.namespace()))
+                Cluster::new(barbless_engine::setup::client_by(router, api.namespace()))
             }
             false => cluster.clone(),
         };
         let (platform, facts) = watch::channel(Platform::default());
         let services = Arc::new(Services {
-            library: driver::Library::default(),
-            health: barbless::health::Assessor::default(),
+            library: reconciler::Library::default(),
+            health: barbless_engine::health::Assessor::default(),
             cluster: of_the_program,
             sandbox: sandbox(),
             runs,
             notices: Notices::default(),
-            metrics: barbless::metrics::Metrics::default(),
+            metrics: barbless_engine::metrics::Metrics::default(),
             owner: "tests".to_owned(),
             platform: facts,
         });
@@ -142,7 +143,7 @@ impl TestEngine {
     /// Begins the loop of an application, as a process that starts does.
     pub(crate) fn begin(&self, id: &ApplicationId, bundles: &Arc<TestBundles>, grants: Grants) -> TestApplication {
         let instance = Instance::new(id.clone(), Arc::clone(bundles) as Arc<dyn Bundles>, grants);
-        let handle = driver::start(Arc::clone(&self.services), instance);
+        let handle = reconciler::start(Arc::clone(&self.services), instance);
         self.loops.lock().unwrap().insert(id.name().to_owned(), handle.clone());
         let (cluster, seen, id) = (self.services.cluster.clone(), handle.clone(), id.clone());
         let own = id.clone();

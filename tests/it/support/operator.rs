@@ -4,11 +4,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use barbless::cli::{Cli, Command};
-use barbless::operator::{Config, Operator, Shared};
-use barbless::report::Report;
 use barbless_cluster::Cluster;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::package::PackageSource;
+use barbless_engine::report::Report;
+use barbless_operator::config::Config;
+use barbless_operator::controller::Operator;
+use barbless_operator::shared::Shared;
 use clap::Parser as _;
 use futures::TryFutureExt as _;
 use serde_json::{Value, json};
@@ -151,7 +153,7 @@ impl OperatorEnv {
     ) -> TestOperator {
         let cli = Cli::try_parse_from(["barbless".to_owned()].into_iter().chain(self.arguments(flags))).unwrap();
         let Command::Operator(args) = cli.command else { panic!("these are the arguments of an operator") };
-        let client = barbless::app::client_by(router, self.api.namespace());
+        let client = barbless_engine::setup::client_by(router, self.api.namespace());
         let config = Config::new(&args, self.api.namespace()).unwrap();
         let operator = Box::pin(Operator::start_sharded(client, sandbox, config, args.shards)).await.unwrap();
         TestOperator::spawn(operator)

@@ -50,7 +50,7 @@ impl RequestRecorder {
             let (router, recorder) = (router.clone(), Arc::clone(&own));
             async move { recorder.pass(router, request).await }
         });
-        (barbless::app::client_by(api.seen_by_the_program(recorded), api.namespace()), recorder)
+        (barbless_engine::setup::client_by(api.seen_by_the_program(recorded), api.namespace()), recorder)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

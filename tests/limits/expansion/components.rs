@@ -6,7 +6,10 @@ use crate::guest::Guest;
 use crate::harness::{Folder, MIB, Outcome, RUN_BOUND, repeat};
 
 fn unchecked(component: &[u8], limits: &str) -> Outcome {
-    Folder::empty().file("a.wasm", component).memory_cap(2 << 30).run(&["inspect", "a.wasm", "--limit", limits])
+    Folder::empty()
+        .file("a.wasm", component)
+        .memory_cap(2 << 30)
+        .run(&["debug", "inspect", "a.wasm", "--limit", limits])
 }
 
 #[track_caller]

@@ -43,7 +43,7 @@ export class Cluster extends Workspace {
       ["operator", ...packages, ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)],
       /\n/,
     );
-    await expect(() => this.barbless("queue", "list", "-A")).toPass({ intervals: [200], timeout: 60_000 });
+    await expect(() => this.barbless("debug", "queue", "list", "-A")).toPass({ intervals: [200], timeout: 60_000 });
   }
 
   async apply(...items: object[]) {

@@ -204,7 +204,7 @@ impl Cluster {
         }
     }
 
-    /// Yields when the key in use has been replaced by another. Internal.
+    /// Yields when the key in use has been replaced by another.
     pub fn record_key_replacements(&self) -> BoxStream<'static, ()> {
         let next = |mut key: watch::Receiver<Option<RecordKey>>| async move {
             key.changed().await.ok()?;

@@ -89,8 +89,6 @@ pub struct Observed {
     pub automatic_rollback_holds: bool,
     /// Whether the package is loaded only to run an action. The release is not reconciled.
     pub is_for_action: bool,
-    /// Whether the input was converted from a released type that lacks most fields. They are then read from the cluster.
-    pub is_partial: bool,
 }
 
 /// Nothing is known, so the settings are unknown and not empty: defaults must not decide what is deleted.

@@ -74,18 +74,6 @@ impl From<&ApplicationSpec> for UpdateSpec {
 }
 
 impl UpdateSpec {
-    /// A spec that cannot be read. Nothing is updated, and nothing is downgraded.
-    pub(crate) fn invalid(package_version: &str, why: &str) -> Self {
-        Self {
-            package_version: package_version.to_owned(),
-            settings_digest: String::new(),
-            policy: Some(Err(Code::BadUpdatePolicy.failure(why))),
-            observation: None,
-            includes_settings: false,
-            upgrade_request: None,
-        }
-    }
-
     /// The same spec with a request for an upgrade, which tries a version again that was rolled back.
     #[must_use]
     pub fn with_upgrade_request(&self, upgrade_request: Option<String>) -> Self {

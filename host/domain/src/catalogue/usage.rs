@@ -181,7 +181,7 @@ fn terminating_status(repository: &Repository, users: &[&User]) -> Option<Write>
         .then(|| Write::Status(Kind::Repository, name.clone(), json!({"phase": "Terminating", "message": message})))
 }
 
-/// The write that lets the deletion of a version finish although it is in use. Internal.
+/// The write that lets the deletion of a version finish although it is in use.
 #[must_use]
 pub fn release_version(meta: &Meta) -> Option<Write> {
     finalizer(Kind::Version, meta, VERSION_FINALIZER, false).filter(|_| meta.deleting)

@@ -1,4 +1,4 @@
-//! The state of the scheduler for people: in `barbless queue` and `scheduler`, and in the status of modules that wait.
+//! The state of the scheduler for people: in `barbless debug queue` and `scheduler`, and in the status of modules that wait.
 
 use std::collections::BTreeSet;
 

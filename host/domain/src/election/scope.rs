@@ -1,4 +1,4 @@
-//! Which operator manages which namespaces. Internal: not covered by the compatibility promise.
+//! Which operator manages which namespaces.
 //!
 //! An operator claims its namespaces in a Lease that has no holder and never expires, so the claim also stands while the
 //! operator is down. Otherwise a second operator could sign the release records of the first during a restart.

@@ -75,7 +75,7 @@ pub enum Need {
     ExternalIp(String),
 }
 
-/// A need whose form is not part of the stable API. Internal.
+/// A need whose form is not part of the stable API.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Requirement(Rule);
 
@@ -210,13 +210,13 @@ pub fn has_pod_template(target: &ObjectRef) -> bool {
     classes::pod_template_pointer(&target.gvk).is_some()
 }
 
-/// Whether a part of this object can pass although the whole does not. Internal.
+/// Whether a part of this object can pass although the whole does not.
 #[must_use]
 pub fn is_checked_as_whole(target: &ObjectRef) -> bool {
     matches!(classes::of(&target.gvk), Some(Class::Checked(_)))
 }
 
-/// Whether the table of built-in namespaced kinds has this one. Internal.
+/// Whether the table of built-in namespaced kinds has this one.
 #[must_use]
 pub fn is_classified(gvk: &Gvk) -> bool {
     classes::of(gvk).is_some()

@@ -76,7 +76,7 @@ impl App {
         self.change.received.as_deref()
     }
 
-    /// Takes a new input. The scheduler drives a module, and a released program that calls `step` stores no change.
+    /// Takes a new input. The scheduler drives a module, which stores no change.
     pub(super) fn receive(&mut self, mut input: ApplicationInput, now: Time, out: &mut Vec<Effect>) {
         self.plan_protection(&input, now);
         let stored = std::mem::take(&mut input.observed.changes);
@@ -87,7 +87,7 @@ impl App {
             self.schedules.read_status(schedules, now);
         }
         let mut transition = Transition::None;
-        if !self.id.is_module() && !input.observed.is_partial {
+        if !self.id.is_module() {
             let log = &mut self.change.log;
             match &self.change.received {
                 None => *log = stored,

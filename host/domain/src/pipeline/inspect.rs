@@ -1,4 +1,4 @@
-//! The state of an application as documents, for `barbless queue`, `scheduler` and `dump`.
+//! The state of an application as documents, for `barbless debug queue`, `scheduler` and `dump`.
 
 use barbless_api::crd::BlockedBy;
 use serde::Serialize;

@@ -32,7 +32,7 @@ impl App {
                     && (enters_maintenance || new.tracking_label != old.observed.tracking_label)
             }
         };
-        if is_due && !new.is_partial {
+        if is_due {
             self.protection.requested = Some(now);
         }
     }

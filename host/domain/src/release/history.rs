@@ -281,18 +281,6 @@ pub fn last_good(history: &[Revision], failed: u32) -> Option<u32> {
         .max()
 }
 
-/// The revisions that go before a new one is created, oldest first, so that with it there are at most `kept`; 0 keeps all.
-/// The deployed one never goes.
-#[deprecated(
-    since = "0.1.3",
-    note = "it does not know the target of a rollback; `Cluster::begin_release` prunes the history"
-)]
-#[must_use]
-pub fn surplus(history: &[Revision], kept: usize) -> Vec<u32> {
-    let known = history.iter().map(|it| RevisionObjects { number: it.number, status: it.status, objects: Vec::new() });
-    pruned(&Vec::from_iter(known), kept, [])
-}
-
 /// A revision and the objects that its record lists.
 #[derive(Debug, Clone)]
 pub struct RevisionObjects<'a> {

@@ -1,15 +1,13 @@
 //! The status in every situation, reached through the step function and compared as a whole.
-#![allow(
-    deprecated,
-    reason = "the tests describe inputs with the flat released type, which also covers its conversion"
-)]
 
 use serde_json::json;
 
 use super::*;
+use crate::application::ApplicationInput;
 use crate::effect::Effect;
-use crate::event::{Answer, Desired, Event, Loaded, Recorded, Released, Rendered};
-use crate::fixtures::{at, desired, hook, released};
+use crate::event::{Answer, Event, Loaded, Recorded, Released, Rendered};
+use crate::fixtures::input_builder::{InputBuilder as _, input_of};
+use crate::fixtures::{at, hook, released};
 use crate::hook::HookDeclaration;
 use crate::identity::ApplicationId;
 use crate::pipeline::step;
@@ -17,6 +15,10 @@ use crate::queue::{Ticket, Time};
 
 mod availability;
 mod failures;
+
+fn observed(input: ApplicationInput) -> Event {
+    Event::Input(Box::new(input))
+}
 
 fn hooks() -> Vec<HookDeclaration> {
     let stages = [Stage::OnStartup, Stage::BeforeHelm, Stage::AfterHelm, Stage::BeforeDeleteHelm];
@@ -39,7 +41,7 @@ impl Scene {
     }
 
     fn installing() -> Self {
-        Self::new().then(Event::Observed(desired("1.0.0")))
+        Self::new().then(observed(input_of("1.0.0")))
     }
 
     /// Installed, with workloads that are up.
@@ -175,19 +177,19 @@ fn rendered() -> Answer {
 }
 
 fn settings_changed() -> Event {
-    Event::Observed(Desired { settings: json!({"a": 1}), generation: 2, ..desired("1.0.0") })
+    observed(input_of("1.0.0").with_settings(json!({"a": 1})).with_generation(2))
 }
 
 fn updated() -> Event {
-    Event::Observed(Desired { generation: 2, ..desired("2.0.0") })
+    observed(input_of("2.0.0").with_generation(2))
 }
 
 fn deleted() -> Event {
-    Event::Observed(Desired { deleting: true, generation: 2, ..desired("1.0.0") })
+    observed(input_of("1.0.0").deleted().with_generation(2))
 }
 
 fn maintained() -> Event {
-    Event::Observed(Desired { maintenance: true, generation: 2, ..desired("1.0.0") })
+    observed(input_of("1.0.0").in_maintenance().with_generation(2))
 }
 
 fn lost(what: &str) -> Event {
@@ -699,8 +701,8 @@ fn a_message_of_any_length_fits_into_a_status() {
 
 #[test]
 fn programs_read_whether_to_wait_and_events_tell_where_it_came_to() {
-    let changed = |n: i64| Event::Observed(Desired { generation: n, settings: json!({"a": n}), ..desired("1.0.0") });
-    let deleted = || Event::Observed(Desired { deleting: true, ..desired("1.0.0") });
+    let changed = |n: i64| observed(input_of("1.0.0").with_generation(n).with_settings(json!({"a": n})));
+    let deleted = || observed(input_of("1.0.0").deleted());
     let soon = Answer::Failed(Failure { retry_after_ms: Some(1000), ..Failure::new("NotYet", "soon") });
     let invalid = || Scene::ready().then(changed(2)).fails("Bad");
     let cases = [
@@ -734,7 +736,7 @@ fn a_restart_leaves_the_status_alone_until_there_is_news() {
         let recorded =
             Recorded { generation: 1, version: Some("1.0.0".into()), installed: true, ..Recorded::default() };
         let scene = Scene { released: Some(released("d", false)), ..Scene::new() };
-        scene.then(Event::Observed(Desired { recorded, generation, ..desired("1.0.0") }))
+        scene.then(observed(input_of("1.0.0").with_recorded(recorded).with_generation(generation)))
     };
     let caught_up = restarted(1).rest();
     assert_eq!(caught_up.shown, None);

@@ -1,12 +1,7 @@
-#![allow(
-    deprecated,
-    reason = "the tests describe inputs with the flat released type, which also covers its conversion"
-)]
-
 use serde_json::{Value, json};
 
 use super::*;
-use crate::event::Desired;
+use crate::application::ApplicationInput;
 use crate::release::ReleaseStatus::{Deployed, Failed, Superseded};
 
 fn offer(version: &str, mut status: Value) -> Offer {
@@ -33,6 +28,13 @@ struct Case {
     change: Option<ChangeProgress>,
 }
 
+/// Reads some fields of the spec of an Application.
+fn update_spec(fields: &Value) -> UpdateSpec {
+    let mut spec = json!({"packageName": "", "packageVersion": ""});
+    json_patch::merge(&mut spec, fields);
+    UpdateSpec::from(&serde_json::from_value::<barbless_api::crd::ApplicationSpec>(spec).unwrap())
+}
+
 impl Case {
     /// Version 1.0.0 is installed, on a Monday at noon.
     fn new(mut spec: Value, versions: &[&str]) -> Self {
@@ -51,17 +53,18 @@ impl Case {
         }
     }
 
-    fn desired(&self) -> Desired {
-        let spec = UpdateSpec::of(&self.spec);
-        let mut desired = Desired { version: spec.version().into(), generation: self.generation, ..Desired::default() };
-        self.status.apply_to(&spec, &mut desired);
-        desired
+    fn input(&self) -> ApplicationInput {
+        let spec = update_spec(&self.spec);
+        let mut input = ApplicationInput::of_version(spec.version(), json!({}));
+        input.observed.generation = self.generation;
+        self.status.select(&spec, &mut input);
+        input
     }
 
     /// Returns the version to run. The status goes through JSON, as after a restart.
     fn step(&mut self, rollout: &Rollout) -> String {
         let situation = Situation {
-            spec: &UpdateSpec::of(&self.spec),
+            spec: &update_spec(&self.spec),
             generation: self.generation,
             installed: Some(&self.installed),
             rollout,
@@ -72,7 +75,7 @@ impl Case {
         self.status =
             serde_json::from_value(json!(decide_for_change(&self.status, &situation, self.change.as_ref()).status))
                 .unwrap();
-        self.desired().version
+        self.input().version().to_owned()
     }
 
     /// Installs whatever is selected, and returns the versions.
@@ -167,8 +170,8 @@ fn only_another_package_version_outside_the_policy_downgrades() {
         assert_eq!(case.step(&Rollout::Installed), expected, "{}", case.spec);
     }
     let mut restored = Case::new(json!({"update": {"versions": "^1"}}), &[]);
-    restored.status = restored.status.resumed(&UpdateSpec::of(&restored.spec), "1.3.0");
-    assert_eq!(restored.desired().version, "1.3.0");
+    restored.status = restored.status.resumed(&update_spec(&restored.spec), "1.3.0");
+    assert_eq!(restored.input().version(), "1.3.0");
 }
 
 #[test]
@@ -189,8 +192,8 @@ fn a_failed_update_is_rolled_back_and_skipped() {
     assert!(case.status.needs_revision());
     case.status.choose_revision(&[(1, Superseded, "1.0.0"), (2, Deployed, "1.0.0"), (3, Failed, "1.0.1")]);
     case.step(&Rollout::RollingBack);
-    assert_eq!(case.desired().rollback_to, Some(2));
-    assert!(case.path().is_empty() && case.desired().rollback_to.is_none());
+    assert_eq!(case.input().rollback_to(), Some(2));
+    assert!(case.path().is_empty() && case.input().rollback_to().is_none());
     assert_eq!(case.status.message, "version 1.0.1 is not installed: it has failed and was rolled back");
     case.offers.versions.push(offer("1.0.2", json!({})));
     assert_eq!(case.path(), ["1.0.2"]);
@@ -202,12 +205,12 @@ fn a_failed_package_version_is_retried_only_with_other_settings() {
     case.spec["packageVersion"] = json!("2.0.0");
     assert_eq!(case.step(&Rollout::Failed("broken".into())), "1.0.0");
     case.status.choose_revision(&[(1, Deployed, "1.0.0")]);
-    assert_eq!((case.desired().rollback_to, &*case.desired().refused[0].failure.reason), (None, "UpgradeRolledBack"));
+    assert_eq!((case.input().rollback_to(), &*case.input().refused[0].failure.reason), (None, "UpgradeRolledBack"));
     (case.generation, case.spec["resourceRequests"]) = (2, json!([]));
     assert!(case.path().is_empty());
     case.spec["settings"] = json!({"fixed": true});
     assert_eq!(case.path(), ["2.0.0"]);
-    assert!(case.status.failed.is_empty() && case.desired().refused.is_empty());
+    assert!(case.status.failed.is_empty() && case.input().refused.is_empty());
 }
 
 #[test]
@@ -256,11 +259,11 @@ fn only_unavailability_that_begins_within_the_period_and_lasts_as_long_rolls_bac
         let mut case = Case::new(json!({"update": {"versions": "*"}, "autoRollback": rollback}), &["1.0.1"]);
         case.path();
         for (seconds, rollout) in states {
-            assert_eq!(case.desired().version, "1.0.1", "{states:?}");
+            assert_eq!(case.input().version(), "1.0.1", "{states:?}");
             case.wait(*seconds);
             case.step(rollout);
         }
-        assert_eq!(case.desired().version, expected, "{period} {states:?}");
+        assert_eq!(case.input().version(), expected, "{period} {states:?}");
     }
 }
 

@@ -15,8 +15,7 @@ pub struct ActionInput {
     pub parameters: BTreeMap<String, String>,
     #[serde(default)]
     pub allow_data_loss: bool,
-    /// Left out if false, because an operator of 0.1.4 refuses it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     pub force: bool,
 }
 

@@ -147,7 +147,7 @@ fn parse(bytes: &[u8]) -> Result<Vec<Value>, Report> {
     let mut options = serde_saphyr::Options::default();
     options.duplicate_keys = DuplicateKeyPolicy::LastWins;
     options.leading_zero_numbers_as_strings = true;
-    options.underscored_numbers_as_strings = true;
+    options.allow_numeric_underscores = false;
     barbless_yaml::from_multiple(&text, options).map_err(|error| {
         let place = error.location().map(|it| format!(" at line {}, column {}", it.line(), it.column()));
         invalid(format!("the kubeconfig is malformed{}", place.unwrap_or_default()))

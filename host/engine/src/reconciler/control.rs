@@ -32,7 +32,6 @@ mod effects;
 pub(crate) mod handle;
 pub(crate) mod inspect;
 mod live;
-mod partial_input;
 mod pending_approval;
 pub(crate) mod post_render;
 pub(crate) mod prediction;

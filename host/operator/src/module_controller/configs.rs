@@ -48,18 +48,6 @@ impl Config {
     }
 }
 
-/// A Module, with the requests in its annotations.
-struct WatchedModule {
-    seen: SeenModule,
-    input: ApplicationInput,
-}
-
-impl WatchedModule {
-    fn of(object: &Value) -> Self {
-        Self { seen: SeenModule::of(object), input: SeenModule::input_of(object) }
-    }
-}
-
 /// A ModuleConfig, with its settings in the latest version of their schema or why they are refused.
 struct Judged {
     config: Config,
@@ -75,7 +63,7 @@ pub(super) async fn follow(
     changes: mpsc::Sender<Vec<(ModuleId, ModuleInput)>>,
 ) {
     let mut configs = Objects::watch(&shared.cluster, MODULE_CONFIG, Config::of);
-    let mut objects = Objects::watch(&shared.cluster, MODULE, WatchedModule::of);
+    let mut objects = Objects::watch(&shared.cluster, MODULE, SeenModule::of);
     let mut dirty: BTreeSet<String> = modules.ids().map(ToString::to_string).collect();
     dirty.extend(configs.changed().await);
     objects.changed().await;
@@ -87,18 +75,17 @@ pub(super) async fn follow(
         let (mut changed, mut unreported) = (Vec::new(), Vec::new());
         for name in std::mem::take(&mut dirty) {
             let watched = objects.by_name.get(&name);
-            let seen = watched.map(|it| &it.seen);
             match configs.by_name.get(&name).cloned() {
                 None => drop(judged.remove(&name)),
                 Some(config) if judged.get(&name).is_some_and(|it| it.config == config) => {}
                 Some(config) => {
-                    let verdict = Box::pin(judge(shared, modules, &name, &config, seen)).await;
+                    let verdict = Box::pin(judge(shared, modules, &name, &config, watched)).await;
                     judged.insert(name.clone(), Judged { config, verdict });
                     unreported.push(name.clone());
                 }
             }
             let Some((id, first)) = modules.graph.id(&name).and_then(|id| started.get_key_value(&id)) else { continue };
-            let Some(watched) = watched.filter(|it| it.seen.uid == first.uid) else { return };
+            let Some(watched) = watched.filter(|it| it.uid == first.uid) else { return };
             let mut wish = wish(first, watched, judged.get(&name), wishes.get(id));
             let problem = problems.borrow().get(&name).cloned();
             let place = "spec.version".to_owned();
@@ -108,7 +95,7 @@ pub(super) async fn follow(
             }
         }
         // A module that is being purged has no wish, but any input makes the scheduler retry the purge.
-        let unknown = objects.by_name.values().filter(|it| modules.graph.id(&it.seen.name).is_none());
+        let unknown = objects.by_name.values().filter(|it| modules.graph.id(&it.name).is_none());
         let requests = unknown.map(|it| it.input.requests.clone());
         let requests = Vec::from_iter(requests.filter(|it| *it != AnnotationRequests::default()));
         let retries_purge = std::mem::replace(&mut purge_requests, requests) != purge_requests;
@@ -191,11 +178,11 @@ async fn report(shared: &Shared, name: &str, Judged { config, verdict }: &Judged
 /// `first` is the Module as the loop found it, `before` what was wanted until now.
 fn wish(
     first: &SeenModule,
-    watched: &WatchedModule,
+    watched: &SeenModule,
     judged: Option<&Judged>,
     before: Option<&ModuleInput>,
 ) -> ModuleInput {
-    let applied = watched.seen.applied.as_ref();
+    let applied = watched.applied.as_ref();
     let mut input = watched.input.clone();
     first.version().clone_into(&mut input.spec.package_version);
     input.observed.recorded = first.recorded().clone();

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use barbless_domain::application::AnnotationRequests;
 use barbless_domain::attachment;
-use barbless_domain::request::{RETRY, Requests, SKIP_DELETE_HOOKS, SKIP_HOOKS};
+use barbless_domain::request::{RETRY, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use barbless_engine::documents::AnnotationChange;
 use barbless_engine::report::Report;
 use barbless_inspect::errors::{not_found, refusal};
@@ -59,7 +60,7 @@ async fn confirm_hooks(session: &Session, scope: &Scope, skip: &Skip) -> Result<
     Ok(())
 }
 
-fn skips(skip: &Skip, requests: Requests) -> Annotations {
+fn skips(skip: &Skip, requests: AnnotationRequests) -> Annotations {
     let undo_all = skip.undo && skip.hooks.is_empty() && !skip.delete_hooks;
     let mut hooks = BTreeSet::from_iter(requests.skip_hooks);
     if skip.undo {
@@ -80,7 +81,7 @@ fn skips(skip: &Skip, requests: Requests) -> Annotations {
 async fn annotate(
     session: &Session,
     scope: &Scope,
-    change: impl Fn(Requests) -> Annotations + Sync,
+    change: impl Fn(AnnotationRequests) -> Annotations + Sync,
 ) -> Result<AnnotationChange, Report> {
     let id = status::identity(&session.application(scope).await?)?;
     let written = session.within(async { session.cluster.change_requests(&id, &change).await.map_err(refusal) });

@@ -206,10 +206,6 @@ impl OperatorApply<'_> {
                 );
             }
         };
-        if request.args.take_ownership && status_of(&live).change.is_none() {
-            // An operator of 0.1.3 or earlier leaves it, which would let every later upgrade take objects.
-            ask(session, session.cluster.replace_annotation(&release.id, TAKE_OVER, "true", None)).await?;
-        }
         terminal::succeeded(session, request, release, preview.map(|it| &*it.secrets)).await
     }
 }

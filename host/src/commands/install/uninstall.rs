@@ -144,7 +144,7 @@ impl Backend for OperatorUninstall<'_> {
         let mut writes = Vec::new();
         let mut spec = live["spec"].clone();
         if is_unadopted && spec["deletionPolicy"] == "Delete" {
-            // An adoption may finish meanwhile, and an operator of 0.1.2 or earlier removes a release that it has not adopted.
+            // An adoption may finish meanwhile.
             spec["deletionPolicy"] = json!(crd::DeletionPolicy::Orphan);
             writes.push(format!("set deletionPolicy: Orphan in {name}"));
         } else if args.allow_data_loss && !is_unadopted && spec["deletionPolicy"].is_null() {

@@ -164,11 +164,11 @@ fn missing(application: &Value, plan: &DraftPlan, existing: &[Approval]) -> Resu
 
 /// Prints all outcomes, and returns the worst exit code.
 pub(super) fn print(args: &Plan, outcomes: &[Outcome]) -> Result<Exit, Report> {
-    let text = match args.markdown.is_set {
+    let text = match args.output == crate::cli::PlanOutput::Markdown {
         true => markdown::print(&outcomes.iter().map(Outcome::section).collect::<Result<Vec<_>, _>>()?),
         false => outcomes.iter().map(Outcome::text).collect::<Result<_, _>>()?,
     };
-    output::document(args.output, &json!({"items": outcomes}), || text)?;
+    output::document(args.output.into(), &json!({"items": outcomes}), || text)?;
     for outcome in outcomes {
         if let Some(problem) = outcome.problems().next() {
             output::tell(&outcome.report(problem).to_string());

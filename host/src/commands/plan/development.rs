@@ -100,7 +100,8 @@ fn check_flags(args: &Plan) -> Result<(), Report> {
 
 fn identity(args: &Plan, name: &str) -> Result<ApplicationId, Report> {
     let of_environment = namespace_from_environment()?;
-    let namespace = args.namespace_flag.given(&args.namespace).or(of_environment.as_deref()).unwrap_or("default");
+    let namespace =
+        args.namespace.as_deref().filter(|it| !it.is_empty()).or(of_environment.as_deref()).unwrap_or("default");
     names::identity(namespace, name).map_err(|report| report.hint("use another --name or --namespace"))
 }
 

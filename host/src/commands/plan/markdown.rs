@@ -65,7 +65,7 @@ impl Section {
 }
 
 pub(crate) fn check_flags(args: &Plan) -> Result<(), Report> {
-    if args.markdown.is_set && args.show_secrets {
+    if args.output == crate::cli::PlanOutput::Markdown && args.show_secrets {
         return Err(
             Report::new(Code::BadArguments.as_str(), "-o markdown never shows secrets").hint("remove --show-secrets")
         );

@@ -30,7 +30,7 @@ pub(super) fn identity(args: &Plan, manifest: &Manifest) -> Result<ApplicationId
     if args.name.as_ref().is_some_and(|name| *name != manifest.name) {
         return usage("a module always has its own name, so omit --name");
     }
-    local_package::identity_of(manifest, Some(args.namespace.as_str()).filter(|it| *it != "default"), None)
+    local_package::identity_of(manifest, args.namespace.as_deref().filter(|it| *it != "default"), None)
 }
 
 /// Returns the identity of the module in the cluster, its input and its platform.

@@ -55,12 +55,13 @@ impl Request {
             Source::Package(Box::new(package))
         };
         let of_environment = namespace_from_environment()?;
-        let namespace = args.namespace_flag.given(&args.namespace).or(of_environment.as_deref()).unwrap_or("default");
+        let namespace =
+            args.namespace.as_deref().filter(|it| !it.is_empty()).or(of_environment.as_deref()).unwrap_or("default");
         let (id, release_name) = match &source {
             Source::Package(package) if kind == Kind::Package => package_identity(args, package, namespace)?,
             _ => chart_identity(args, namespace)?,
         };
-        let GivenValues { mut settings, integers } = args.value_flags().read_for(&args.package)?;
+        let GivenValues { mut settings, integers } = args.values.read_for(&args.package)?;
         let global = if id.is_module() { settings.remove(GLOBAL).unwrap_or_default() } else { Value::Null };
         let given_kube_version = global["discovery"]["kubernetesVersion"].as_str().map(str::to_owned);
 

@@ -58,7 +58,7 @@ fn values_are_merged_in_the_order_of_helm() {
         "h={x},y",
     ]);
     chart_at(folder.path(), &[CHART]);
-    let given = args.value_flags().read_for(folder.path()).unwrap();
+    let given = args.values.read_for(folder.path()).unwrap();
     assert_eq!(
         json!(given.settings),
         json!({
@@ -67,9 +67,9 @@ fn values_are_merged_in_the_order_of_helm() {
         })
     );
     assert_eq!(Vec::from_iter(given.integers), ["/b"]);
-    let bad = parse(&["chart", "--set", "a"]).value_flags().read_for(folder.path()).unwrap_err();
+    let bad = parse(&["chart", "--set", "a"]).values.read_for(folder.path()).unwrap_err();
     assert_eq!((bad.message.as_str(), bad.exit), ("failed parsing --set data: key \"a\" has no value", Exit::Usage));
-    let bad = parse(&["chart", "--set-file", "a=/no/such/file"]).value_flags().read_for(folder.path()).unwrap_err();
+    let bad = parse(&["chart", "--set-file", "a=/no/such/file"]).values.read_for(folder.path()).unwrap_err();
     assert_eq!(bad.exit, Exit::NotFound);
 }
 

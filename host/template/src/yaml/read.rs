@@ -88,9 +88,11 @@ fn parse(text: &str, nodes: usize, budget: &mut DocumentBudget) -> Result<Json, 
     for event in events(text) {
         match event {
             Ok((Event::DocumentEnd { .. }, _)) => break,
-            Ok((event, span)) => reader
-                .event(event)
-                .map_err(|error| ReadError { line: span.start.line(), column: span.start.col(), ..error })?,
+            Ok((event, span)) => reader.event(event).map_err(|error| ReadError {
+                line: span.start.line(),
+                column: span.start.col(),
+                ..error
+            })?,
             // What follows a document that is complete is not read.
             Err(_) if reader.root.is_some() => break,
             Err(error) => {

@@ -265,7 +265,7 @@ async fn a_plan_shows_the_runs_for_objects_and_writes_nothing() {
 async fn the_example_installs_its_crd_and_reports_each_site_in_its_status_and_events() {
     let env = OperatorEnv::new().await;
     env.api.alone().await;
-    env.publish(&barbless::bundle::read(&crate::support::built("examples/sites")).unwrap());
+    env.publish(&barbless_engine::bundle::read(&crate::support::built("examples/sites")).unwrap());
     let _operator = env.operator(&[]).await;
     env.cluster.create_application(&env.id("web"), "sites", "0.1.0", &json!({})).await.unwrap();
     env.ready("web").await;

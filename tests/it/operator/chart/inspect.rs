@@ -6,7 +6,7 @@ use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn};
-use barbless::https::ClientCertificates;
+use barbless_operator::server::ClientCertificates;
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
@@ -35,7 +35,7 @@ fn operator_client(env: &OperatorEnv, own: OwnRequests) -> kube::Client {
             response
         }
     });
-    barbless::app::client_by(env.api.router().layer(layer), env.api.namespace())
+    barbless_engine::setup::client_by(env.api.router().layer(layer), env.api.namespace())
 }
 
 fn binding(name: &str, role: &str, account: &str, namespace: &str) -> Value {
@@ -72,7 +72,8 @@ async fn get(operator: &TestOperator, token: &str, path: &str) -> String {
             .extension(ClientCertificates::default())
             .body(Body::empty())
             .unwrap();
-        let response = barbless::debug::api::router(Arc::clone(&operator.shared)).oneshot(request).await.unwrap();
+        let response =
+            barbless_operator::inspect_api::router(Arc::clone(&operator.shared)).oneshot(request).await.unwrap();
         let status = response.status();
         let body = String::from_utf8(to_bytes(response.into_body(), usize::MAX).await.unwrap().to_vec()).unwrap();
         if status == StatusCode::OK { Ok(body) } else { Err(body) }

@@ -7,10 +7,11 @@ use std::sync::{Arc, Mutex};
 use axum::body::Body;
 use axum::extract::Request;
 use barbless::cli::{Cli, Command};
-use barbless::operator::{Config, Operator};
 use barbless_cluster::{Cluster, TrustStore};
 use barbless_devcluster::DevCluster;
 use barbless_domain::identity::ApplicationId;
+use barbless_operator::config::Config;
+use barbless_operator::controller::Operator;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Parser as _;
@@ -48,7 +49,7 @@ async fn https(address: SocketAddr, bundle: &str, request: Request) -> axum::res
     let config = rustls::ClientConfig::builder_with_provider(barbless_engine::tls::provider().into())
         .with_safe_default_protocol_versions()
         .unwrap()
-        .with_root_certificates(barbless::https::tls::roots(bundle));
+        .with_root_certificates(barbless_operator::server::tls::roots(bundle));
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config.with_no_client_auth()));
     let stream = connector.connect(address.ip().into(), tokio::net::TcpStream::connect(address).await.unwrap());
     let (mut sender, connection) =
@@ -98,7 +99,7 @@ impl InspectApiFixture {
             request.headers_mut().remove("impersonate-group");
             request
         }));
-        let cluster = Cluster::new(barbless::app::client_by(router.clone(), "default"));
+        let cluster = Cluster::new(barbless_engine::setup::client_by(router.clone(), "default"));
         cluster.establish_crds().await.unwrap();
         let role = json!({
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": "support"},
@@ -175,25 +176,25 @@ async fn callers_see_what_their_roles_allow_and_no_more() {
     });
     fixture.cluster.apply_object("test", "kube-system", &published).await.unwrap();
     let (alice, root) = (json!({"token": "of-alice"}), json!({"token": "of-root"}));
-    assert!(!fixture.check(&alice, "queue list", 0, "default.web").await.contains("kube-public"));
+    assert!(!fixture.check(&alice, "debug queue list", 0, "default.web").await.contains("kube-public"));
     for (user, line, code, part) in [
-        (&json!({}), "dump", 6, "Unauthorized"),
-        (&json!({"token": "guessed"}), "dump", 6, "Unauthorized"),
-        (&alice, "dump kube-public/other", 6, "cannot get applications/inspect in namespace \"kube-public\""),
-        (&alice, "dump kube-public/nosuch", 6, "Forbidden"),
+        (&json!({}), "debug dump", 6, "Unauthorized"),
+        (&json!({"token": "guessed"}), "debug dump", 6, "Unauthorized"),
+        (&alice, "debug dump kube-public/other", 6, "cannot get applications/inspect in namespace \"kube-public\""),
+        (&alice, "debug dump kube-public/nosuch", 6, "Forbidden"),
         (&alice, "runs -A", 6, "at the cluster scope"),
-        (&alice, "dump --show-secrets", 6, "cannot reveal"),
+        (&alice, "debug dump --show-secrets", 6, "cannot reveal"),
         (&alice, "history web --revision 1", 6, "cannot list secrets in namespace \"default\""),
         (&root, "history web --revision 1", 5, "RevisionNotFound"),
         (&alice, "replay 1", 6, "cannot reveal"),
-        (&alice, "dump --as root", 6, "cannot impersonate users"),
-        (&alice, "dump --as alice --as-group system:masters", 6, "cannot impersonate groups"),
-        (&root, "queue list -A --show-secrets", 0, "kube-public.other"),
-        (&root, "dump --as bob", 6, "user \"bob\""),
-        (&root, "dump --as bob --as-group support", 0, "internalConditions"),
-        (&certified(&ca, "support"), "dump", 0, "internalConditions"),
-        (&certified(&ca, "guests"), "dump", 6, "user \"carol\""),
-        (&certified(&authority(), "system:masters"), "dump", 6, "Unauthorized"),
+        (&alice, "debug dump --as root", 6, "cannot impersonate users"),
+        (&alice, "debug dump --as alice --as-group system:masters", 6, "cannot impersonate groups"),
+        (&root, "debug queue list -A --show-secrets", 0, "kube-public.other"),
+        (&root, "debug dump --as bob", 6, "user \"bob\""),
+        (&root, "debug dump --as bob --as-group support", 0, "internalConditions"),
+        (&certified(&ca, "support"), "debug dump", 0, "internalConditions"),
+        (&certified(&ca, "guests"), "debug dump", 6, "user \"carol\""),
+        (&certified(&authority(), "system:masters"), "debug dump", 6, "Unauthorized"),
     ] {
         fixture.check(user, line, code, part).await;
     }
@@ -209,7 +210,7 @@ async fn callers_see_what_their_roles_allow_and_no_more() {
     let bare = Request::get("/api/v1/dump").body(Body::empty()).unwrap();
     assert_eq!(https(fixture.leader, &fixture.bundle, bare).await.status(), 401);
     for (command, view) in
-        [("get", ""), ("status", "/status"), ("why", "/why"), ("tree", "/tree"), ("scheduler", "/scheduler")]
+        [("get", ""), ("status", "/status"), ("why", "/why"), ("tree", "/tree"), ("debug scheduler", "/scheduler")]
     {
         eventually("the same document from the command and the API", async || {
             let request = Request::get(format!("/api/v1/namespaces/default/applications/web{view}"));
@@ -230,15 +231,15 @@ async fn the_leader_is_reached_through_the_pod_proxy_and_an_impostor_is_not_aske
     let alice = json!({"token": "of-alice"});
     // Nothing but the proxy leads from this port to the leader.
     fixture.advertise("", 1);
-    fixture.check(&alice, "queue list", 0, "default.web").await;
+    fixture.check(&alice, "debug queue list", 0, "default.web").await;
     // No such Pod, and the port of a leader on this machine.
     fixture.advertise("", fixture.leader.port());
-    fixture.check(&alice, "queue list", 0, "default.web").await;
+    fixture.check(&alice, "debug queue list", 0, "default.web").await;
     let (_follower, address) = operator(&fixture.cluster, &[]).await;
-    fixture.check(&alice, &format!("queue list --operator-address {address}"), 1, "NotLeader").await;
+    fixture.check(&alice, &format!("debug queue list --operator-address {address}"), 1, "NotLeader").await;
     let (_impostor, address) = operator(&fixture.cluster, &["--namespace=kube-public"]).await;
     fixture.advertise(&address.to_string(), 1);
-    fixture.check(&alice, "queue list", 1, "OperatorNotVerified").await;
+    fixture.check(&alice, "debug queue list", 1, "OperatorNotVerified").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -251,7 +252,7 @@ async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked
     let fixture = InspectApiFixture::new(&["--modules", folder.path().to_str().unwrap()]).await;
     let (alice, root) = (json!({"token": "of-alice"}), json!({"token": "of-root"}));
     let both = eventually("the error in a parallel queue", async || {
-        let text = fixture.check(&root, "queue list -o wide", 0, "marketplace").await;
+        let text = fixture.check(&root, "debug queue list -o wide", 0, "marketplace").await;
         if text.lines().any(|line| line.contains("parallel_queue") && line.contains("leaks")) {
             Ok(text)
         } else {
@@ -260,11 +261,13 @@ async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked
     })
     .await;
     assert!(!both.contains("correct-horse"), "{both}");
-    for (user, line) in [(&alice, "queue list"), (&alice, "dump -n default-modules"), (&root, "dump -A")] {
+    for (user, line) in
+        [(&alice, "debug queue list"), (&alice, "debug dump -n default-modules"), (&root, "debug dump -A")]
+    {
         assert!(!fixture.check(user, line, 0, "").await.contains("vault"), "{line}");
     }
-    fixture.check(&alice, "dump default-modules/vault", 5, "ApplicationNotFound").await;
-    fixture.check(&alice, "dump module/vault", 6, "cannot get modules/inspect at the cluster scope").await;
+    fixture.check(&alice, "debug dump default-modules/vault", 5, "ApplicationNotFound").await;
+    fixture.check(&alice, "debug dump module/vault", 6, "cannot get modules/inspect at the cluster scope").await;
     let (rbac, metadata) = ("rbac.authorization.k8s.io", json!({"name": "vault"}));
     let role = json!({
         "apiVersion": format!("{rbac}/v1"), "kind": "ClusterRole", "metadata": metadata,
@@ -278,11 +281,11 @@ async fn modules_are_shown_by_rights_on_modules_only_and_their_errors_are_masked
     for object in [role, binding] {
         fixture.cluster.apply_object("test", "", &object).await.unwrap();
     }
-    fixture.check(&alice, "dump module/vault", 0, "(redacted)").await;
+    fixture.check(&alice, "debug dump module/vault", 0, "(redacted)").await;
     fixture
         .check(&alice, "history module/vault --revision 1", 6, "list secrets in namespace \"default-modules\"")
         .await;
-    for line in ["dump module/vault --show-secrets", "dump module/global", "queue list module/"] {
+    for line in ["debug dump module/vault --show-secrets", "debug dump module/global", "debug queue list module/"] {
         fixture.check(&alice, line, 6, "Forbidden").await;
     }
 }

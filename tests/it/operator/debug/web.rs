@@ -148,7 +148,7 @@ async fn commands_reach_dev_through_its_kubeconfig() {
     let ui = WebUi::of(program().arg("dev").arg(&package).arg("--kubeconfig").arg(&kubeconfig)).await;
     ui.get("/api/v1/applications", r#""ready":true"#).await;
     for (line, part) in [
-        ("dump shop --show-secrets", "render templates"),
+        ("debug dump shop --show-secrets", "render templates"),
         ("history shop --revision 1", "deployed"),
         ("status shop", "barbless dev"),
         ("why shop -o json", r#""notes": []"#),

@@ -13,7 +13,9 @@ const PACKAGE: &str = "packages/backup/0.1.0";
 fn publish(env: &OperatorEnv, has_wasm: bool) {
     let failing = job("check").hook("pre-upgrade").run("fail").0;
     let template = format!("{{{{ if eq .Values.text \"fail\" }}}}{failing}{{{{ end }}}}");
-    env.publish(&barbless::bundle::read(&built("examples/backup")).unwrap().with("templates/check.yaml", &template));
+    env.publish(
+        &barbless_engine::bundle::read(&built("examples/backup")).unwrap().with("templates/check.yaml", &template),
+    );
     if !has_wasm {
         std::fs::remove_dir_all(env.path(PACKAGE).join("hooks")).unwrap();
     }

@@ -46,7 +46,7 @@ async fn a_stored_run_shows_a_new_value_only_after_a_render_has_found_it_harmles
     let _operator = cli.operator().await;
     let assert_redacted = async |expected: &str| {
         let logs = cli.shows("logs web", &[expected, "found (redacted)", "cannot use (redacted)"]).await;
-        let dump = cli.shows("dump web", &[]).await;
+        let dump = cli.shows("debug dump web", &[]).await;
         assert!(!logs.contains("canary-") && !dump.contains("canary-"), "{logs}{dump}");
     };
     create(env, json!({"hooks": [inline("make", HOOKS)], "settings": {"text": "fail"}})).await;

@@ -52,8 +52,8 @@ async fn neither_the_annotation_nor_a_run_confirms_a_guess() {
     let digest = guess(uid, "winter2026");
     let first = annotation(&env.object("apps/v1", "Deployment", "server").await);
     assert!(first.is_string() && first != digest, "{first}");
-    cli.shows("dump web --show-secrets", &[&digest]).await;
-    let mut shown = cli.shows("dump web", &["restartOnChange"]).await;
+    cli.shows("debug dump web --show-secrets", &[&digest]).await;
+    let mut shown = cli.shows("debug dump web", &["restartOnChange"]).await;
     let mut snapshots = Vec::new();
     for record in env.ready("web").await["status"]["recentRuns"].as_array().unwrap() {
         let run = cli.json(&format!("runs {}", record["id"]), &[]).await;

@@ -94,7 +94,7 @@ async fn a_deletion_that_only_the_second_run_makes_is_reported() {
         };
         let router =
             record(axum::Router::new().fallback(respond), "example".to_owned(), log.path().to_owned(), has_faults);
-        let client = barbless::app::client_by(router, "default");
+        let client = barbless_engine::setup::client_by(router, "default");
         for (method, path) in requests.iter().filter_map(|it| it.split_once(' ')) {
             let request = axum::http::Request::builder().method(method).uri(path);
             client.request_text(request.body(Vec::new()).unwrap()).await.unwrap();

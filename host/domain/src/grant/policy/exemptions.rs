@@ -68,14 +68,14 @@ impl Exemptions {
         }
     }
 
-    /// Whether the revision that stored them was checked with today's rules. Internal.
+    /// Whether the revision that stored them was checked with today's rules.
     #[must_use]
     pub fn is_current(&self) -> bool {
         self.edition >= EDITION
     }
 
     /// Exempts a revision that is not [current](Self::is_current) from the rules that were added since. `stored` are the
-    /// exemptions of that revision. Call it after all stored exemptions are merged. Internal.
+    /// exemptions of that revision. Call it after all stored exemptions are merged.
     pub fn inherit(&mut self, stored: Option<&Self>, version: Option<&str>, manifests: &[(&ObjectRef, &Value)]) {
         let review = Review::of_manifests(manifests, &[]);
         let is_of_cgroups = |need: &&Need| matches!(need, Need::Other(Requirement(Rule::Pod { setting, .. })) if pod_security::is_of_cgroups(setting));

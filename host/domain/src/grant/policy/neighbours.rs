@@ -16,7 +16,7 @@ use crate::manifest::lifecycle::HOOK_ANNOTATION;
 const OWNER_DEPTH_MAX: usize = 8;
 const RBAC: &str = "rbac.authorization.k8s.io";
 
-/// A read that the policy needs. Internal.
+/// A read that the policy needs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Query {
     /// One object.
@@ -25,7 +25,7 @@ pub enum Query {
     List { gvk: Gvk, namespace: String, labels: String, metadata_only: bool },
 }
 
-/// The result of a [`Query`]. Internal.
+/// The result of a [`Query`].
 #[derive(Debug, Clone)]
 pub enum Answer {
     /// What exists.

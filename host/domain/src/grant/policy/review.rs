@@ -14,7 +14,7 @@ use crate::manifest::lifecycle::{HOOK_ANNOTATION, HookEvent, ReleaseAction};
 use crate::manifest::marks::is_create_only;
 use crate::operation::precheck::EarlierOperations;
 
-/// What a write needs, before the cluster is asked. Internal.
+/// What a write needs, before the cluster is asked.
 #[derive(Debug)]
 pub struct Review<'a> {
     /// With the first object that has each need.

@@ -127,9 +127,9 @@ fn a_rollback_goes_to_the_number_before_unless_told() {
     assert_eq!(last_good(&history(&[Failed, Failed]), 2), None);
 }
 
-#[expect(deprecated, reason = "released programs call it")]
 fn surplus(history: &[Revision], kept: usize) -> Vec<u32> {
-    super::surplus(history, kept)
+    let known = history.iter().map(|it| RevisionObjects { number: it.number, status: it.status, objects: Vec::new() });
+    pruned(&Vec::from_iter(known), kept, [])
 }
 
 /// The numbers that are left after this many failed attempts.

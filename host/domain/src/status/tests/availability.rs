@@ -77,7 +77,7 @@ fn a_rollout_that_the_apply_did_not_wait_for_has_ten_minutes() {
 fn a_new_process_finds_a_workload_that_is_unavailable() {
     let recorded = Recorded { generation: 1, version: Some("1.0.0".into()), installed: true, ..Recorded::default() };
     let scene = Scene { released: Some(released("d", false)), ..Scene::new() };
-    let scene = scene.then(Event::Observed(Desired { recorded, ..desired("1.0.0") }));
+    let scene = scene.then(observed(input_of("1.0.0").with_recorded(recorded)));
     assert_eq!(scene.app.rollout(), Rollout::Unassessed);
     assert!(is_stalled(&after(scene.rest().then(progressing(WEB, "0 of 2")), 60)));
 }

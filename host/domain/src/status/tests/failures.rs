@@ -23,7 +23,7 @@ fn outdated() -> Scene {
 
 #[test]
 fn a_failure_stays_until_a_retry_succeeds() {
-    let rollback = Event::Observed(Desired { rollback_to: Some(1), ..desired("1.0.0") });
+    let rollback = observed(input_of("1.0.0").with_rollback(1));
     let apply: fn(&Effect) -> bool = is_apply;
     let hook: fn(&Effect) -> bool = is_hook;
     for (scene, fails_at, retried_until, state, reason) in [
@@ -66,7 +66,7 @@ fn the_newest_failure_replaces_an_older_one() {
 
 #[test]
 fn the_apply_of_another_spec_does_not_show_the_old_failure() {
-    let from_source = Event::Observed(Desired { settings: json!({"a": 1}), ..desired("1.0.0") });
+    let from_source = observed(input_of("1.0.0").with_settings(json!({"a": 1})));
     for change in [settings_changed(), updated(), from_source] {
         for fails_at in [is_apply, is_hook] {
             let scene = Scene::installing().until(fails_at).fails("Broken").then(change.clone());

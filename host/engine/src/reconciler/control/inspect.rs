@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
+use barbless_domain::application::ApplicationInput;
 use barbless_domain::event::Failure;
 use barbless_domain::hook::KubernetesBinding;
 use barbless_domain::pipeline::App;
@@ -257,7 +258,7 @@ impl Inspection {
     /// Everything but snapshots, manifests and runs.
     pub fn dump(&self, secrets: &Secrets) -> Dump {
         let masked = |settings: &Value| secrets.mask_settings(None, Some(settings)).1.unwrap_or_default();
-        let desired = self.app.input().map(|it| it.to_dump(masked(it.settings())));
+        let desired = self.app.input().map(|it| desired_state(it, &masked(it.settings())));
         let package = self.package.as_ref().map(|loaded| {
             let hooks = loaded.all_hooks().map(|(owner, hook)| HookState {
                 component: hook.component.clone(),
@@ -294,4 +295,26 @@ impl Inspection {
             platform: None,
         }
     }
+}
+
+/// The field `desired` of a dump, with these settings.
+fn desired_state(input: &ApplicationInput, settings: &Value) -> Value {
+    let ApplicationInput { requests, observed, refused, .. } = input;
+    json!({
+        "generation": observed.generation,
+        "version": input.version(),
+        "settings": settings,
+        "maintenance": input.is_in_maintenance(),
+        "deleting": observed.is_deleting,
+        "skipDeleteHooks": requests.skip_delete_hooks,
+        "skipHooks": requests.skip_hooks,
+        "retry": requests.retry,
+        "deletionStep": observed.deletion_step,
+        "rollbackTo": input.rollback_to(),
+        "takeOver": requests.take_over,
+        "fieldConflicts": requests.field_conflicts,
+        "refused": refused,
+        "resourceRequests": input.resource_requests(),
+        "recorded": observed.recorded,
+    })
 }

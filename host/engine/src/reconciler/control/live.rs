@@ -24,7 +24,7 @@ use super::actions::resume_actions;
 use super::effects::{act, words};
 use super::spans::Spans;
 use super::status::{package_conditions, write_statuses};
-use super::{Parts, Performer, derived_request, partial_input, run_loop};
+use super::{Parts, Performer, derived_request, run_loop};
 use crate::progress::Notice;
 use crate::reconciler::environment::clock::{LoopClock, elapsed_ms};
 use crate::reconciler::environment::locked;
@@ -160,7 +160,7 @@ impl Performer for LivePerformer {
         // A module hears of changes from its scheduler.
         let follows = !self.parts.env.id.is_module();
         let pause = self.clock.until(state.read(App::wake));
-        let mut event = tokio::select! {
+        let event = tokio::select! {
             Ok(()) = self.platform.changed(), if follows => {
                 self.platform.mark_changed();
                 Event::Tick
@@ -170,11 +170,6 @@ impl Performer for LivePerformer {
             () = self.drain.cancelled(), if !state.read(App::would_repeat_hooks) => return None,
             () = tokio::time::sleep(pause) => Event::Tick,
         };
-        if let Some(partial) = partial_input::of(&event) {
-            let input =
-                self.stop.run_until_cancelled(Box::pin(partial_input::complete(&self.parts.env, partial))).await?;
-            event = Event::Input(Box::new(input));
-        }
         // No status of this process may take back the step of a deletion that an earlier one began.
         if let Event::Input(input) = &event
             && input.observed.is_deleting

@@ -40,7 +40,7 @@ use crate::redaction::Redactor;
 
 /// What the operator grants.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "a released type, of which an application has one")]
+#[expect(clippy::large_enum_variant, reason = "an application has one")]
 pub enum Grants {
     /// All that the package asks for: the choice of an author who runs a package of their own.
     AsAsked,
@@ -128,9 +128,6 @@ pub struct Instance {
     pub(crate) source_access: SourceAccess,
     /// Set by local commands that grant whatever else the package needs.
     pub auto_grant: Option<AutoGrant>,
-    /// Whether the credentials are the operator's, and not a user's. Missing RBAC permissions have another remedy then.
-    #[deprecated(since = "0.1.3", note = "use `barbless::operator::Operator` to run an operator")]
-    pub is_operator: bool,
     /// The namespace of the operator that runs this module: no wildcard of its grant reaches there.
     pub operator_namespace: Option<String>,
     /// Whether this application is in the namespace of an operator that also manages other namespaces.
@@ -197,8 +194,6 @@ impl Instance {
             draft_sources: Vec::new(),
             source_access: SourceAccess::OfAuthor,
             auto_grant: None,
-            #[allow(deprecated, reason = "released programs set it")]
-            is_operator: false,
             operator_namespace: None,
             in_operator_namespace: false,
             module_repository: None,
@@ -278,8 +273,7 @@ impl Instance {
 
     /// Whose credentials apply its release.
     pub(crate) fn installer(&self) -> Installer {
-        #[allow(deprecated, reason = "released programs set it")]
-        let is_operator = matches!(self.runner, Runner::Operator) || self.is_operator;
+        let is_operator = matches!(self.runner, Runner::Operator);
         match &self.grants {
             _ if !is_operator => Installer::User,
             Grants::Configured(trust) if trust.service_account.is_some() => Installer::ServiceAccount,

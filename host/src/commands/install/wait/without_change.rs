@@ -1,11 +1,12 @@
 //! The answer for a module, or of an operator of 0.1.3 or earlier. Neither has `status.change`.
 
+use barbless_domain::application::AnnotationRequests;
 use barbless_domain::install::Progress;
 use barbless_domain::install::answer::{CommandAnswer, is_deletion_approved};
 use barbless_domain::install::rollback_status::reports_rollback;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
-use barbless_domain::request::{ROLLBACK_TO, Requests, UPGRADE};
+use barbless_domain::request::{ROLLBACK_TO, UPGRADE};
 use barbless_engine::documents::{Status, convert};
 use barbless_engine::format::text_of;
 use barbless_engine::report::{Exit, Report};
@@ -63,7 +64,7 @@ async fn of_rollback(
         Some(other) if other != revision.to_string() => Err(changed("somebody has asked for another revision")),
         Some(_) => {
             let is_only_request = match request.id.is_module() {
-                true => Requests::of(&convert(&live["metadata"]["annotations"])).refused.is_empty(),
+                true => AnnotationRequests::read(&convert(&live["metadata"]["annotations"])).1.is_empty(),
                 false => release::parse(live)?.input().refused.is_empty(),
             };
             refused(&status::status(live), is_only_request).map_or(Ok(CommandAnswer::Pending), Err)

@@ -7,8 +7,8 @@ use std::sync::Mutex;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::StatusCode;
-use barbless::operator::LEASE;
 use barbless_devcluster::{DevCluster, Gate};
+use barbless_operator::shared::LEASE;
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
@@ -117,7 +117,7 @@ impl ModelCluster {
     }
 
     pub(super) fn client(&self) -> kube::Client {
-        barbless::app::client_by(self.router.clone(), "default")
+        barbless_engine::setup::client_by(self.router.clone(), "default")
     }
 
     pub(super) fn router(&self) -> axum::Router {

@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
-use barbless::driver::instance::{Bundles, Grants};
-use barbless::plan::{Change, PlanRequest, Review, foresee_review};
-use barbless::report::Report;
+use crate::support::plan::{PlanRequest, foresee_review};
 use barbless_domain::approval::{APPROVAL_REQUIRED, APPROVE_DELETION};
 use barbless_domain::configuration::Configuration;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::package::PackageSource;
 use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
+use barbless_engine::bundle::Bundles;
+use barbless_engine::reconciler::Grants;
+use barbless_engine::report::Report;
+use barbless_engine::review::{Change, Review};
 use barbless_sandbox::Sandbox;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
@@ -87,11 +89,9 @@ impl Prediction {
             settings: spec["settings"].clone(),
             maintenance: spec["maintenance"].is_string(),
             take_over: start.annotation(TAKE_OVER).is_some(),
-            resource_requests: Vec::new(),
             rules: Vec::new(),
-            skip_helm_hooks: false,
             show_secrets: true,
-            now: barbless::driver::now(),
+            now: barbless_engine::reconciler::now(),
             cluster: String::new(),
         };
         let plan = Box::pin(foresee_review(cluster.client(), sandbox.clone(), &request)).await;

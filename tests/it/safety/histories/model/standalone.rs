@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use barbless::driver::instance::{Grants, Instance, Services};
 use barbless_cluster::{Cluster, SeenApplication};
 use barbless_domain::configuration::Configuration;
 use barbless_domain::grant::approval::ApprovalRequest;
 use barbless_domain::install::outcome;
 use barbless_domain::requirement::Platform;
 use barbless_engine::reconciler::{ApprovalSource, DeletionApproval, InstallRole, Role};
+use barbless_engine::reconciler::{Grants, Instance, Services};
 use barbless_sandbox::Sandbox;
 use serde_json::json;
 
@@ -34,14 +34,14 @@ pub(super) async fn install(cluster: &ModelCluster, sandbox: Sandbox) {
     let role = Role::Standalone(InstallRole {
         approvals: ApprovalSource::only(&request),
         deletion: DeletionApproval::Unattended,
-        repositories: Arc::new(barbless::catalogue::Catalogue::new(client.clone(), Vec::new(), None)),
+        repositories: Arc::new(barbless_catalog::Catalogue::new(client.clone(), Vec::new(), None)),
         skips_helm_hooks: false,
         auto_grant: None,
     });
     let instance = Instance::launch(role, seen.id.clone(), Arc::new(Version(1)), Grants::Configured(trust));
     let services = Services::temporary(client, sandbox, "barbless", facts);
-    let handle = barbless::driver::start(services, instance);
-    handle.send(seen.event()).await;
+    let handle = barbless_engine::reconciler::start(services, instance);
+    handle.send(barbless_domain::event::Event::Input(Box::new(seen.input()))).await;
     let app = handle.wait_for(|app| outcome(app).is_some()).await.unwrap();
     assert_eq!(outcome(&app), Some(Ok(())));
     handle.stop();
