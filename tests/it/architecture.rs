@@ -270,14 +270,8 @@ fn the_command_line_imports_the_operator_only_to_run_one() {
         }
     }
     importers.sort();
-    // `dev` runs an operator for a folder of modules. The first and the last only re-export.
-    let allowed = [
-        "cli.rs",
-        "commands/dev/platform.rs",
-        "commands/dev/platform/session.rs",
-        "commands/operator.rs",
-        "released.rs",
-    ];
+    // `dev` runs an operator for a folder of modules. The first only re-exports.
+    let allowed = ["cli.rs", "commands/dev/platform.rs", "commands/dev/platform/session.rs", "commands/operator.rs"];
     assert_eq!(importers, allowed);
 }
 

@@ -93,8 +93,7 @@ fn no_module_of_the_domain_imports_from_a_higher_layer() {
     let edges = graph.iter().flat_map(|(from, all)| all.iter().map(move |to| (from, to)));
     let upwards = edges.filter(|(from, to)| row_of.get(*to).is_some_and(|row| *row < row_of[*from]));
     let upwards = Vec::from_iter(upwards.map(|(from, to)| format!("{from} -> {to}")));
-    // `request::Requests` is the released path of a legacy type.
-    assert_eq!(upwards, ["request -> legacy"]);
+    none(&upwards, "imports from a higher layer");
 }
 
 #[test]
