@@ -195,18 +195,18 @@ fn crates_know_only_those_that_the_design_allows() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("barbless-yaml", [].as_slice()),
         ("barbless-goregex", &[]),
-        ("barbless-compat", &[]),
+        ("barbless-goformats", &[]),
         ("barbless-api", &[]),
-        ("barbless-domain", &["barbless-api", "barbless-compat", "barbless-goregex", "barbless-yaml"]),
+        ("barbless-domain", &["barbless-api", "barbless-goformats", "barbless-goregex", "barbless-yaml"]),
         ("barbless-sandbox", &["barbless-domain", "barbless-sdk"]),
         ("barbless-cluster", &["barbless-api", "barbless-domain", "barbless-yaml"]),
-        ("barbless-template", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),
+        ("barbless-template", &["barbless-goformats", "barbless-goregex", "barbless-yaml"]),
         ("barbless-health", &["barbless-yaml"]),
         (
             "barbless-engine",
             &[
                 "barbless-cluster",
-                "barbless-compat",
+                "barbless-goformats",
                 "barbless-domain",
                 "barbless-health",
                 "barbless-sandbox",
@@ -228,7 +228,7 @@ fn crates_know_only_those_that_the_design_allows() {
         ),
         ("barbless-catalog", &["barbless-cluster", "barbless-domain", "barbless-engine", "barbless-yaml"]),
         ("barbless-inspect", &["barbless-cluster", "barbless-domain", "barbless-engine", "barbless-health"]),
-        ("barbless-devcluster", &["barbless-compat", "barbless-goregex", "barbless-yaml"]),
+        ("barbless-devcluster", &["barbless-goformats", "barbless-goregex", "barbless-yaml"]),
         ("barbless-sdk", &["barbless-sdk-macros"]),
         ("barbless-sdk-macros", &[]),
     ]);

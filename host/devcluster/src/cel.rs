@@ -15,7 +15,7 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-use barbless_compat::cel::{free_names, steps, weight};
+use barbless_goformats::cel::{free_names, steps, weight};
 use kube_cel::{
     KubeCelExt as _,
     cel::{

@@ -178,7 +178,7 @@ pub fn offering(live: &Value, wanted: &Value) -> Result<Value, Failure> {
         None => listed.push(chart.clone()),
         Some(entry) => {
             let range = entry["versions"].as_str().unwrap_or("*");
-            let constraint = barbless_compat::semver::Constraint::parse(range).ok();
+            let constraint = barbless_goformats::semver::Constraint::parse(range).ok();
             if constraint.zip(version.parse().ok()).is_some_and(|(range, version)| range.matches(&version)) {
                 return Ok(spec);
             }

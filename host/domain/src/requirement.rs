@@ -1,12 +1,12 @@
 //! What a package requires of the platform, and whether the platform has it.
 //!
-//! Constraints have the syntax of Masterminds/semver v3; see [`barbless_compat::semver`].
+//! Constraints have the syntax of Masterminds/semver v3; see [`barbless_goformats::semver`].
 //! All requirements are evaluated, and every unmet one is reported.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use barbless_compat::semver as masterminds;
+use barbless_goformats::semver as masterminds;
 use semver::Version;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! Crontabs, with the meaning that they have in shell-operator: that of Go's robfig/cron v2.
 //!
 //! Five or six fields (seconds first), `TZ=Area/City ` in front, `@hourly` and its like, `@every 1h30m`.
-//! [`barbless_compat::cron`] parses them and computes the firing times.
+//! [`barbless_goformats::cron`] parses them and computes the firing times.
 //!
 //! A date that never comes is rejected. robfig gives up its search after five years, we after forty: the first of February
 //! is a Monday only every five to twelve years.
@@ -11,8 +11,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use barbless_compat::cron::{self, Dialect, ParseError};
-pub(crate) use barbless_compat::duration::parse as go_duration;
+use barbless_goformats::cron::{self, Dialect, ParseError};
+pub(crate) use barbless_goformats::duration::parse as go_duration;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::{TimeZone, TimeZoneDatabase};

@@ -31,7 +31,7 @@ fn limit(text: &str) -> Result<LimitOverrides, String> {
 
 /// A Go duration such as `1m30s`, or a whole number of seconds.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    barbless_compat::duration::parse_or_seconds(text)
+    barbless_goformats::duration::parse_or_seconds(text)
         .ok_or_else(|| "expected a duration such as 500ms, 90s or 1m30s; the units are ms, s, m and h".to_owned())
 }
 

@@ -2,8 +2,8 @@
 
 use std::{collections::HashMap, sync::LazyLock};
 
-use barbless_compat::kind_order::{INSTALL_ORDER, UNINSTALL_ORDER, rank};
-pub use barbless_compat::kind_order::{install_rank, uninstall_rank};
+use barbless_goformats::kind_order::{INSTALL_ORDER, UNINSTALL_ORDER, rank};
+pub use barbless_goformats::kind_order::{install_rank, uninstall_rank};
 use barbless_yaml::budget::{DocumentBudget, memory_of};
 use regex::Regex;
 use serde_json::Value as Json;

@@ -159,7 +159,7 @@ impl Order {
                 self.walk(part);
             }
         }
-        barbless_compat::cel::children(&node.expr).into_iter().for_each(|child| self.walk(child));
+        barbless_goformats::cel::children(&node.expr).into_iter().for_each(|child| self.walk(child));
     }
 
     fn nth(&self, look: &str, id: u64) -> usize {

@@ -94,7 +94,7 @@ fn is_set(around: &dyn Surroundings, object: &Value, name: &str) -> bool {
 fn duration(around: &dyn Surroundings, object: &Value, name: &str) -> Option<Duration> {
     let text: String = knob(around, object, name)?.split_whitespace().collect();
     // A bound, so that adding it to the clock cannot overflow.
-    Some(barbless_compat::duration::parse_or_seconds(&text)?.min(Duration::from_secs(24 * 3600)))
+    Some(barbless_goformats::duration::parse_or_seconds(&text)?.min(Duration::from_secs(24 * 3600)))
 }
 
 /// How long a Pod that is deleted takes to end.

@@ -1,6 +1,6 @@
 //! Schedules of CronJobs: when they fire next in a time zone. Pure.
 
-use barbless_compat::cron::{self, Dialect};
+use barbless_goformats::cron::{self, Dialect};
 use jiff::{Timestamp, ToSpan as _, tz::TimeZone};
 
 /// How far into the future a time is looked for: what never comes (the 30th of February) is `None`.

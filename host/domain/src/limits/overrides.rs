@@ -173,7 +173,7 @@ impl Limit {
         let (key, unit, min, max) = self.definition();
         let (value, expected) = match unit {
             Unit::Milliseconds => {
-                let duration = barbless_compat::duration::parse(text);
+                let duration = barbless_goformats::duration::parse(text);
                 (duration.map(|it| it.as_millis().try_into().unwrap_or(u64::MAX)), "a duration such as 30s or 1m30s")
             }
             Unit::Bytes => (parse_bytes(text), "a size such as 128Mi or 1Gi"),

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeSet;
 
-use barbless_compat::kind_order::INSTALL_ORDER;
-pub use barbless_compat::kind_order::{install_rank, uninstall_rank as remove_rank};
+use barbless_goformats::kind_order::INSTALL_ORDER;
+pub use barbless_goformats::kind_order::{install_rank, uninstall_rank as remove_rank};
 
 use serde_json::Value;
 

@@ -53,7 +53,7 @@ impl From<&ReleaseSettings> for ReleaseSpec {
             helm_hooks,
             helm_hook_retries,
         } = settings;
-        let timeout = timeout.as_deref().and_then(barbless_compat::duration::parse);
+        let timeout = timeout.as_deref().and_then(barbless_goformats::duration::parse);
         Self {
             name: name.clone(),
             skips_waiting: *wait == Some(false),

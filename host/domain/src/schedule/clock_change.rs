@@ -1,6 +1,6 @@
 //! Firing times where a zone changes its clocks.
 
-use barbless_compat::cron::Calendar;
+use barbless_goformats::cron::Calendar;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 

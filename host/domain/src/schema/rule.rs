@@ -1,13 +1,13 @@
 //! `x-deckhouse-validations`: rules in CEL about `self` and `oldSelf`.
 //!
 //! The evaluator has no budget of its own, so a rule is bounded before it runs: its text and nesting when it is compiled,
-//! its cost from its syntax tree and the document each time. See [`barbless_compat::cel::steps`].
+//! its cost from its syntax tree and the document each time. See [`barbless_goformats::cel::steps`].
 
 use std::collections::{BTreeMap, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use barbless_compat::cel::{free_names, steps};
+use barbless_goformats::cel::{free_names, steps};
 use kube_cel::KubeCelExt as _;
 use kube_cel::cel::objects::{Key, Map as CelMap};
 use kube_cel::cel::{Context, Program, Value as CelValue};

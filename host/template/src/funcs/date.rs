@@ -6,7 +6,7 @@ mod layout;
 
 use std::fmt;
 
-use barbless_compat::duration::parse_nanos;
+use barbless_goformats::duration::parse_nanos;
 use jiff::tz::TimeZoneDatabase;
 
 use duration::rounded;

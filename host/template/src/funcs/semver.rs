@@ -2,7 +2,7 @@
 
 use std::{cmp::Ordering, fmt};
 
-use barbless_compat::semver::{Constraint, parse_version_strict};
+use barbless_goformats::semver::{Constraint, parse_version_strict};
 
 use super::{Answer, Call, Entry, s};
 use crate::{exec::Fault, object::Object, value::Value};

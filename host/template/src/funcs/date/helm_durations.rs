@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use barbless_compat::duration::parse_nanos;
+use barbless_goformats::duration::parse_nanos;
 
 use super::duration::{HOUR, MINUTE, SECOND, in_units};
 use crate::exec::Fault;
