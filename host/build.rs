@@ -6,7 +6,7 @@ mod commit;
 use std::path::Path;
 
 fn main() {
-    for folder in ["go", "python", "scaffold", "typescript"] {
+    for folder in ["languages/go", "languages/python", "scaffold", "typescript"] {
         println!("cargo::rerun-if-changed={folder}");
     }
 

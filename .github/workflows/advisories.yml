@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        manifest: [Cargo.toml, host/jq/Cargo.toml, host/quickjs/Cargo.toml]
+        manifest: [Cargo.toml, host/languages/jq/Cargo.toml, host/languages/quickjs/Cargo.toml]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:

@@ -3,7 +3,7 @@
 
 # These have the libraries of the JavaScript interpreter and of the web UI.
 # shellcheck disable=SC2034 # for the caller
-npm_projects=(host/quickjs host/web)
+npm_projects=(host/languages/quickjs host/web)
 
 # crate_trees TARGET: prints the tree of the program's crates, and then those of its parts, as DEPTH|NAME VERSION|LICENSE|URL|.
 crate_trees() {
@@ -14,8 +14,8 @@ crate_trees() {
     # Luau is linked too, but its sources are in a build dependency.
     "${tree[@]}" -p luau0-src --depth 0 --target "$1"
     # These are embedded as WebAssembly.
-    "${linked[@]}" --manifest-path host/jq/Cargo.toml --target wasm32-unknown-unknown
-    "${linked[@]}" --manifest-path host/quickjs/Cargo.toml --target wasm32-unknown-unknown
+    "${linked[@]}" --manifest-path host/languages/jq/Cargo.toml --target wasm32-unknown-unknown
+    "${linked[@]}" --manifest-path host/languages/quickjs/Cargo.toml --target wasm32-unknown-unknown
 }
 
 # crate_manifests TARGET: prints the entry of `cargo metadata` for each crate that is not of this repository.
@@ -25,8 +25,8 @@ crate_manifests() {
     trees=$(crate_trees "$1" | cut -d '|' -f 2 | sort -u)
     {
         "${metadata[@]}" "$1"
-        "${metadata[@]}" wasm32-unknown-unknown --manifest-path host/jq/Cargo.toml
-        "${metadata[@]}" wasm32-unknown-unknown --manifest-path host/quickjs/Cargo.toml
+        "${metadata[@]}" wasm32-unknown-unknown --manifest-path host/languages/jq/Cargo.toml
+        "${metadata[@]}" wasm32-unknown-unknown --manifest-path host/languages/quickjs/Cargo.toml
     } | jq -cs --arg trees "$trees" '($trees | split("\n")) as $linked
         | [.[].packages[] | select(.source and ("\(.name) v\(.version)" | IN($linked[])))] | unique_by([.name, .version])[]'
 }

@@ -2,15 +2,15 @@
 #![cfg_attr(fuzzing, no_main)]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a panic is how a target reports a finding")]
 
-// These modules of host/jq expect each other at the root of their crate.
+// These modules of host/languages/jq expect each other at the root of their crate.
 #[allow(dead_code, clippy::all, clippy::use_self, reason = "linted in its own workspace")]
-#[path = "../../host/jq/src/json.rs"]
+#[path = "../../host/languages/jq/src/json.rs"]
 mod json;
 #[allow(dead_code, clippy::all, clippy::use_self, reason = "linted in its own workspace")]
-#[path = "../../host/jq/src/number.rs"]
+#[path = "../../host/languages/jq/src/number.rs"]
 mod number;
 #[allow(dead_code, clippy::all, clippy::use_self, reason = "linted in its own workspace")]
-#[path = "../../host/jq/src/value.rs"]
+#[path = "../../host/languages/jq/src/value.rs"]
 mod value;
 
 mod component;

@@ -11,7 +11,7 @@ use crate::support::{barbless, root, text};
 /// Paths that are not scanned: tests, the table itself, and code that speaks the vocabulary of Kubernetes, Argo CD, jq,
 /// Go or Helm.
 const SKIPPED: &str = "node_modules tests tests.rs benches examples target domain/src/fixtures.rs reason/table.rs \
-    host/scaffold host/devcluster host/health host/jq host/quickjs guest-sdk/macros \
+    host/scaffold host/devcluster host/health host/languages/jq host/languages/quickjs guest-sdk/macros \
     template/src/funcs template/src/gofmt template/src/gofmt.rs template/src/yaml template/src/generated \
     template/src/object.rs template/src/chart.rs template/src/render.rs api/src/crd api/src/crd.rs";
 

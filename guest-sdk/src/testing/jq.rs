@@ -3,7 +3,7 @@
     clippy::needless_pass_by_value,
     clippy::non_canonical_partial_ord_impl,
     clippy::use_self,
-    reason = "host/jq has its own lints"
+    reason = "host/languages/jq has its own lints"
 )]
 
 mod functions;

@@ -1,6 +1,6 @@
 //! Makes the component of the jq evaluator of a core module, and writes down what it was built from.
 //!
-//! Called by `host/jq/build`: path of the module, version of the compiler, and `--check` to compare in place of writing.
+//! Called by `host/languages/jq/build`: path of the module, version of the compiler, and `--check` to compare in place of writing.
 #![allow(clippy::print_stdout, reason = "a tool of developers talks to them")]
 
 #[path = "../tests/sandbox/jq/sources.rs"]

@@ -1,4 +1,4 @@
-//! Makes components of JavaScript and TypeScript sources, which run on the interpreter of `host/quickjs`.
+//! Makes components of JavaScript and TypeScript sources, which run on the interpreter of `host/languages/quickjs`.
 
 use std::collections::BTreeMap;
 

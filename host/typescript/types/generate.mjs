@@ -10,7 +10,7 @@ import ts from "typescript";
 
 const host = path.resolve(import.meta.dirname, "../..");
 const sdk = path.join(host, "typescript/sdk");
-const globalsFile = path.join(host, "quickjs/runtime/globals.ts");
+const globalsFile = path.join(host, "languages/quickjs/runtime/globals.ts");
 /** @type {{ exports: Record<string, string> }} */
 const manifest = JSON.parse(fs.readFileSync(path.join(sdk, "package.json"), "utf8"));
 /** The name of each public module, by its file. */
@@ -44,7 +44,7 @@ const program = ts.createProgram([...modules.keys(), globalsFile], {
 const checker = program.getTypeChecker();
 
 /** @type {(file: string) => string} */
-const nameOf = (file) => modules.get(file) ?? `barbless:${path.relative(host, file).replace(/(\.d)?\.ts$/, "")}`;
+const nameOf = (file) => modules.get(file) ?? `barbless:${path.relative(host, file).replace(/^languages\/|(\.d)?\.ts$/g, "")}`;
 
 /** @type {(file: string) => ts.SourceFile} */
 function sourceOf(file) {

@@ -10,7 +10,7 @@ use wit_parser::{Function, InterfaceId, Resolve, SizeAlign, Type, TypeDefKind, T
 
 use super::{has_tools, root};
 
-const FOLDER: &str = "host/go/_replacements/github.com/deckhouse/module-sdk/barbless/host";
+const FOLDER: &str = "host/languages/go/_replacements/github.com/deckhouse/module-sdk/barbless/host";
 const IMPORTS: [&str; 3] = ["log", "cluster", "http"];
 const EXPORTS: [&str; 2] = ["process-hooks", "check-settings"];
 

@@ -1,1 +1,1 @@
-../../../../host/jq/src/functions.rs
+../../../../host/languages/jq/src/functions.rs

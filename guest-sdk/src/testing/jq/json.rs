@@ -1,1 +1,1 @@
-../../../../host/jq/src/json.rs
+../../../../host/languages/jq/src/json.rs

@@ -1,1 +1,1 @@
-../../../../host/jq/src/number.rs
+../../../../host/languages/jq/src/number.rs

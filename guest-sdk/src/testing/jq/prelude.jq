@@ -1,1 +1,1 @@
-../../../../host/jq/src/prelude.jq
+../../../../host/languages/jq/src/prelude.jq

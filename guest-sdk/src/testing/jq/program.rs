@@ -1,1 +1,1 @@
-../../../../host/jq/src/program.rs
+../../../../host/languages/jq/src/program.rs

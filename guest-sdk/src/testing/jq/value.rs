@@ -1,1 +1,1 @@
-../../../../host/jq/src/value.rs
+../../../../host/languages/jq/src/value.rs

@@ -12,7 +12,7 @@ pub mod permissions;
 mod tests;
 
 const EXTENSIONS: [&str; 4] = ["js", "mjs", "ts", "mts"];
-/// In the order in which `host/quickjs/runtime/modules.ts` tries them.
+/// In the order in which `host/languages/quickjs/runtime/modules.ts` tries them.
 const SUFFIXES: [&str; 5] = ["", ".ts", ".js", "/index.ts", "/index.js"];
 
 static IMPORT: LazyLock<Regex> = LazyLock::new(|| {
@@ -21,7 +21,7 @@ static IMPORT: LazyLock<Regex> = LazyLock::new(|| {
         .expect("the pattern is valid")
 });
 
-/// What the interpreter is told about an attached script. `host/quickjs/runtime/modules.ts` reads it.
+/// What the interpreter is told about an attached script. `host/languages/quickjs/runtime/modules.ts` reads it.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ScriptOptions {

@@ -49,12 +49,12 @@ fn apply(filter: &JqFilter, input: &str) -> Result<Vec<String>, JqError> {
 }
 
 /// The component of this commit is the one that its sources were built into. Whether they still build into it is what
-/// `host/jq/build --check` answers, where there is a compiler for it.
+/// `host/languages/jq/build --check` answers, where there is a compiler for it.
 #[test]
 fn the_component_belongs_to_its_sources() {
     let kept = Artefact::read().unwrap();
     let component = std::fs::read(std::path::Path::new(FOLDER).join("jq.wasm")).unwrap();
     assert_eq!(sources::digest(&component), kept.component, "jq.wasm was changed by hand");
     assert_eq!(component.len(), kept.bytes);
-    assert_eq!(sources::sources().unwrap(), kept.sources, "the sources changed: run host/jq/build");
+    assert_eq!(sources::sources().unwrap(), kept.sources, "the sources changed: run host/languages/jq/build");
 }

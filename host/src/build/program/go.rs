@@ -1,4 +1,4 @@
-//! Builds a program on module-sdk. The tool in `host/go` compiles it; this module initialises it and adds its world.
+//! Builds a program on module-sdk. The tool in `host/languages/go` compiles it; this module initialises it and adds its world.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,7 +12,7 @@ use wit_component::StringEncoding;
 use super::{Job, Report};
 use crate::build::{BuildError, ProgramProblem, read_bounded};
 
-pub(super) static TOOLS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/go");
+pub(super) static TOOLS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/languages/go");
 
 const INSTALL: &str = "install Go 1.27 or later: https://go.dev/dl/";
 

@@ -1,4 +1,4 @@
-//! Attaches the Python scripts of a package to an interpreter, which the tool in `host/python` builds once and caches.
+//! Attaches the Python scripts of a package to an interpreter, which the tool in `host/languages/python` builds once and caches.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +8,7 @@ use include_dir::{Dir, include_dir};
 use super::{BUILD_FILE, Job, Report, children, folders_below};
 use crate::build::BuildError;
 
-pub(super) static TOOLS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/python");
+pub(super) static TOOLS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/languages/python");
 
 /// Python files are hooks only if one of them contains one of these.
 const SIGNS_OF_HOOKS: [&str; 5] =

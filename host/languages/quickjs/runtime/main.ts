@@ -1,10 +1,10 @@
 /** The entry point of the runtime, which runs at build time: installs the globals, and gives the Rust half its functions. */
 
-import { type Call, bindingsFor, describe, describeControllers, hookCall, settingsCall } from "../../typescript/engine/runner.ts";
-import { logTrace, summaryOf } from "../../typescript/engine/trace.ts";
-import type { Context } from "../../typescript/sdk/contract/barbless-hooks-hooks.js";
-import { host } from "../../typescript/sdk/host.ts";
-import { scanner } from "../../typescript/sdk/json.ts";
+import { type Call, bindingsFor, describe, describeControllers, hookCall, settingsCall } from "../../../typescript/engine/runner.ts";
+import { logTrace, summaryOf } from "../../../typescript/engine/trace.ts";
+import type { Context } from "../../../typescript/sdk/contract/barbless-hooks-hooks.js";
+import { host } from "../../../typescript/sdk/host.ts";
+import { scanner } from "../../../typescript/sdk/json.ts";
 import { bridge, native } from "./bridge.ts";
 import { random, useSeedOfRun } from "./crypto.ts";
 import { completeErrors, trackPromise } from "./errors.ts";

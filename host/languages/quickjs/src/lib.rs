@@ -26,7 +26,7 @@ use exports::barbless::hooks::controllers::{self, Controller};
 use exports::barbless::hooks::hooks::{self, Binding, HookDeclaration, Outcome, PatchCollector};
 
 wit_bindgen::generate!({
-    path: "../../wit",
+    path: "../../../wit",
     inline: "
         package barbless:quickjs;
         world quickjs {

@@ -1,6 +1,6 @@
 /** Timers, as in Node.js. `event-loop.ts` fires them. */
 
-import type { Untyped } from "../../typescript/sdk/index.ts";
+import type { Untyped } from "../../../typescript/sdk/index.ts";
 
 type Callback = (...values: Untyped[]) => unknown;
 

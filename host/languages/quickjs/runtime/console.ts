@@ -1,8 +1,8 @@
 /** `console`, which writes to the log of the run. https://console.spec.whatwg.org/ */
 
-import { traceOf } from "../../typescript/engine/trace.ts";
-import type { Level } from "../../typescript/sdk/contract/barbless-hooks-log.js";
-import { textOf } from "../../typescript/sdk/text.ts";
+import { traceOf } from "../../../typescript/engine/trace.ts";
+import type { Level } from "../../../typescript/sdk/contract/barbless-hooks-log.js";
+import { textOf } from "../../../typescript/sdk/text.ts";
 import { bridge } from "./bridge.ts";
 
 const show = (value: unknown) => (value instanceof Error ? traceOf(value) : textOf(value));

@@ -1,7 +1,7 @@
 /** `fetch`, `Request` and `Response`. https://fetch.spec.whatwg.org/#fetch-api */
 
 import { decompressSync } from "fflate";
-import { RequestError } from "../../typescript/sdk/index.ts";
+import { RequestError } from "../../../typescript/sdk/index.ts";
 import { AbortSignal } from "./abort.ts";
 import { Body, contents } from "./body.ts";
 import { exchange } from "./event-loop.ts";

@@ -1,10 +1,10 @@
 /** What the Rust half of the interpreter provides. */
 
-import type * as EventLoop from "../../typescript/sdk/contract/barbless-hooks-event-loop.js";
-import type * as Log from "../../typescript/sdk/contract/barbless-hooks-log.js";
-import type { PatchCollector } from "../../typescript/sdk/contract/barbless-hooks-patch-collector.js";
-import type * as Random from "../../typescript/sdk/contract/barbless-hooks-random.js";
-import type { Host } from "../../typescript/sdk/host.ts";
+import type * as EventLoop from "../../../typescript/sdk/contract/barbless-hooks-event-loop.js";
+import type * as Log from "../../../typescript/sdk/contract/barbless-hooks-log.js";
+import type { PatchCollector } from "../../../typescript/sdk/contract/barbless-hooks-patch-collector.js";
+import type * as Random from "../../../typescript/sdk/contract/barbless-hooks-random.js";
+import type { Host } from "../../../typescript/sdk/host.ts";
 
 /** The functions of `src/native.rs`. */
 interface Native {

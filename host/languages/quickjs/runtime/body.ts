@@ -1,6 +1,6 @@
 /** What `Request` and `Response` have in common. https://fetch.spec.whatwg.org/#body-mixin */
 
-import type { Untyped } from "../../typescript/sdk/index.ts";
+import type { Untyped } from "../../../typescript/sdk/index.ts";
 import { TextDecoder, bytesOf, encode } from "./encoding.ts";
 import { Headers } from "./headers.ts";
 import type { PairsInit } from "./pairs.ts";

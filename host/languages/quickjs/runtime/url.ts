@@ -1,6 +1,6 @@
 /** `URL` and `URLSearchParams`. The crate `url` parses. https://url.spec.whatwg.org/#api */
 
-import { wellFormed } from "../../typescript/sdk/text.ts";
+import { wellFormed } from "../../../typescript/sdk/text.ts";
 import { native } from "./bridge.ts";
 import { type Pair, Pairs, type PairsInit, pairsOf } from "./pairs.ts";
 

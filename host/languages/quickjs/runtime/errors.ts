@@ -1,6 +1,6 @@
 /** Adds what the errors of QuickJS lack: the name of a missing function, and the callers of an async function. */
 
-import { type Frame, parseStack, stackOf, tracer } from "../../typescript/engine/trace.ts";
+import { type Frame, parseStack, stackOf, tracer } from "../../../typescript/engine/trace.ts";
 import { native } from "./bridge.ts";
 import { loadedCode } from "./modules.ts";
 

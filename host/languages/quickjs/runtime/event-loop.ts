@@ -1,7 +1,7 @@
 /** Runs promise jobs, timers and HTTP requests. The clock advances only by what the host reports, so a run can be replayed. */
 
-import type { Request, Response } from "../../typescript/sdk/contract/barbless-hooks-http.js";
-import { RequestError } from "../../typescript/sdk/index.ts";
+import type { Request, Response } from "../../../typescript/sdk/contract/barbless-hooks-http.js";
+import { RequestError } from "../../../typescript/sdk/index.ts";
 import type { AbortSignal } from "./abort.ts";
 import { bridge, native } from "./bridge.ts";
 import { clock } from "./timers.ts";

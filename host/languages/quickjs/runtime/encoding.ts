@@ -1,6 +1,6 @@
 /** `TextEncoder` and `TextDecoder` for UTF-8. https://encoding.spec.whatwg.org/#api */
 
-import { wellFormed } from "../../typescript/sdk/text.ts";
+import { wellFormed } from "../../../typescript/sdk/text.ts";
 import { native } from "./bridge.ts";
 
 /** A view of the same memory. */

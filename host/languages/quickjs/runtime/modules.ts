@@ -1,17 +1,17 @@
 /** Finds the modules that a program imports: those of the SDK, and its own files. */
 
-import { type ScriptOptions, attachment } from "../../typescript/engine/attachment.ts";
-import { sourceMaps } from "../../typescript/engine/trace.ts";
-import * as base64 from "../../typescript/sdk/base64.ts";
-import * as certificates from "../../typescript/sdk/certificates.ts";
-import * as cluster from "../../typescript/sdk/cluster.ts";
-import * as hash from "../../typescript/sdk/hash.ts";
-import * as http from "../../typescript/sdk/http.ts";
-import * as index from "../../typescript/sdk/index.ts";
-import * as passwordHashes from "../../typescript/sdk/password-hashes.ts";
-import * as quantity from "../../typescript/sdk/quantity.ts";
-import * as semver from "../../typescript/sdk/semver.ts";
-import * as yaml from "../../typescript/sdk/yaml.ts";
+import { type ScriptOptions, attachment } from "../../../typescript/engine/attachment.ts";
+import { sourceMaps } from "../../../typescript/engine/trace.ts";
+import * as base64 from "../../../typescript/sdk/base64.ts";
+import * as certificates from "../../../typescript/sdk/certificates.ts";
+import * as cluster from "../../../typescript/sdk/cluster.ts";
+import * as hash from "../../../typescript/sdk/hash.ts";
+import * as http from "../../../typescript/sdk/http.ts";
+import * as index from "../../../typescript/sdk/index.ts";
+import * as passwordHashes from "../../../typescript/sdk/password-hashes.ts";
+import * as quantity from "../../../typescript/sdk/quantity.ts";
+import * as semver from "../../../typescript/sdk/semver.ts";
+import * as yaml from "../../../typescript/sdk/yaml.ts";
 import { bridge, native } from "./bridge.ts";
 
 /** The first line of the script section, as `host/sandbox/src/javascript.rs` writes it. */
