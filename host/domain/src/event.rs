@@ -47,11 +47,23 @@ pub enum Event {
     /// The request with this ID starts, unless it has already.
     ActionStarted(String),
     /// This user cancels the request with this ID.
-    ActionCancelled { id: String, user: String },
+    ActionCancelled {
+        /// The ID of the request.
+        id: String,
+        /// Who cancels it.
+        user: String,
+    },
     /// The stored requests have been read. Only the first such event counts.
     ActionsFound(Vec<crate::action::StoredAction>),
     /// A schedule is due, for this time.
-    ScheduleFired { hook: String, schedule: String, occurrence: crate::schedule::Occurrence },
+    ScheduleFired {
+        /// Its hook.
+        hook: String,
+        /// The name of its binding.
+        schedule: String,
+        /// The time.
+        occurrence: crate::schedule::Occurrence,
+    },
     /// News of the apply, rollback or uninstall that is running.
     Attempt(Box<crate::application::AttemptProgress>),
     /// This Helm hook runs, although the attempt that started it is over.

@@ -254,7 +254,7 @@ fn summary(application: &Value) -> ApplicationSummary {
         last_run: convert(&list(&status["recentRuns"]).last()),
         pending: match status["pendingApproval"].is_object() {
             true => Some("permissions".to_owned()),
-            false => pending_deletion(status).map(|_| "deletion".to_owned()),
+            false => convert::<Option<PendingDeletion>>(&status["pendingDeletion"]).map(|_| "deletion".to_owned()),
         },
     }
 }

@@ -9,6 +9,7 @@ macro_rules! reasons {
         /// A reason code, which is also the name of its variant.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[non_exhaustive]
+        #[expect(missing_docs, reason = "the table has the meaning of each code")]
         pub enum Code { $($($code,)*)* }
 
         impl Code {

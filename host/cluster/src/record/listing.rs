@@ -16,8 +16,11 @@ use crate::request::{Selection, label, metadata};
 /// A release, as the names and labels of its records describe it.
 #[derive(Debug, Clone)]
 pub struct ListedRelease {
+    /// Its namespace and name.
     pub id: ApplicationId,
+    /// The newest revision.
     pub last_revision: u32,
+    /// The revision with the status `deployed`.
     pub deployed_revision: Option<u32>,
     /// When the oldest remaining record was created, in RFC 3339.
     pub created: String,

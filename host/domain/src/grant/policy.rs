@@ -62,6 +62,7 @@ pub enum Enforcement {
 pub enum Need {
     /// A Pod setting that the given Pod Security level forbids.
     Pod(PodSecurity, String),
+    /// Anything else that the policy asks a grant for.
     Other(Requirement),
     /// A reference to another object, such as a Secret or the target of an autoscaler.
     Use(ObjectRef),

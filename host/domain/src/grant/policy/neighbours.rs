@@ -22,7 +22,16 @@ pub enum Query {
     /// One object.
     Get(ObjectRef),
     /// The objects of a kind, with their managed fields. An empty namespace stands for the whole cluster.
-    List { gvk: Gvk, namespace: String, labels: String, metadata_only: bool },
+    List {
+        /// The kind.
+        gvk: Gvk,
+        /// Where to list it.
+        namespace: String,
+        /// A label selector.
+        labels: String,
+        /// Whether the metadata of each object is enough.
+        metadata_only: bool,
+    },
 }
 
 /// The result of a [`Query`].
