@@ -8,7 +8,7 @@ use barbless_engine::flags::duration;
 use clap::{Args, Subcommand};
 
 use super::install::{WITHOUT_OPERATOR, dry_run, wait};
-use super::{ChartSource, Command, HistoryFlags, Inspect, Listing, Output, PodSecurityLevel};
+use super::{ChartSource, HistoryFlags, Inspect, Listing, Output, PodSecurityLevel};
 
 /// Commands that need a kubeconfig.
 #[derive(Debug, Subcommand)]

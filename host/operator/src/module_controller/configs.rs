@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use barbless_cluster::crd::{IGNORED_MODULE_CONFIG_FIELDS, Maintenance, ModuleConfigSpec};
 use barbless_cluster::{MODULE, MODULE_CONFIG, SeenModule};
-use barbless_domain::application::{AnnotationRequests, ApplicationInput};
+use barbless_domain::application::AnnotationRequests;
 use barbless_domain::converge::{ModuleId, ModuleInput};
 use barbless_domain::event::{Failure, RefusedRequest};
 use barbless_domain::package::nearest;

@@ -2,11 +2,9 @@
 
 use barbless_domain::application::RollbackOnFailure;
 use barbless_domain::install::ApplicationWrite;
-use barbless_domain::install::answer::status_of;
 use barbless_domain::install::recovery::Recovery;
 use barbless_domain::outage::is_unserved;
 use barbless_domain::reason::Code;
-use barbless_domain::request::TAKE_OVER;
 use barbless_engine::format::list;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::status::Operator;
@@ -19,7 +17,7 @@ use super::preview::{self, Preview, Setup};
 use super::release::{Reconciler, Release, create_namespace};
 use super::repository::Repository;
 use super::wait::Submitted;
-use super::{Request, ask, confirmation, manifests, recovery, secret_settings, terminal};
+use super::{Request, confirmation, manifests, recovery, secret_settings, terminal};
 use crate::commands::debug::Session;
 use crate::output;
 
@@ -193,19 +191,11 @@ impl OperatorApply<'_> {
             Some(_) => Box::pin(recovery::wait_for_result(session, request, release, &submitted)).await,
             None => Box::pin(submitted.wait(session, request.timeout())).await,
         };
-        let live = match result {
-            Ok(live) => live,
-            Err(failure) => {
-                let attempt = recovery::Attempt {
-                    written: &written,
-                    base: submitted.base,
-                    failure: failure.at(release.to_string()),
-                };
-                return Err(
-                    Box::pin(recovery::through_operator(session, request, release, plan.recovery, attempt)).await
-                );
-            }
-        };
+        if let Err(failure) = result {
+            let attempt =
+                recovery::Attempt { written: &written, base: submitted.base, failure: failure.at(release.to_string()) };
+            return Err(Box::pin(recovery::through_operator(session, request, release, plan.recovery, attempt)).await);
+        }
         terminal::succeeded(session, request, release, preview.map(|it| &*it.secrets)).await
     }
 }

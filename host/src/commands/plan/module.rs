@@ -46,7 +46,7 @@ pub(super) async fn prepare(
     let package = Package::load(read_package(&args.package)?).map_err(|problems| failure_of(&problems))?;
     let global = read(&cluster, MODULE, ApplicationId::GLOBAL).await?.map(|it| SeenModule::of(&it));
     let own = read(&cluster, MODULE, id.name()).await?;
-    let mut input = own.as_ref().map(SeenModule::input_of).unwrap_or_default();
+    let mut input = own.as_ref().map(|it| SeenModule::of(it).input).unwrap_or_default();
     input.observed = Observed { generation: 1, ..Observed::default() };
     // The settings of dev.yaml are those of an author, so they do not count in a real cluster.
     input.spec.settings = (args.has_settings() || target.is_temporary()).then(|| script.settings.into());
