@@ -143,7 +143,7 @@ fn runs_after(services: &Services, id: &ApplicationId, earlier: u64) -> Vec<Arc<
 ///
 /// # Errors
 /// A report for the user.
-pub async fn run(args: &Dev) -> Result<Exit, Report> {
+pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let begun = Instant::now();
     let chart = crate::source::resolve(&args.package, &args.source).await?;
     if args.write_permissions && args.attachments.attach.is_empty() && (chart.is_downloaded() || !chart.path.is_dir()) {

@@ -11,7 +11,7 @@ use barbless_sandbox::share::Resources;
 ///
 /// # Errors
 /// A report for the user.
-pub async fn command(args: &config::Operator) -> Result<Exit, Report> {
+pub(crate) async fn command(args: &config::Operator) -> Result<Exit, Report> {
     allow_many_connections();
     let (client, _) = setup::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
     let config = Config::new(args, client.default_namespace())?;

@@ -157,14 +157,30 @@ impl TestEngine {
                     _ => continue,
                 };
                 for one in applications.into_iter().filter(|one| one.id == own) {
-                    if !one.is_deleting() {
+                    let mut input = one.input();
+                    if one.is_deleting() {
+                        input.observed.retention = retention(&cluster, &one).await;
+                    } else {
                         cluster.ensure_finalizer(&own).await.unwrap();
                     }
-                    seen.send(one.event()).await;
+                    seen.send(barbless_domain::event::Event::Input(Box::new(input))).await;
                 }
             }
         });
         TestApplication { engine: self.clone(), id, handle, bundles: Arc::clone(bundles), observer }
+    }
+}
+
+/// Why a deletion keeps the release. Like the operator, it asks until the API server answers.
+async fn retention(
+    cluster: &barbless_cluster::Cluster,
+    seen: &barbless_cluster::SeenApplication,
+) -> Option<barbless_domain::application::Retention> {
+    loop {
+        match Box::pin(cluster.retention(seen)).await {
+            Ok(retention) => return retention,
+            Err(_) => tokio::time::sleep(std::time::Duration::from_millis(50)).await,
+        }
     }
 }
 
