@@ -59,7 +59,7 @@ pub use settings_from::{SettingsReference, SettingsReferenceKind};
 pub use status::{ApplicationStatus, BlockedBy, Condition, CurrentVersion, RecentRun, Summary, Url};
 pub use update::{AutoRollback, BlockOnAlerts, Day, Update, UpdateMode, UpdateWindow};
 pub use verify::{Keyless, SignerIdentity, Verify};
-pub use work::{ActionSummary, ActionSummaryPhase, ScheduleStatus};
+pub use work::{ActionSummary, ActionSummaryPhase, ControllerFinalizer, ScheduleStatus};
 
 /// Group of the custom resources.
 pub const GROUP: &str = "deckhouse.io";

@@ -16,7 +16,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::crd::{ApplicationSpec, ApplicationStatus, FINALIZER, GROUP, PendingDeletion, VERSION};
+use crate::crd::{ApplicationSpec, ApplicationStatus, ControllerFinalizer, FINALIZER, GROUP, PendingDeletion, VERSION};
 use crate::error::Error;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES, ESTABLISH_WAIT};
 use crate::request::{Target, annotation, metadata};
@@ -618,6 +618,25 @@ impl Cluster {
         let change = |before: &ApplicationStatus, _| {
             Some(ApplicationStatus { suspension_step: step.map(|it| it.as_str().to_owned()), ..before.clone() })
                 .filter(|it| it != before)
+        };
+        self.change_status(&reference(id), change).await.map(drop)
+    }
+
+    /// Adds to `status.controllerFinalizers` and removes from it, beside the rest of the status.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn record_controller_finalizers(
+        &self,
+        id: &ApplicationId,
+        added: Option<&ControllerFinalizer>,
+        removed: &[ControllerFinalizer],
+    ) -> Result<(), Error> {
+        let change = |before: &ApplicationStatus, _| {
+            let mut finalizers = before.controller_finalizers.clone();
+            finalizers.extend(added.filter(|it| !before.controller_finalizers.contains(it)).cloned());
+            finalizers.retain(|it| !removed.contains(it));
+            Some(ApplicationStatus { controller_finalizers: finalizers, ..before.clone() })
         };
         self.change_status(&reference(id), change).await.map(drop)
     }

@@ -1,19 +1,24 @@
 //! A hook that runs for one object at a time. See decision 37.
 
+use barbless_api::crd::ControllerFinalizer;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::hook::{Change, HookDeclaration, Projection, Trigger, WatchEventType};
+use crate::hook::{Change, HookDeclaration, KubernetesBinding, Projection, Trigger, WatchEventType};
 use crate::identity::{Gvk, ObjectRef};
-use crate::operation::{Action, Operation};
 
+mod finalizers;
 mod objects;
 mod queue;
+mod step;
 #[cfg(test)]
 mod tests;
 
+pub use finalizers::{FinalizerChange, FinalizerWork, FinalizerWrite, Sweep, WantedShares};
 pub use objects::ControlledObjects;
-pub(crate) use queue::{ObjectQueue, Occasion, RunResult};
+pub(crate) use queue::{ObjectQueue, Occasion, StepResult};
+pub(crate) use step::{Duty, ObjectStep};
+pub use step::{ObjectRun, ObjectState};
 
 /// The namespace and name of an object.
 pub type ObjectKey = (String, String);
@@ -29,44 +34,19 @@ pub struct ControllerBinding {
     pub finalizer: Option<String>,
 }
 
-/// What happens when an object is due.
-#[derive(Debug, Clone, PartialEq)]
-pub enum ObjectStep {
-    /// The hook runs.
-    Reconcile,
-    /// The finalizer is stored before the hook does anything that needs a cleanup. That change makes the object due again.
-    AddFinalizer(Operation),
-    /// The hook runs. If it succeeds, this removes the finalizer.
-    CleanUp(Operation),
-    /// It is being deleted, and waits for others.
-    Ignore,
-    /// It is gone, or no longer selected. In that case it may still have the finalizer, which this removes.
-    Forget(Option<Operation>),
-}
-
-impl ObjectStep {
-    /// The step once the application is being deleted. The loaded version or its settings may never have passed their upgrade.
-    #[must_use]
-    pub fn during_uninstall(self) -> Self {
-        match self {
-            Self::Reconcile | Self::AddFinalizer(_) => Self::Ignore,
-            Self::CleanUp(_) | Self::Ignore | Self::Forget(_) => self,
-        }
-    }
-}
-
-fn is_terminating(object: &Value) -> bool {
-    !object["metadata"]["deletionTimestamp"].is_null()
-}
-
-/// It runs on the current object, so it keeps the finalizers of others and has no conflict.
-fn jq_patch(target: ObjectRef, program: String) -> Operation {
-    let action = Action::JqPatch { program };
-    Operation { target, action, subresource: None, ignore_missing_object: true, on_failure: false }
-}
-
-fn removal_of(finalizer: &str) -> String {
-    format!("del(.metadata.finalizers[]? | select(. == {}))", json!(finalizer))
+/// The hooks that declare a finalizer of this name for this kind, in any version of its API.
+pub(crate) fn declaring<'a>(
+    hooks: &'a [HookDeclaration],
+    finalizer: &'a ControllerFinalizer,
+) -> impl Iterator<Item = &'a String> {
+    let group = |api_version: &'a str| api_version.split_once('/').map(|it| it.0);
+    let declares = move |hook: &'a HookDeclaration| {
+        let controller = hook.controller().filter(|it| it.finalizer.as_ref() == Some(&finalizer.name))?;
+        let binding = controller.objects(hook)?;
+        (binding.kind == finalizer.kind && group(&binding.api_version) == group(&finalizer.api_version))
+            .then_some(&hook.name)
+    };
+    hooks.iter().filter_map(declares)
 }
 
 impl ControllerBinding {
@@ -87,45 +67,48 @@ impl ControllerBinding {
         changes.first().filter(|it| it.binding == self.binding).map(|it| (it.namespace.clone(), it.name.clone()))
     }
 
+    /// `hook` is the one that has this controller.
+    fn objects<'a>(&self, hook: &'a HookDeclaration) -> Option<&'a KubernetesBinding> {
+        hook.kubernetes().find(|it| it.name == self.binding)
+    }
+
     /// The reference of one of its objects. `hook` is the one that has this controller.
     #[must_use]
     pub fn target(&self, hook: &HookDeclaration, (namespace, name): ObjectKey) -> Option<ObjectRef> {
-        let binding = hook.kubernetes().find(|it| it.name == self.binding)?;
+        let binding = self.objects(hook)?;
         Some(ObjectRef { gvk: Gvk::parse(&binding.api_version, &binding.kind).ok()?, namespace, name })
     }
 
-    /// Its finalizer, if an object has that.
+    /// The state of one of its objects.
     #[must_use]
-    pub fn finalizer_of(&self, object: &Value) -> Option<&str> {
-        let finalizers = object["metadata"]["finalizers"].as_array()?;
-        self.finalizer.as_deref().filter(|own| finalizers.iter().any(|it| it == own))
+    pub fn state_of(&self, object: &Value) -> ObjectState {
+        ObjectState::of(object, self.finalizer.as_deref())
     }
 
-    /// `object` is `None` if the snapshot lacks it.
-    #[must_use]
-    pub fn step(&self, target: ObjectRef, object: Option<&Value>) -> ObjectStep {
-        let Some(object) = object else { return ObjectStep::Forget(self.release(target)) };
-        match (self.finalizer_of(object), &self.finalizer, is_terminating(object)) {
-            (Some(finalizer), _, true) => {
-                // Another object may have taken its name since.
-                let program = format!("if .metadata.deletionTimestamp then {} else . end", removal_of(finalizer));
-                ObjectStep::CleanUp(jq_patch(target, program))
-            }
-            (None, _, true) => ObjectStep::Ignore,
-            (None, Some(finalizer), false) => {
-                let name = json!(finalizer);
-                let is_needless = format!(".metadata.deletionTimestamp or any(.metadata.finalizers[]?; . == {name})");
-                let program = format!("if {is_needless} then . else .metadata.finalizers += [{name}] end");
-                ObjectStep::AddFinalizer(jq_patch(target, program))
-            }
-            (_, _, false) => ObjectStep::Reconcile,
-        }
+    /// Its finalizer as the status has it.
+    pub(crate) fn record(&self, hook: &HookDeclaration) -> Option<ControllerFinalizer> {
+        let KubernetesBinding { api_version, kind, namespace_names, .. } = self.objects(hook)?;
+        Some(ControllerFinalizer {
+            name: self.finalizer.clone()?,
+            api_version: api_version.clone(),
+            kind: kind.clone(),
+            namespace: namespace_names.first().filter(|_| namespace_names.len() == 1).cloned(),
+        })
     }
 
-    /// The operation that removes the finalizer without a cleanup.
+    /// Its finalizer on one object. `hooks` are all those of the application.
     #[must_use]
-    pub fn release(&self, target: ObjectRef) -> Option<Operation> {
-        Some(jq_patch(target, removal_of(self.finalizer.as_ref()?)))
+    pub fn finalizer_on(
+        &self,
+        hook: &HookDeclaration,
+        hooks: &[HookDeclaration],
+        key: ObjectKey,
+        uid: String,
+    ) -> Option<FinalizerChange> {
+        let record = self.record(hook)?;
+        let siblings = declaring(hooks, &record).filter(|it| **it != hook.name).cloned().collect();
+        let target = self.target(hook, key)?;
+        Some(FinalizerChange { target, uid, finalizer: record.name, hook: hook.name.clone(), siblings })
     }
 
     /// What is wrong with it as a binding of this hook.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::controller::{FinalizerWork, ObjectRun};
 use crate::drift::ObjectEdit;
 use crate::event::{Answer, Failure};
 use crate::gate::AdmittedProtection;
@@ -76,6 +77,15 @@ pub enum Effect {
         trigger: Trigger,
         /// 1 for the first attempt.
         attempt: u32,
+        /// Set if a controller runs for one of its objects.
+        object: Option<Box<ObjectRun>>,
+    },
+    /// Record, add or remove the finalizers of controllers.
+    KeepFinalizers {
+        /// To be given back.
+        ticket: Ticket,
+        /// Which of these.
+        work: Box<FinalizerWork>,
     },
     /// Render the templates with the current values.
     Render {
@@ -298,6 +308,7 @@ impl Effect {
             | Self::StartBindings { ticket }
             | Self::StopBindings { ticket }
             | Self::RunHook { ticket, .. }
+            | Self::KeepFinalizers { ticket, .. }
             | Self::Render { ticket, .. }
             | Self::Apply { ticket, .. }
             | Self::CheckDrift { ticket }

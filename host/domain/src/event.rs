@@ -12,6 +12,7 @@ use crate::application::status::Publication;
 use crate::approval::PendingDecision;
 use crate::attachment::owner;
 use crate::budget::HookUsage;
+use crate::controller::{ObjectKey, ObjectState};
 use crate::drift::{Correction, DriftReport};
 use crate::health::ApplicationHealth;
 use crate::hook::{Change, HookDeclaration, Stage, Trigger};
@@ -96,6 +97,13 @@ pub enum Event {
         /// What changed.
         changes: Vec<Change>,
     },
+    /// Objects that a controller runs for have changed.
+    ControlledObjectsChanged {
+        /// The controller.
+        hook: String,
+        /// Each with its state, or `None` if it is gone or no longer selected.
+        objects: Vec<(ObjectKey, Option<ObjectState>)>,
+    },
     /// The snapshot of a kubernetes binding cannot be trusted any more, or can again.
     BindingState {
         /// Hook.
@@ -170,8 +178,17 @@ pub enum Answer {
     NeedsApproval(Box<PendingDecision>),
     /// A synchronization run has failed, and its hook is listed in `continueAfterFailure`.
     FailedWithoutBlocking(Failure),
-    /// The object that a controller was to run for is gone.
-    ObjectGone,
+    /// A controller has not run, because its object no longer has the state that the run was decided on.
+    ObjectOutdated,
+    /// The run of a controller has failed, because one of its operations was refused.
+    OperationRefused {
+        /// Why.
+        failure: Failure,
+        /// The operation, in words.
+        operation: String,
+    },
+    /// The finalizers were swept, and these have left the status.
+    FinalizersSwept(Vec<barbless_api::crd::ControllerFinalizer>),
     /// A used approval was removed, or will be by a later attempt.
     ApprovalCleared,
     /// The revision that [`crate::effect::Effect::PinRollback`] found.
@@ -206,7 +223,10 @@ impl Answer {
     #[must_use]
     pub fn failure(&self) -> Option<&Failure> {
         match self {
-            Self::Failed(failure) | Self::Refused(failure) | Self::FailedWithoutBlocking(failure) => Some(failure),
+            Self::Failed(failure)
+            | Self::Refused(failure)
+            | Self::FailedWithoutBlocking(failure)
+            | Self::OperationRefused { failure, .. } => Some(failure),
             Self::NeedsApproval(pending) => Some(&pending.failure),
             _ => None,
         }
@@ -226,7 +246,10 @@ impl Answer {
     /// See [`Self::failure`].
     pub fn failure_mut(&mut self) -> Option<&mut Failure> {
         match self {
-            Self::Failed(failure) | Self::Refused(failure) | Self::FailedWithoutBlocking(failure) => Some(failure),
+            Self::Failed(failure)
+            | Self::Refused(failure)
+            | Self::FailedWithoutBlocking(failure)
+            | Self::OperationRefused { failure, .. } => Some(failure),
             Self::NeedsApproval(pending) => Some(&mut pending.failure),
             _ => None,
         }

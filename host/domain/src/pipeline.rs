@@ -18,6 +18,7 @@ use self::reaction::{Changes, Reaction};
 use crate::application::status::Publication;
 use crate::application::{ApplicationInput, Intent, ReconcileMode, Undertaking};
 use crate::approval::PendingSubject;
+use crate::controller::Duty;
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Event, Loaded};
 use crate::hook::{HookDeclaration, Stage, Trigger};
@@ -26,7 +27,7 @@ use crate::queue::{Backoff, OnFailure, Queue, Ticket, Time};
 use crate::reason::Code;
 use crate::release::tracking::Tracking;
 use crate::schedule::Occurrence;
-use crate::status::{Facts, Status};
+use crate::status::{Facts, Status, StatusCondition};
 
 mod actions;
 mod acts;
@@ -77,6 +78,7 @@ mod unloadable;
 
 use bindings::Bindings;
 use cleanup::Cleanup;
+use controllers::{Activity, Controllers, Situation};
 use hooks::HookRuns;
 use rejected::Rejection;
 use removal::{Extent, Removal};
@@ -148,6 +150,7 @@ pub struct App {
     lifecycle: Tracked<Queue<Task>>,
     hooks: BTreeMap<String, Queue<HookTask>>,
     runs: HookRuns,
+    controllers: Controllers,
     budget: throttle::Budget,
     actions: actions::Requests,
     schedules: schedules::Schedules,
@@ -209,7 +212,10 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             app.schedule_fired(&hook, schedule, Occurrence { due: now, fired: now, next: now }, now)
         }
         Event::ScheduleFired { hook, schedule, occurrence } => app.schedule_fired(&hook, schedule, occurrence, now),
-        Event::ObjectsChanged { hook, changes } if app.is_controller(&hook) => app.objects_due(&hook, changes, now),
+        Event::ControlledObjectsChanged { hook, objects } => app.controllers.observe(&hook, objects, now),
+        Event::ObjectsChanged { hook, changes } if app.is_controller(&hook) => {
+            app.controllers.follow_dependencies(&hook, changes, now)
+        }
         Event::ObjectsChanged { hook, changes } => app.hook_due(&hook, Trigger::Events(changes), now),
         Event::BindingState { hook, binding, problem } => app.binding_state(hook, binding, problem),
         Event::Health(health) => {
@@ -245,7 +251,7 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     }
     app.store_refusal(now, &mut out);
     app.queue_actions(now);
-    app.queue_objects(now);
+    app.run_controllers(now, &mut out);
     app.pump(now, &mut out);
     app.count_running_hook_for_retry(&mut out);
     app.repair_while_waiting(now);
@@ -292,6 +298,7 @@ impl App {
             lifecycle: Tracked::new(Queue::new(intervals.lifecycle, OnFailure::Block)),
             hooks: BTreeMap::new(),
             runs: HookRuns::default(),
+            controllers: Controllers::default(),
             budget: throttle::Budget::new(&Default::default()),
             actions: actions::Requests::default(),
             schedules: schedules::Schedules::default(),
@@ -344,7 +351,9 @@ impl App {
     /// Whether nothing is under way or waiting.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.lifecycle.is_empty() && self.hooks.values().all(Queue::is_empty) && !self.has_changed_objects()
+        self.lifecycle.is_empty()
+            && self.hooks.values().all(Queue::is_empty)
+            && self.controllers.is_idle(&self.situation())
     }
 
     /// Whether delete or onFailure hooks are running, or have run and the next step is being written down. A process that can choose
@@ -426,7 +435,7 @@ impl App {
             .into_iter()
             .chain(lifecycle)
             .chain(drift)
-            .chain(self.objects_wake())
+            .chain(self.controllers.wake(&self.situation()))
             .chain(self.edits_wake())
             .chain(self.protection_wake())
             .chain(self.budget_wake())
@@ -491,6 +500,7 @@ impl App {
         if old.is_none() {
             let recorded = &new.observed.recorded;
             self.facts.taken_over(recorded);
+            self.controllers.read_status(&new.observed.finalizers);
             self.postponement.start(new);
             self.suspension.stored(recorded.suspension_step);
             // A disabled module has a status that stands, and no version.
@@ -602,12 +612,60 @@ impl App {
             .map(|(name, _)| name.clone());
         if let Some(name) = owner {
             self.hook_answered(&name, &answer, now, out);
+        } else if self.controllers.is_sweep(ticket) {
+            out.extend(self.controllers.sweep_answered(&answer, now, self.intervals.hooks).map(Effect::Warn));
         } else {
             self.aside_answered(ticket, answer, now, out);
         }
     }
 
+    /// Gives the next object of each controller to its hook's queue, and starts a sweep of finalizers that is due.
+    fn run_controllers(&mut self, now: Time, out: &mut Vec<Effect>) {
+        let situation = self.situation();
+        let hooks = self.loaded.as_ref().map_or(&[][..], |it| &it.hooks);
+        let tasks = self.controllers.next_tasks(hooks, &situation, &mut self.hooks, now);
+        let ticket = Ticket(self.next_ticket + 1);
+        if let Some(work) = self.controllers.begin_sweep(hooks, &situation, ticket, now) {
+            out.push(Effect::KeepFinalizers { ticket: self.ticket(), work: Box::new(work) });
+        }
+        for (queue, task) in tasks {
+            self.enqueue_hook(queue, task, now);
+        }
+    }
+
     // ---- questions ----
+
+    pub(crate) fn controller_conditions(&self) -> impl Iterator<Item = StatusCondition> {
+        self.controllers.conditions()
+    }
+
+    fn is_controller(&self, hook: &str) -> bool {
+        self.declaration(hook).is_some_and(|it| it.controller().is_some())
+    }
+
+    /// What controllers depend on.
+    fn situation(&self) -> Situation {
+        let requests = self.input().map(|it| &it.requests);
+        let activity = match self.is_removing() {
+            // The cleanup is that of the installed version, which may still have to be loaded.
+            true if self.updating() || requests.is_some_and(|it| it.skip_delete_hooks) => Activity::RemovalWithoutHooks,
+            true => Activity::Removal,
+            false if self.lifecycle.is_empty() && self.changes().unfinished().is_none() => Activity::None,
+            false => Activity::Change,
+        };
+        // Runs get new settings as soon as those have passed their check, which is before its answer arrives.
+        let checks_settings = self
+            .lifecycle
+            .head()
+            .is_some_and(|it| it.task == Task::Configure && (it.running.is_some() || it.failures == 0));
+        Situation {
+            activity,
+            duty: if self.is_removing() || self.is_removal_explicit() { Duty::CleanUp } else { Duty::Serve },
+            triggers_runs: self.bindings.trigger_runs() && !checks_settings,
+            has_snapshots: !self.are_hooks_held() && self.facts.degraded.is_empty(),
+            skipped: requests.map(|it| it.skip_hooks.clone()).unwrap_or_default(),
+        }
+    }
 
     fn updating(&self) -> bool {
         self.lifecycle.iter().any(|entry| {
@@ -626,6 +684,7 @@ impl App {
 
     fn hooks_running(&self) -> bool {
         self.hooks.values().any(|queue| queue.head().is_some_and(|head| head.running.is_some()))
+            || self.controllers.is_sweeping()
     }
 
     fn synchronising(&self) -> bool {

@@ -271,8 +271,7 @@ fn of_lifecycle(app: &App) -> Status {
     conditions.extend(skipped(app));
     conditions.extend(drifted(app));
     conditions.extend(throttled::condition(facts));
-    conditions.extend(failing_objects(facts));
-    conditions.extend(held_controllers(facts));
+    conditions.extend(app.controller_conditions());
     let mut summary = summary(app, deleting, &blockers);
     let messages = conditions.iter_mut().map(|condition| &mut condition.message);
     messages.chain([&mut summary.message, &mut summary.tip]).for_each(shorten);
@@ -296,28 +295,6 @@ fn shorten(text: &mut String) {
         text.truncate(kept);
         text.push_str(&format!("… ({rest} more bytes)"));
     }
-}
-
-fn failing_objects(facts: &Facts) -> Option<StatusCondition> {
-    let failures = facts.failing_objects.iter().map(|(hook, objects)| format!("hook '{hook}' fails for {objects}"));
-    (!facts.failing_objects.is_empty()).then(|| StatusCondition {
-        kind: "ObjectsFailing".to_owned(),
-        status: "True".to_owned(),
-        reason: Code::ObjectsFailing.as_str().to_owned(),
-        message: Vec::from_iter(failures).join("; "),
-    })
-}
-
-fn held_controllers(facts: &Facts) -> Option<StatusCondition> {
-    (!facts.held_controllers.is_empty()).then(|| StatusCondition {
-        kind: "ControllersHeld".to_owned(),
-        status: "True".to_owned(),
-        reason: Code::ControllersHeld.as_str().to_owned(),
-        message: format!(
-            "these controllers run for no object until the upgrade has passed its approvals and pre-upgrade hooks: {}",
-            facts.held_controllers.join(", ")
-        ),
-    })
 }
 
 fn drifted(app: &App) -> Option<StatusCondition> {

@@ -234,7 +234,10 @@ impl Redactor {
         match event {
             Event::Answered(
                 _,
-                Answer::Failed(failure) | Answer::Refused(failure) | Answer::FailedWithoutBlocking(failure),
+                Answer::Failed(failure)
+                | Answer::Refused(failure)
+                | Answer::FailedWithoutBlocking(failure)
+                | Answer::OperationRefused { failure, .. },
             ) => self.redact_failure(failure),
             Event::Answered(_, Answer::NeedsApproval(pending)) => self.redact_failure(&mut pending.failure),
             Event::Answered(_, Answer::Requirements(lines)) => lines.iter_mut().for_each(|line| self.redact(line)),

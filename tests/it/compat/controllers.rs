@@ -23,3 +23,18 @@ async fn a_due_cleanup_runs_and_an_uninstall_removes_the_other_finalizer() {
     waits_for("kept", |it| it.is_object() && it["metadata"]["finalizers"][0].is_null()).await;
     operator.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_finalizer_leaves_an_object_that_lost_its_label_while_no_operator_ran() {
+    let cluster = RecordedCluster::start(V0_1_5).await;
+    let kept = async || cluster.find("v1", "ConfigMap", "team-b", "kept").await.unwrap();
+    let objects =
+        kube::Api::<k8s_openapi::api::core::v1::ConfigMap>::namespaced(cluster.api.client().clone(), "team-b");
+    let unlabelled = kube::api::Patch::Merge(json!({"metadata": {"labels": null}}));
+    objects.patch("kept", &Default::default(), &unlabelled).await.unwrap();
+
+    let operator = cluster.operator(&[]).await;
+    let is_released = |it: &Value| it["metadata"]["finalizers"][0].is_null();
+    eventually("its removal", async || Some(kept().await).filter(is_released).ok_or_else(String::new)).await;
+    operator.stop().await;
+}

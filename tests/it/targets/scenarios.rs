@@ -29,6 +29,8 @@ pub(super) const SCENARIOS: &[&str] = &[
 /// The part `real` repeats only these, and `real-all` every scenario.
 pub(super) const NEED_A_REAL_SERVER: &[&str] = &[
     "charts::controllers::a_hook_takes_over_its_fields_from_the_manager_that_all_hooks_once_shared",
+    "charts::controllers::per_object::a_finalizer_goes_with_its_declaration_also_from_an_adopted_object_and_without_the_permission",
+    "charts::controllers::per_object::an_object_waits_for_each_controller_that_declares_its_finalizer",
     "hooks::evictions::",
     "hooks::patches::",
     "hooks::pod_security::",

@@ -56,6 +56,9 @@ pub struct ApplicationStatus {
     /// The schedules of hooks. A time that no operator has handled leads to one run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub schedules: Vec<super::ScheduleStatus>,
+    /// The finalizers that controllers have put on objects. One that no hook declares any more is removed from them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub controller_finalizers: Vec<super::ControllerFinalizer>,
     /// Progress or result of the last apply, rollback or removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "tracking")]

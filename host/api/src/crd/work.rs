@@ -52,3 +52,18 @@ pub struct ScheduleStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unfinished_time: Option<String>,
 }
+
+/// A finalizer that a controller may have put on objects.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ControllerFinalizer {
+    /// The name of the finalizer.
+    pub name: String,
+    /// The API version that the controller has watched.
+    pub api_version: String,
+    /// The kind of the objects.
+    pub kind: String,
+    /// The namespace of the objects, if the controller of a module has watched only one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+}

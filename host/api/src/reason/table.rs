@@ -393,7 +393,7 @@ reasons! {
             .fix("Approve or correct the upgrade, or roll it back."),
         ObjectsFailing(Failed, "A controller fails for some of its objects. The others, and the release, go on.")
             .fix("Correct those objects. Each is retried with its own backoff, and at once when it changes."),
-        CleanupSkipped(Failed, "An uninstall has left an object of a controller without its cleanup, or with its finalizer.")
+        CleanupSkipped(Failed, "An uninstall or an upgrade has left an object of a controller without its cleanup, or with its finalizer.")
             .fix("Remove by hand what the controller has made for it, and the finalizer if it is still there."),
         HookNotYet(Failed, "A hook waits for something, and runs again after its delay."),
         HookOperationRefused(Failed, "An operation of the hook failed, and the later ones were skipped.")

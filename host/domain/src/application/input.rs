@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use barbless_api::crd::{ActionSummary, ScheduleStatus};
+use barbless_api::crd::{ActionSummary, ControllerFinalizer, ScheduleStatus};
 use barbless_api::crd::{ApplicationSpec, ApplicationStatus, DriftMode, Maintenance, UpdateMode};
 use serde_json::{Value, json};
 
@@ -51,6 +51,8 @@ pub struct Observed {
     pub actions: Vec<ActionSummary>,
     /// The schedules in the status, likewise.
     pub schedules: Vec<ScheduleStatus>,
+    /// The finalizers of controllers in the status, likewise.
+    pub finalizers: Vec<ControllerFinalizer>,
     /// `spec.packageVersion`, if an automatic update or rollback has selected another version.
     pub replaced_version: Option<String>,
     /// With `settingsFrom`: the digest of `spec.settings` alone.
@@ -131,6 +133,7 @@ impl ApplicationInput {
             changes: stored.map(ChangeLog::of).unwrap_or_default(),
             actions: stored.map(|it| it.actions.clone()).unwrap_or_default(),
             schedules: stored.map(|it| it.schedules.clone()).unwrap_or_default(),
+            finalizers: stored.map(|it| it.controller_finalizers.clone()).unwrap_or_default(),
             inline_settings: (!spec.settings_from.is_empty())
                 .then(|| digest(spec.settings.as_ref().unwrap_or(&NO_SETTINGS))),
             deletion_step: stored.and_then(status::deletion_step),

@@ -57,6 +57,7 @@ pub fn merged(
 ) -> ApplicationStatus {
     keep_transition_times(&mut status.conditions, stored, now);
     status.suspension_step.clone_from(&stored.suspension_step);
+    status.controller_finalizers.clone_from(&stored.controller_finalizers);
     status.update.clone_from(&stored.update);
     status.approval_revoked_time.clone_from(&stored.approval_revoked_time);
     // A process that has applied nothing yet leaves what an earlier one has applied.

@@ -1,12 +1,11 @@
-//! What the host keeps beside the snapshots of a controller: who owns what, and how the last run for each object went.
+//! What the host keeps beside the snapshots of a controller: who owns what, and which writes are its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{ControllerBinding, ObjectKey};
+use super::{ControllerBinding, ObjectKey, ObjectState};
 use crate::hook::Change;
 use crate::hook::own_writes::{ObjectVersion, OwnWrites};
-use crate::run::facts::RunFailure;
 use crate::run::{Snapshot, SnapshotItem, SnapshotState};
 use crate::snapshot::SnapshotStore;
 
@@ -14,7 +13,6 @@ use crate::snapshot::SnapshotStore;
 const OBJECT_BYTES: u64 = 4096;
 /// The same for an owned object.
 const OWNED_BYTES: u64 = 1024;
-const MESSAGE_BYTES_MAX: usize = 1024;
 
 /// The snapshots of a hook, by binding.
 type Stores = BTreeMap<String, SnapshotStore>;
@@ -28,12 +26,6 @@ struct Owner {
     uid: String,
 }
 
-#[derive(Debug)]
-struct ObjectHistory {
-    own_writes: OwnWrites,
-    last_failure: Option<RunFailure>,
-}
-
 /// The objects of one controller.
 #[derive(Debug)]
 pub struct ControlledObjects {
@@ -41,7 +33,7 @@ pub struct ControlledObjects {
     owners: BTreeMap<Child, Vec<Owner>>,
     /// By the UID of their owner.
     children: BTreeMap<String, BTreeSet<Child>>,
-    histories: BTreeMap<ObjectKey, ObjectHistory>,
+    own_writes: BTreeMap<ObjectKey, OwnWrites>,
     /// The object of the last run that began. A hook has one run at a time.
     current: Option<ObjectKey>,
 }
@@ -78,7 +70,7 @@ impl ControlledObjects {
             controller: controller.clone(),
             owners: BTreeMap::new(),
             children: BTreeMap::new(),
-            histories: BTreeMap::new(),
+            own_writes: BTreeMap::new(),
             current: None,
         };
         for binding in stores.keys() {
@@ -111,8 +103,8 @@ impl ControlledObjects {
             }
         }
         for key in &due {
-            if let Some((history, version)) = self.histories.get_mut(key).zip(version) {
-                history.own_writes.note_change(version);
+            if let Some((own_writes, version)) = self.own_writes.get_mut(key).zip(version) {
+                own_writes.note_change(version);
             }
         }
         due.into_iter().map(|key| self.controller.change(key)).chain(others).collect()
@@ -124,10 +116,9 @@ impl ControlledObjects {
 
     fn follow_object(&mut self, stores: &Stores, key: &ObjectKey) {
         if self.find(stores, key).is_some() {
-            let history = || ObjectHistory { own_writes: OwnWrites::of_one_object(), last_failure: None };
-            self.histories.entry(key.clone()).or_insert_with(history);
+            self.own_writes.entry(key.clone()).or_insert_with(OwnWrites::of_one_object);
         } else {
-            self.histories.remove(key);
+            self.own_writes.remove(key);
         }
     }
 
@@ -175,25 +166,42 @@ impl ControlledObjects {
         stores.iter_mut().map(snapshot).collect()
     }
 
-    /// Makes an object the one of [`Self::own_writes`], and returns why its last run has failed.
-    pub fn select(&mut self, key: &ObjectKey) -> Option<RunFailure> {
-        self.current = Some(key.clone());
-        self.histories.get(key)?.last_failure.clone()
+    /// `None` if the snapshot lacks the object.
+    #[must_use]
+    pub fn state(&self, stores: &Stores, key: &ObjectKey) -> Option<ObjectState> {
+        self.find(stores, key).map(|it| self.controller.state_of(&it.projection))
+    }
+
+    /// Whether the controller runs for an object. `None` if its snapshot cannot be trusted.
+    #[must_use]
+    pub fn selects(&self, stores: &Stores, key: &ObjectKey) -> Option<bool> {
+        stores.get(&self.controller.binding).filter(|it| it.is_synced()).map(|it| it.item(key).is_some())
+    }
+
+    /// The state of each of these objects. Nothing unless `binding` is that of the objects:
+    /// only its watch reports states, so they arrive in order.
+    #[must_use]
+    pub fn states(
+        &self,
+        stores: &Stores,
+        binding: &str,
+        changes: &[Change],
+    ) -> Option<Vec<(ObjectKey, Option<ObjectState>)>> {
+        let with_state = |change: &Change| {
+            let key = (change.namespace.clone(), change.name.clone());
+            let state = self.state(stores, &key);
+            (key, state)
+        };
+        (binding == self.controller.binding).then(|| changes.iter().map(with_state).collect())
+    }
+
+    /// Makes an object the one of [`Self::own_writes`].
+    pub fn select(&mut self, key: ObjectKey) {
+        self.current = Some(key);
     }
 
     /// Those for the selected object.
     pub fn own_writes(&mut self) -> Option<&mut OwnWrites> {
-        Some(&mut self.histories.get_mut(self.current.as_ref()?)?.own_writes)
-    }
-
-    /// Notes how a run has ended.
-    pub fn set_last_failure(&mut self, key: &ObjectKey, failure: Option<RunFailure>) {
-        let shortened = |it: RunFailure| {
-            let message = it.message[..it.message.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned();
-            RunFailure { message, ..it }
-        };
-        if let Some(history) = self.histories.get_mut(key) {
-            history.last_failure = failure.map(shortened);
-        }
+        self.own_writes.get_mut(self.current.as_ref()?)
     }
 }

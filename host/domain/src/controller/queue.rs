@@ -4,12 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::ObjectKey;
+use super::step::{Duty, Finalizer, KnownObject, ObjectRun, ObjectState, ObjectStep};
 use crate::failure::Failure;
 use crate::limits::{EVENT_DEBOUNCE, SELF_TRIGGERED_INTERVAL};
 use crate::queue::{Backoff, Time};
+use crate::run::facts::RunFailure;
 
 const DELAY_MIN: Duration = Duration::from_secs(1);
 const DELAY_MAX: Duration = Duration::from_secs(24 * 3600);
+const MESSAGE_BYTES_MAX: usize = 1024;
+/// Of that message in the status.
 const CAUSE_BYTES_MAX: usize = 256;
 /// How many failing objects the status names.
 const OBJECTS_NAMED: usize = 5;
@@ -23,15 +27,16 @@ pub(crate) enum Occasion {
     Repetition,
 }
 
-/// How a run for an object has ended.
+/// How a step for an object has ended.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum RunResult {
+pub(crate) enum StepResult {
     Succeeded,
     /// It has asked to be repeated after so many milliseconds.
     Waiting(Option<u64>),
-    Failed(Failure),
-    /// The snapshot no longer has the object.
-    Gone,
+    /// With the operation that was refused, if that is the cause.
+    Failed(Failure, Option<String>),
+    /// The hook has not run, because the object has another state. Its watch reports that.
+    Outdated,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
@@ -47,22 +52,50 @@ enum State {
 
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Object {
+    known: KnownObject,
     state: State,
     failures: u32,
     not_before: Time,
 }
 
-#[derive(Debug, Clone, Default, PartialEq)]
+/// The object that the hook's queue has.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Taken {
+    pub(crate) key: ObjectKey,
+    pub(crate) occasion: Occasion,
+    pub(crate) step: ObjectStep,
+    /// What the step was decided on.
+    pub(crate) state: ObjectState,
+    /// 1 for the first.
+    pub(crate) attempt: u32,
+}
+
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ObjectQueue {
+    finalizer: Finalizer,
     objects: BTreeMap<ObjectKey, Object>,
     changed: BTreeSet<(Time, ObjectKey)>,
     repeated: BTreeSet<(Time, ObjectKey)>,
-    /// Why the last run of an object has failed.
-    failing: BTreeMap<ObjectKey, String>,
-    taken: Option<(ObjectKey, Occasion)>,
+    /// Why the last step for an object has failed. The status and the next run both have it from here.
+    failing: BTreeMap<ObjectKey, RunFailure>,
+    /// Whether `failing` has changed since the status was made.
+    has_news: bool,
+    taken: Option<Taken>,
 }
 
 impl ObjectQueue {
+    pub(crate) fn new(has_finalizer: bool) -> Self {
+        Self {
+            finalizer: if has_finalizer { Finalizer::Declared } else { Finalizer::None },
+            objects: BTreeMap::new(),
+            changed: BTreeSet::new(),
+            repeated: BTreeSet::new(),
+            failing: BTreeMap::new(),
+            has_news: false,
+            taken: None,
+        }
+    }
+
     fn due_for(&mut self, occasion: Occasion) -> &mut BTreeSet<(Time, ObjectKey)> {
         match occasion {
             Occasion::Change => &mut self.changed,
@@ -71,7 +104,8 @@ impl ObjectQueue {
     }
 
     fn set_state(&mut self, key: &ObjectKey, state: State) {
-        let earlier = std::mem::replace(&mut self.objects.entry(key.clone()).or_default().state, state);
+        let Some(object) = self.objects.get_mut(key) else { return };
+        let earlier = std::mem::replace(&mut object.state, state);
         if let State::Due(at, occasion) = earlier {
             self.due_for(occasion).remove(&(at, key.clone()));
         }
@@ -80,9 +114,23 @@ impl ObjectQueue {
         }
     }
 
-    /// Lets an object run at a time, or earlier if it is due earlier.
+    /// Takes what the watch has shown of an object. `None` if it is gone, or no longer selected.
+    pub(crate) fn observe(&mut self, key: &ObjectKey, state: Option<ObjectState>, now: Time) {
+        if state.is_none() && !self.objects.contains_key(key) {
+            return;
+        }
+        let object = self.objects.entry(key.clone()).or_default();
+        if state.as_ref().is_some_and(|it| it.uid != object.known.state.uid) {
+            object.failures = 0;
+            self.has_news |= self.failing.remove(key).is_some();
+        }
+        object.known.observe(state);
+        self.schedule(key, now, Occasion::Change);
+    }
+
+    /// Lets a known object run at a time, or earlier if it is due earlier.
     pub(crate) fn schedule(&mut self, key: &ObjectKey, at: Time, occasion: Occasion) {
-        let Object { state, not_before, .. } = self.objects.get(key).cloned().unwrap_or_default();
+        let Some(&Object { state, not_before, .. }) = self.objects.get(key) else { return };
         let at = at.max(not_before);
         let state = match state {
             State::Taken | State::Outdated(Occasion::Repetition) => State::Outdated(occasion),
@@ -117,69 +165,114 @@ impl ObjectQueue {
         self.first().map(|((at, _), _)| *at)
     }
 
-    /// The object that has been due for the longest time, unless another is still taken.
-    pub(crate) fn take(&mut self, now: Time) -> Option<ObjectKey> {
-        let ((_, key), occasion) = self.first().filter(|((at, _), _)| *at <= now)?;
-        let key = key.clone();
-        self.set_state(&key, State::Taken);
-        self.taken = Some((key.clone(), occasion));
-        Some(key)
+    fn decide(&self, key: &ObjectKey, occasion: Occasion, duty: Duty) -> Option<Taken> {
+        let Object { known, failures, .. } = self.objects.get(key)?;
+        let (step, attempt) = (known.next_step(self.finalizer, duty)?, failures.saturating_add(1));
+        Some(Taken { key: key.clone(), occasion, step, state: known.state.clone(), attempt })
     }
 
-    /// Makes the taken object due again. Its run has not happened.
+    /// The object that has been due for the longest time and needs a step, unless another is still taken.
+    pub(crate) fn take(&mut self, now: Time, duty: Duty) -> Option<ObjectKey> {
+        loop {
+            let ((_, key), occasion) = self.first().filter(|((at, _), _)| *at <= now)?;
+            let key = key.clone();
+            self.taken = self.decide(&key, occasion, duty);
+            if self.taken.is_some() {
+                self.set_state(&key, State::Taken);
+                return Some(key);
+            }
+            self.set_state(&key, State::Settled);
+            self.has_news |= self.failing.remove(&key).is_some();
+            if self.objects.get(&key).is_some_and(|it| it.known.is_absent) {
+                self.objects.remove(&key);
+            }
+        }
+    }
+
+    /// Decides again for the taken object, whose step has not begun. False if it needs none any more.
+    pub(crate) fn reconsider(&mut self, duty: Duty) -> bool {
+        let Some(taken) = self.taken.as_ref().and_then(|it| self.decide(&it.key, it.occasion, duty)) else {
+            return false;
+        };
+        self.set_state(&taken.key, State::Taken);
+        self.taken = Some(taken);
+        true
+    }
+
+    /// Makes the taken object due again. Its step has not happened.
     pub(crate) fn put_back(&mut self) {
-        if let Some((key, occasion)) = self.taken.take() {
+        if let Some(Taken { key, occasion, .. }) = self.taken.take() {
             self.set_state(&key, State::Due(Time::default(), occasion));
         }
     }
 
-    /// The number of the taken object's attempt, and why it is due.
-    pub(crate) fn attempt(&self) -> Option<(u32, Occasion)> {
-        let (key, occasion) = self.taken.as_ref()?;
-        Some((self.objects.get(key)?.failures.saturating_add(1), *occasion))
+    pub(crate) fn taken(&self) -> Option<&Taken> {
+        self.taken.as_ref()
+    }
+
+    /// What a run for the taken object is given.
+    pub(crate) fn run(&self) -> Option<ObjectRun> {
+        let Taken { key, state, .. } = self.taken.as_ref()?;
+        Some(ObjectRun { state: state.clone(), last_failure: self.failing.get(key).cloned() })
     }
 
     /// Delays the next run of the taken object, and returns until when.
     pub(crate) fn slow_down(&mut self, now: Time) -> Option<Time> {
-        let object = self.objects.get_mut(&self.taken.as_ref()?.0)?;
+        let object = self.objects.get_mut(&self.taken.as_ref()?.key)?;
         object.not_before = now.after(SELF_TRIGGERED_INTERVAL);
         Some(object.not_before)
     }
 
     /// Takes the result for the taken object.
-    pub(crate) fn finish(&mut self, result: RunResult, now: Time, backoff: Backoff) {
-        let Some((key, _)) = self.taken.take() else { return };
+    pub(crate) fn finish(&mut self, result: StepResult, now: Time, backoff: Backoff) {
+        let Some(Taken { key, step, state, .. }) = self.taken.take() else { return };
         let Some(object) = self.objects.get_mut(&key) else { return };
         let earlier = std::mem::take(&mut object.state);
-        let was_failing = self.failing.remove(&key).is_some();
-        object.not_before = object.not_before.max(now.after(EVENT_DEBOUNCE));
+        let was_failing = result != StepResult::Outdated && self.failing.remove(&key).is_some();
+        self.has_news |= was_failing;
+        let is_continued = result == StepResult::Succeeded && step != ObjectStep::Reconcile;
+        if !is_continued {
+            object.not_before = object.not_before.max(now.after(EVENT_DEBOUNCE));
+        }
         // A hook that only reports its last failure must not reset the backoff with that.
-        if !was_failing && !matches!(result, RunResult::Failed(_)) {
+        if !was_failing && matches!(result, StepResult::Succeeded | StepResult::Waiting(_)) {
             object.failures = 0;
         }
         match result {
-            RunResult::Gone => _ = self.objects.remove(&key),
-            RunResult::Failed(failure) => {
+            StepResult::Succeeded if is_continued => {
+                object.known.complete(step, &state.uid);
+                if step == ObjectStep::RecordFinalizer {
+                    self.finalizer = Finalizer::Recorded;
+                }
+                self.schedule(&key, Time::default(), Occasion::Change);
+            }
+            StepResult::Failed(failure, operation) => {
                 object.failures = object.failures.saturating_add(1);
                 let retry = now.after(match (object.failures, failure.retry_after_ms) {
                     // The next run may report the failure.
                     (1, None) => DELAY_MIN.min(backoff.first),
                     (failures, asked_ms) => backoff.wait(failures - 1, asked_ms),
                 });
-                self.failing.insert(key.clone(), cause_of(&failure));
+                self.failing.insert(key.clone(), kept(&failure, operation));
+                self.has_news = true;
                 self.schedule(&key, retry, Occasion::Repetition);
             }
             // The run was told of the failure, and may have put it into the status.
-            RunResult::Succeeded | RunResult::Waiting(_) if was_failing => self.schedule(&key, now, Occasion::Change),
-            RunResult::Waiting(delay_ms) => {
+            StepResult::Succeeded | StepResult::Waiting(_) if was_failing => self.schedule(&key, now, Occasion::Change),
+            StepResult::Waiting(delay_ms) => {
                 let delay = delay_ms.map_or(backoff.first, Duration::from_millis).clamp(DELAY_MIN, DELAY_MAX);
                 self.schedule(&key, now.after(delay), Occasion::Repetition);
             }
-            RunResult::Succeeded => {}
+            StepResult::Succeeded | StepResult::Outdated => {}
         }
         if let State::Outdated(occasion) = earlier {
             self.schedule(&key, now, occasion);
         }
+    }
+
+    /// Whether [`Self::describe_failures`] may have changed since the last call.
+    pub(crate) fn take_news(&mut self) -> bool {
+        std::mem::take(&mut self.has_news)
     }
 
     /// Whether a change has not had its run yet.
@@ -190,9 +283,9 @@ impl ObjectQueue {
     /// Counts the failing objects, and names the first few.
     pub(crate) fn describe_failures(&self) -> Option<String> {
         let count = self.failing.len();
-        let describe = |((namespace, name), cause): (&ObjectKey, &String)| match namespace.as_str() {
-            "" => format!("{name} ({cause})"),
-            _ => format!("{namespace}/{name} ({cause})"),
+        let describe = |((namespace, name), failure): (&ObjectKey, &RunFailure)| match namespace.as_str() {
+            "" => format!("{name} ({})", cause_of(failure)),
+            _ => format!("{namespace}/{name} ({})", cause_of(failure)),
         };
         let named = Vec::from_iter(self.failing.iter().take(OBJECTS_NAMED).map(describe)).join(", ");
         match count {
@@ -204,9 +297,14 @@ impl ObjectQueue {
     }
 }
 
-fn cause_of(Failure { reason, message, .. }: &Failure) -> String {
-    // The status names the hook once.
+fn kept(Failure { reason, message, .. }: &Failure, operation: Option<String>) -> RunFailure {
+    // The status names the hook once, and the hook knows itself.
     let message = message.strip_prefix("hook '").and_then(|it| it.split_once("': ")).map_or(&**message, |it| it.1);
+    let message = message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned();
+    RunFailure { reason: reason.clone(), message, operation }
+}
+
+fn cause_of(RunFailure { reason, message, .. }: &RunFailure) -> String {
     let cause = format!("{reason}: {message}");
     match cause.floor_char_boundary(CAUSE_BYTES_MAX) {
         end if end < cause.len() => format!("{}…", &cause[..end]),

@@ -324,6 +324,10 @@ impl App {
             Some(step) => Act::Become(Task::Remove { step, at: RemoveAt::Persist }),
             None => Act::Finish,
         };
+        let hooks = self.loaded.as_ref().map_or(&[][..], |it| &it.hooks);
+        if let Some(work) = self.controllers.sweep_before(step, hooks).filter(|_| matches!(at, RemoveAt::Act(_))) {
+            return Act::effect(Effect::KeepFinalizers { ticket: self.ticket(), work: Box::new(work) });
+        }
         match (at, step) {
             (RemoveAt::Persist, _) => Act::effect(Effect::PersistDeletion { ticket: self.ticket(), step }),
             (RemoveAt::Bindings, _) if skip_hooks || self.is_listening() || !needs_bindings => {
@@ -377,6 +381,6 @@ impl App {
             return Some(Act::Fail(Failure::new(NOT_SYNCHRONISED, message).hint(hint)));
         }
         let ticket = self.ticket();
-        Some(Act::effect(Effect::RunHook { ticket, hook, trigger: Trigger::Lifecycle(stage), attempt }))
+        Some(Act::effect(Effect::RunHook { ticket, hook, trigger: Trigger::Lifecycle(stage), attempt, object: None }))
     }
 }

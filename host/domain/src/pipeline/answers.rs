@@ -71,7 +71,7 @@ impl App {
                 self.become_task(Task::Disable(DisableAt::Stop));
             }
             // The step itself is still to be done.
-            (_, Answer::Persisted(_) | Answer::Registered(_))
+            (_, Answer::Persisted(_) | Answer::Registered(_) | Answer::FinalizersSwept(_))
             | (Task::Switch(SwitchAt::Stop) | Task::CheckDrift | Task::ReportFailure(_), _) => {}
             (Task::Deploy { .. } | Task::Load { .. }, Answer::Restored(restored)) => {
                 self.set_restored(Some(restored), now, out)
@@ -89,7 +89,9 @@ impl App {
             (Task::Requirements, Answer::Requirements(unmet)) => self.requirements_checked(unmet, now),
             (Task::Configure, answer) => {
                 self.rebind(answer);
-                self.follow_settings(now);
+                if let Some((loaded, input)) = self.loaded.as_ref().zip(self.input.as_deref()) {
+                    self.controllers.follow_settings(loaded, input, self.change.log.current.as_deref(), now);
+                }
                 self.lifecycle.pop();
                 self.facts.settings_are_valid();
                 if self.rollback.restored.is_some() {
@@ -166,7 +168,7 @@ impl App {
                 let is_deployed =
                     |last: &Released| last.digest == rendered.digest || last.holds_against(&rendered.digest);
                 if rendered.released.as_ref().is_some_and(is_deployed) {
-                    self.admit_controllers();
+                    self.controllers.admit(self.lifecycle.head());
                 }
                 let held = rendered.released.as_ref().filter(|last| last.set_aside.is_some());
                 let held = held.filter(|last| self.maintenance() || last.holds_against(&rendered.digest));
@@ -259,6 +261,9 @@ impl App {
         if let Answer::Registered(registered) = answer {
             self.turns.webhooks = Some(*registered);
             return;
+        }
+        if let Answer::FinalizersSwept(retired) = answer {
+            return self.controllers.forget_finalizers(retired);
         }
         let ended_well = !matches!(answer, Answer::Failed(_) | Answer::Refused(_) | Answer::Cancelled);
         match task {
@@ -435,9 +440,10 @@ pub(crate) fn again_and_again(failure: Failure, hook: &str, times: u32) -> Failu
 /// The failure that an answer stands for. Something that stopped although nobody asked it to has failed.
 pub(super) fn failure_of(answer: &Answer) -> Option<Failure> {
     match answer {
-        Answer::Failed(failure) | Answer::Refused(failure) | Answer::FailedWithoutBlocking(failure) => {
-            Some(failure.clone())
-        }
+        Answer::Failed(failure)
+        | Answer::Refused(failure)
+        | Answer::FailedWithoutBlocking(failure)
+        | Answer::OperationRefused { failure, .. } => Some(failure.clone()),
         Answer::Cancelled => Some(Code::Interrupted.failure("it was interrupted")),
         _ => None,
     }

@@ -5,6 +5,7 @@
 
 use super::App;
 use super::task::{DeletionStep, EnableAt, Task};
+use crate::application::ReconcileMode;
 use crate::event::Answer;
 use crate::hook::{HookDeclaration, KubernetesBinding, Trigger};
 
@@ -89,13 +90,16 @@ impl App {
         }
         let is_for_rollback = *task == Task::StartBindings && !self.is_for_action();
         self.bindings = Bindings::Running(if is_for_rollback { Phase::ForRollback } else { Phase::Started });
+        if let Some(loaded) = self.loaded.as_ref().filter(|_| self.mode == ReconcileMode::Continuous) {
+            self.controllers.start(&loaded.hooks);
+        }
     }
 
     /// What was known of their snapshots does not apply to the next ones.
     pub(super) fn bindings_stopped(&mut self) {
         self.bindings = if self.bindings.are_outdated() { Bindings::Outdated(None) } else { Bindings::Stopped };
         self.facts.degraded.clear();
-        self.forget_objects();
+        self.controllers.stop();
     }
 
     fn drop_outdated_runs(&mut self) {

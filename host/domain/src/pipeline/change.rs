@@ -189,7 +189,7 @@ impl App {
             self.begin_attempt(now);
         }
         if progress.has_passed_early_hooks {
-            self.admit_controllers();
+            self.controllers.admit(self.lifecycle.head());
         }
         self.change.is_wait_new |= self.change.attempt.earlier_hook != progress.earlier_hook;
         self.change.attempt = progress;
@@ -213,7 +213,7 @@ impl App {
                 self.change.base_revision = deployed.or(self.change.base_revision);
             }
             (Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }, _) if is_done => {
-                self.admit_controllers();
+                self.controllers.admit(self.lifecycle.head());
                 self.change.deployed_revision = attempt.revision.or(self.change.deployed_revision);
                 self.change.log.update(|it| it.deadline = None);
             }

@@ -112,7 +112,7 @@ impl App {
     }
 
     pub(super) fn slow_down(&mut self, hook: String, now: Time, out: &mut Vec<Effect>) {
-        let until = self.runs.controllers.slow_down(&hook, now).unwrap_or_else(|| {
+        let until = self.controllers.slow_down(&hook, now).unwrap_or_else(|| {
             let until = now.after(SELF_TRIGGERED_INTERVAL);
             self.runs.slowed_until.insert(hook.clone(), until);
             until

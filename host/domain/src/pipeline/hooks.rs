@@ -4,10 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::App;
 use super::answers::failure_of;
-use super::controllers::Controllers;
 use super::event_hooks::{ObjectRun, is_for_objects};
 use super::task::{HookTask, RunAt, Task};
-use crate::controller::Occasion;
 use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
 use crate::hook::{Change, FailurePolicy, HookDeclaration, RateLimit, Trigger};
@@ -44,7 +42,6 @@ pub(super) struct HookRuns {
     bursts: BTreeMap<String, Time>,
     /// A hook without an entry has seen the current state of its objects, and waits for nothing.
     pub(super) for_objects: BTreeMap<String, ObjectRun>,
-    pub(super) controllers: Controllers,
     /// When a hook that triggers itself may next run for its objects.
     pub(super) slowed_until: BTreeMap<String, Time>,
 }
@@ -207,8 +204,8 @@ impl App {
                     break;
                 }
                 // There are only as many first synchronization runs as there are bindings.
-                let is_free = matches!(task.trigger, Trigger::Synchronization(_))
-                    || self.runs.controllers.attempt_of(&task).is_some_and(|(_, it)| it == Occasion::Change);
+                let is_free =
+                    matches!(task.trigger, Trigger::Synchronization(_)) || self.controllers.is_for_change(&task);
                 if repeats || has_waited || !is_free {
                     self.budget.runs.spend(&task.hook, 1, now);
                 }
@@ -245,7 +242,7 @@ impl App {
         if let Trigger::Schedule(name) = &task.trigger {
             self.schedules.begin(&task.hook, name);
         }
-        let attempt = self.runs.controllers.attempt_of(&task).map_or(head.failures.saturating_add(1), |it| it.0);
+        let attempt = head.failures.saturating_add(1);
         if is_for_objects(&task) {
             self.runs.for_objects.remove(&task.hook);
         }
@@ -253,7 +250,15 @@ impl App {
         if let Some(limit) = limit {
             self.runs.paces.entry(task.hook.clone()).or_default().begun(limit, now);
         }
-        out.push(Effect::RunHook { ticket, hook: task.hook, trigger: task.trigger, attempt });
+        let hooks = self.loaded.as_ref().map_or(&[][..], |it| &it.hooks);
+        let step = self.controllers.effect_of(&task, hooks, ticket);
+        out.push(step.unwrap_or(Effect::RunHook {
+            ticket,
+            hook: task.hook,
+            trigger: task.trigger,
+            attempt,
+            object: None,
+        }));
     }
 
     /// The limit that a task waits for: synchronization runs are as many as there are bindings, whatever happens.
@@ -421,9 +426,9 @@ impl App {
         if policy == FailurePolicy::NotReady && !dropped {
             self.probed(&hook, failure_of(answer));
         }
-        let is_for_one_object = matches!(trigger, Trigger::Events(_)) && self.is_controller(&hook);
+        let is_for_one_object = super::controllers::is_step(&trigger) && self.is_controller(&hook);
         if is_for_one_object && !dropped {
-            self.object_answered(&hook, answer, now);
+            self.controllers.object_answered(&hook, answer, now, self.intervals.hooks);
         }
         let failure = failure_of(answer).filter(|_| !is_for_one_object);
         if failure.as_ref().is_some_and(|it| !dropped && !skipped && self.wait_for_objects(queue_name, it, now)) {

@@ -86,7 +86,7 @@ impl App {
         for queue in self.hooks.values_mut() {
             queue.hurry();
         }
-        self.runs.controllers.end_backoff();
+        self.controllers.end_backoff();
         self.lifecycle.hurry();
     }
 

@@ -39,6 +39,7 @@ impl App {
             is_published,
             self.change.arrival.expire(now),
             self.facts.take_touched(),
+            self.controllers.take_news(),
             self.lifecycle.take_touched(),
             self.input.take_touched(),
             self.loaded.take_touched(),

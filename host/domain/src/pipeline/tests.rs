@@ -123,7 +123,7 @@ impl World {
         }
         let lifecycle = self.app.lifecycle().iter().filter(|entry| entry.running.is_some()).count();
         let hooks = self.app.hook_queues().values().flat_map(Queue::iter).filter(|entry| entry.running.is_some());
-        let waiting = lifecycle + hooks.count();
+        let waiting = lifecycle + hooks.count() + usize::from(self.app.controllers.is_sweeping());
         assert_eq!(waiting, self.flying.len(), "each effect is waited for by one entry, and each entry has one effect");
     }
 
@@ -138,6 +138,7 @@ impl World {
             }),
             Effect::CheckRequirements { .. } => Answer::Requirements(vec![]),
             Effect::RunHook { .. } => Answer::HookRan { values_changed: false },
+            Effect::KeepFinalizers { work, .. } => work.success(),
             Effect::Render { .. } => {
                 Answer::Rendered(Rendered { digest: self.digest.clone(), released: self.released.clone(), missing: 0 })
             }
@@ -231,6 +232,7 @@ fn upgrading() -> World {
 fn word(effect: &Effect) -> String {
     match effect {
         Effect::RunHook { hook, trigger, .. } => format!("{} {hook}", trigger.as_str()),
+        Effect::KeepFinalizers { work, .. } => controllers::word_of(work),
         Effect::PersistDeletion { step, .. } => format!("persist {}", step.as_str()),
         Effect::PersistSuspension { step, .. } => format!("suspend {}", step.map_or("done", DeletionStep::as_str)),
         other => {

@@ -96,10 +96,6 @@ pub struct Facts {
     /// The last lifecycle hook that answered "not yet", until it succeeds or the spec changes.
     pub(crate) waiting: Option<WaitingHook>,
     pub(crate) failing_hooks: BTreeMap<String, Failing>,
-    /// The objects that each controller fails for, in words.
-    pub(crate) failing_objects: BTreeMap<String, String>,
-    /// The controllers that wait for an upgrade.
-    pub(crate) held_controllers: Vec<String>,
     /// By hook; empty until the objects are applied.
     pub(crate) probes: BTreeMap<String, Probe>,
     /// Bindings whose snapshots cannot be trusted, by hook and binding, with the reason.

@@ -432,7 +432,7 @@ impl Watched {
     }
 
     async fn tell(&self, changes: Vec<Change>) {
-        let event = Event::ObjectsChanged { hook: self.hook.clone(), changes };
+        let event = self.bindings.event_of(&self.hook, &self.binding.name, changes);
         let _ = self.bindings.env.events.send(event).await;
     }
 

@@ -8,6 +8,7 @@
 use barbless_domain::action::ActionProgress;
 use barbless_domain::application::{Intent, Undertaking};
 use barbless_domain::approval::PendingDecision;
+use barbless_domain::controller::ObjectRun;
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::external::Exchange;
 use barbless_domain::grant::needs::MissingPermission;
@@ -27,7 +28,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-use self::controller::ObjectRun;
 use self::data_loss::OperationRules;
 use self::derived::RunValues;
 use self::execution::{Interruption, Results, Until};
@@ -120,6 +120,7 @@ pub(crate) struct RunOptions {
     pub(crate) storage: ValueStorage,
     pub(crate) task: Option<RunTask>,
     pub(crate) is_application_deleting: bool,
+    pub(crate) object: Option<ObjectRun>,
 }
 
 impl RunOptions {
@@ -132,6 +133,7 @@ impl RunOptions {
             storage: if deletes || intent.is_uninstalling() { ValueStorage::Memory } else { ValueStorage::Secret },
             task: intent.task.clone(),
             is_application_deleting: intent.input.observed.is_deleting || is_disabling,
+            object: None,
         }
     }
 }
@@ -145,7 +147,7 @@ pub(crate) async fn run(
     options: RunOptions,
     stop: &Stop,
 ) -> Result<Answer, Failure> {
-    let RunOptions { ref rules, storage, task, is_application_deleting } = options;
+    let RunOptions { ref rules, storage, task, is_application_deleting, object } = options;
     let (runner, package) = runner.of_hook(hook)?;
     let (runner, component) = (&runner, package.component(hook)?);
     let action = match &trigger {
@@ -173,7 +175,7 @@ pub(crate) async fn run(
     {
         return Ok(Answer::HookRan { values_changed: finished_values });
     }
-    let object = ObjectRun::begin(runner, &package, hook, &trigger, rules, stop);
+    controller::select(runner, &package, hook, &trigger);
     if matches!(trigger, Trigger::Events(_) | Trigger::Synchronization(_))
         && runner.bindings.with_own_writes(hook, |it| it.begin_run(runner.env.instance.now())) == Some(true)
     {
@@ -182,10 +184,10 @@ pub(crate) async fn run(
     let values = RunValues::new(runner, &package, hook, &trigger).await?;
     let (input, outline) = input_with(runner, &package, hook, (trigger, attempt), values.documents());
     if let Some(object) = &object
-        && let Some(answer) =
-            Box::pin(object.step_without_hook(&input, finished_values, is_application_deleting)).await?
+        && controller::is_outdated(&package, &input, object)?
     {
-        return Ok(answer);
+        // The values of an interrupted run have to be reconciled.
+        return Ok(if finished_values { Answer::HookRan { values_changed: true } } else { Answer::ObjectOutdated });
     }
     let kept = (&*package, &**component);
     let input = Arc::new(input);
@@ -261,10 +263,7 @@ pub(crate) async fn run(
             })
         }
     };
-    match object {
-        Some(object) => Box::pin(object.finish(&input, &record, result)).await,
-        None => result,
-    }
+    if object.is_some() { controller::with_refused_operation(result, &record) } else { result }
 }
 
 /// Everything that goes into a run, and the outline of it.

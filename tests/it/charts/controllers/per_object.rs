@@ -141,6 +141,69 @@ async fn an_uninstall_and_a_removed_label_take_the_finalizer_without_a_cleanup()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_finalizer_goes_with_its_declaration_also_from_an_adopted_object_and_without_the_permission() {
+    let env = OperatorEnv::new().await;
+    env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "index"}})).await.unwrap();
+    let script = format!("{PRELUDE}{SERVE}");
+    let metadata = |version| format!("{{apiVersion: v2, name: web, version: {version}}}");
+    let files = [("package.yaml", PERMISSIONS), ("hooks/main.js", &script), ("Chart.yaml", &metadata("1.0.0"))];
+    chart(&env.path("packages/web"), "1.0.0", &files);
+    chart(&env.path("packages/web"), "2.0.0", &[("Chart.yaml", &metadata("2.0.0"))]);
+    let operator = env.operator(&[]).await;
+    env.install("web", "web", json!({})).await;
+    for name in ["unselected", "adopted", "deleted"] {
+        order(&env, name, json!({"port": "80"})).await;
+        is_noted(&env, name, &format!("1 {name}")).await;
+    }
+    let recorded = json!([{"name": "example.com/index", "apiVersion": "v1", "kind": "ConfigMap"}]);
+    env.wait_for_application("web", "its record", |it| it["status"]["controllerFinalizers"] == recorded).await;
+
+    operator.stop().await;
+    edit(&env, "configmaps/unselected", json!({"metadata": {"labels": null}})).await;
+    let operator = env.operator(&[]).await;
+    has(&env, "ConfigMap", "unselected", "/metadata/finalizers", Value::Null).await;
+    assert_eq!(env.config_map("adopted").await["metadata"]["finalizers"], json!(["example.com/index"]));
+
+    operator.stop().await;
+    let marks = json!({"meta.helm.sh/release-name": "blog", "meta.helm.sh/release-namespace": env.api.namespace()});
+    edit(&env, "configmaps/adopted", json!({"metadata": {"annotations": marks}})).await;
+    delete(&env, "configmaps/deleted").await;
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    let _operator = env.operator(&[]).await;
+    has(&env, "ConfigMap", "adopted", "/metadata/finalizers", Value::Null).await;
+    has(&env, "ConfigMap", "deleted", "", Value::Null).await;
+    warning(&env, "CleanupSkipped", "deleted").await;
+    env.wait_for_application("web", "without a record", |it| it["status"]["controllerFinalizers"].is_null()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_object_waits_for_each_controller_that_declares_its_finalizer() {
+    let script = r#"for (const part of ["dns", "database"]) {
+      hook(part, { kubernetes: [{ ...orders, forEach: true, finalizer: "example.com/cleanup" }] }, (ctx) => {
+        const { metadata: { deletionTimestamp }, data } = ctx.object();
+        if (deletionTimestamp && data.busy === part) throw new Error("it is busy");
+        ctx.patches.mergePatch(configMap("index"), { data: { [part]: deletionTimestamp ? "removed" : "made" } });
+      });
+    }"#;
+    let (env, _operator) = installed(script).await;
+    order(&env, "a", json!({"busy": "database"})).await;
+    for part in ["dns", "database"] {
+        is_noted(&env, part, "made").await;
+    }
+    delete(&env, "configmaps/a").await;
+    eventually("one share to be left", async || {
+        let object = env.send("GET", "api/v1", "configmaps/a", &json!({})).await.unwrap();
+        let managers = object["metadata"]["managedFields"].to_string();
+        (managers.matches("/finalizer:").count() == 1).then_some(()).ok_or(managers)
+    })
+    .await;
+    assert_eq!(env.config_map("index").await["data"], json!({"dns": "removed", "database": "made"}));
+    edit(&env, "configmaps/a", json!({"data": {"busy": null}})).await;
+    has(&env, "ConfigMap", "a", "", Value::Null).await;
+    is_noted(&env, "database", "removed").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn one_object_is_repeated_after_its_delay_while_another_waits_for_an_hour() {
     let script = r#"hook("count", { kubernetes: [{ ...orders, forEach: true }] }, (ctx) => {
       const { metadata: { name }, data } = ctx.object();

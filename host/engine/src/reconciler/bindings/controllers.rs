@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_domain::controller::ControlledObjects;
+use barbless_domain::event::Event;
 use barbless_domain::hook::own_writes::ObjectVersion;
 use barbless_domain::hook::{Change, HookDeclaration, Trigger};
 use barbless_domain::run::{SnapshotItem, SnapshotState};
@@ -55,6 +56,14 @@ impl Bindings {
             version.and_then(|version| self.with_own_writes(hook, |it| it.note_change(version)));
             changes
         })
+    }
+
+    /// The event that tells the application of the changes that the watch of a binding has seen.
+    pub(super) fn event_of(&self, hook: &str, binding: &str, changes: Vec<Change>) -> Event {
+        match self.with_objects(hook, |objects, stores| objects.states(stores, binding, &changes)).flatten() {
+            Some(objects) => Event::ControlledObjectsChanged { hook: hook.to_owned(), objects },
+            None => Event::ObjectsChanged { hook: hook.to_owned(), changes },
+        }
     }
 
     /// The snapshots of a run. That of a controller has only its object, and what that owns.

@@ -259,7 +259,13 @@ impl Performer for DryRunPerformer {
     }
 
     fn perform(&mut self, effects: Vec<Effect>, _: &Changes) {
-        self.effects.extend(effects.into_iter().filter(|effect| effect.ticket().is_some()));
+        for effect in effects.into_iter().filter(|effect| effect.ticket().is_some()) {
+            if controllers::is_step_of_controller(&effect) {
+                self.effects.push_front(effect);
+            } else {
+                self.effects.push_back(effect);
+            }
+        }
     }
 }
 
@@ -304,8 +310,8 @@ impl DryRunPerformer {
             }
             Effect::StartBindings { .. } => match listing::snapshots(&parts.bindings).await {
                 Err(failure) if goal == Goal::Survey => self.note_gap(failure.message),
-                Ok(()) if goal == Goal::Survey || (goal == Goal::Plan && intent.mode == ReconcileMode::Continuous) => {
-                    done(Box::pin(self.run_controllers(&intent)).await)
+                Ok(()) if matches!(goal, Goal::Survey | Goal::Plan) && intent.mode == ReconcileMode::Continuous => {
+                    done(self.report_objects(&intent))
                 }
                 listed => done(listed),
             },
@@ -316,6 +322,10 @@ impl DryRunPerformer {
                     }
                 }
                 Answer::Registered(registered)
+            }
+            Effect::KeepFinalizers { work, .. } => self.predict_finalizers(*work),
+            Effect::RunHook { hook, trigger, object: Some(run), .. } => {
+                Box::pin(self.predict_run(&intent, &hook, trigger, &run)).await?
             }
             // A readiness probe would find nothing.
             Effect::RunHook { trigger: Trigger::Schedule(_), .. } if goal == Goal::Survey => Answer::Done,

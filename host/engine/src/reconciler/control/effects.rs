@@ -89,9 +89,12 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             Box::pin(bindings::start(bindings, &intent.schedules, token))
         }
         Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),
-        Effect::RunHook { hook, trigger, attempt, .. } => Box::pin(async move {
+        Effect::RunHook { hook, trigger, attempt, object, .. } => Box::pin(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
-            let options = hooks::RunOptions::new(env, intent, &hook, &trigger);
+            let options = hooks::RunOptions {
+                object: object.map(|it| *it),
+                ..hooks::RunOptions::new(env, intent, &hook, &trigger)
+            };
             let storage = options.storage;
             let synchronization = matches!(trigger, Trigger::Synchronization(_)).then(|| trigger.clone());
             let answer = match (hooks::run(runner, &hook, trigger, attempt, options, stop).await, synchronization) {
@@ -110,6 +113,9 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             }
             answer
         }),
+        Effect::KeepFinalizers { work, .. } => {
+            Box::pin(hooks::controller::finalizers::perform(runner, intent, *work).unwrap_or_else(Answer::Failed))
+        }
         Effect::Render { maintenance, take_over, .. } => Box::pin(async move {
             comparison::render(release, intent, maintenance, take_over)
                 .await
@@ -221,6 +227,7 @@ pub(super) fn words(effect: &Effect) -> String {
         Effect::StartBindings { .. } => "start schedules and watches".to_owned(),
         Effect::StopBindings { .. } => "stop schedules and watches".to_owned(),
         Effect::RunHook { hook, trigger, .. } => crate::progress::describe_hook_run(hook, trigger),
+        Effect::KeepFinalizers { .. } => "update the finalizers of controllers".to_owned(),
         Effect::Render { .. } => "render templates".to_owned(),
         Effect::Admit { .. } => "check the plan".to_owned(),
         Effect::FindFailure { .. } => "look up the failed revision".to_owned(),

@@ -214,6 +214,7 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
     let shown = !matches!(
         effect,
         Effect::RunHook { .. }
+            | Effect::KeepFinalizers { .. }
             | Effect::PersistDeletion { .. }
             | Effect::PersistSuspension { .. }
             | Effect::CheckDrift { .. }

@@ -128,6 +128,7 @@ fn name(effect: &Effect) -> &'static str {
         Effect::StartBindings { .. } => "bindings.start",
         Effect::StopBindings { .. } => "bindings.stop",
         Effect::RunHook { .. } => "hook.run",
+        Effect::KeepFinalizers { .. } => "hook.finalizers",
         Effect::Render { .. } => "helm.render",
         Effect::Admit { .. } => "release.plan",
         Effect::Apply { .. } => "release.apply",

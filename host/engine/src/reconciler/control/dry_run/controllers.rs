@@ -1,14 +1,14 @@
-//! The runs of controllers in a dry run. A failure for an object is only a note, because it would not stop the change either.
-
-use std::sync::Arc;
+//! The steps of controllers in a dry run. A failure for an object is only a note, because it would not stop the change either.
 
 use barbless_domain::application::Intent;
-use barbless_domain::controller::ObjectStep;
-use barbless_domain::event::Failure;
+use barbless_domain::controller::{FinalizerChange, FinalizerWork, ObjectRun, ObjectState};
+use barbless_domain::effect::Effect;
+use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::hook::Trigger;
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::OperationResult;
 
-use super::DryRunPerformer;
+use super::{DryRunPerformer, Goal};
 use crate::reconciler::hooks::data_loss::{self, PreviewCheck};
 use crate::reconciler::hooks::preview::{self, DryRunHook, PredictedResult};
 
@@ -27,34 +27,87 @@ fn first_failure(run: &DryRunHook) -> Option<String> {
     run.failure.as_ref().map(|it| it.reason.clone()).or(refused)
 }
 
+/// These go before the effects of the lifecycle, any of which may end the dry run.
+pub(super) fn is_step_of_controller(effect: &Effect) -> bool {
+    matches!(effect, Effect::RunHook { object: Some(_), .. } | Effect::KeepFinalizers { .. })
+}
+
 impl DryRunPerformer {
-    pub(super) async fn run_controllers(&mut self, intent: &Intent) -> Result<(), Failure> {
-        let parts = Arc::clone(&self.parts);
-        let package = parts.packages.current()?;
+    /// Reports the first objects of each controller, in place of its watch.
+    pub(super) fn report_objects(&mut self, intent: &Intent) -> Result<(), Failure> {
+        let package = self.parts.packages.current()?;
         let hooks = package.all_hooks().map(|(_, it)| &it.declaration);
         for hook in hooks.filter(|it| !intent.input.requests.skip_hooks.contains(&it.name)) {
             let Some(controller) = hook.controller() else { continue };
-            let objects = parts.bindings.objects_of(hook);
-            for item in objects.iter().take(OBJECTS_MAX) {
-                let key = (item.namespace.clone(), item.name.clone());
-                let Some(target) = controller.target(hook, key.clone()) else { continue };
-                let note = |what: &str| parts.env.progress(format!("hook '{}', {target}: {what}", hook.name));
-                match controller.step(target.clone(), Some(&item.projection)) {
-                    ObjectStep::Ignore | ObjectStep::Forget(_) => continue,
-                    ObjectStep::AddFinalizer(_) => note("the finalizer is added"),
-                    ObjectStep::CleanUp(_) => note("the finalizer is removed after the cleanup"),
-                    ObjectStep::Reconcile => {}
-                }
-                if let Err(why) = self.run_for_object(intent, &hook.name, controller.trigger(key)).await {
-                    note(&format!("the run fails with {why}, which does not stop the change"));
-                }
-            }
-            if objects.len() > OBJECTS_MAX {
-                let more = objects.len() - OBJECTS_MAX;
-                parts.env.progress(format!("the runs of hook '{}' for {more} more objects are not shown", hook.name));
+            let items = self.parts.bindings.objects_of(hook);
+            let shown = items.iter().take(OBJECTS_MAX);
+            let objects =
+                shown.map(|it| ((it.namespace.clone(), it.name.clone()), Some(controller.state_of(&it.projection))));
+            self.events
+                .push_back(Event::ControlledObjectsChanged { hook: hook.name.clone(), objects: objects.collect() });
+            if items.len() > OBJECTS_MAX {
+                let more = items.len() - OBJECTS_MAX;
+                self.parts
+                    .env
+                    .progress(format!("the runs of hook '{}' for {more} more objects are not shown", hook.name));
             }
         }
         Ok(())
+    }
+
+    fn note(&self, hook: &str, target: &ObjectRef, what: &str) {
+        self.parts.env.progress(format!("hook '{hook}', {target}: {what}"));
+    }
+
+    pub(super) fn predict_finalizers(&mut self, work: FinalizerWork) -> Answer {
+        let answer = work.success();
+        match work {
+            FinalizerWork::Record(_) | FinalizerWork::Remove(_) => {}
+            FinalizerWork::Add(change) => self.predict_addition(change),
+            FinalizerWork::Sweep(sweeps) => {
+                for sweep in sweeps.iter().filter(|it| self.goal == Goal::Plan && it.hooks.is_empty()) {
+                    let (name, kind) = (&sweep.finalizer.name, &sweep.finalizer.kind);
+                    let note =
+                        format!("no hook declares the finalizer {name} any more, so it is removed from each {kind}");
+                    self.parts.env.progress(note);
+                }
+            }
+        }
+        answer
+    }
+
+    fn predict_addition(&mut self, FinalizerChange { target, uid, hook, .. }: FinalizerChange) {
+        let key = (target.namespace.clone(), target.name.clone());
+        let listed = self.parts.bindings.with_objects(&hook, |objects, stores| objects.state(stores, &key)).flatten();
+        if !listed.is_some_and(|it| it.has_finalizer) {
+            self.note(&hook, &target, "the finalizer is added");
+        }
+        let state = ObjectState { uid, has_finalizer: true, is_terminating: false };
+        self.events.push_back(Event::ControlledObjectsChanged { hook, objects: vec![(key, Some(state))] });
+    }
+
+    /// The values that the run sets would cause a revision of their own.
+    pub(super) async fn predict_run(
+        &mut self,
+        intent: &Intent,
+        hook: &str,
+        trigger: Trigger,
+        run: &ObjectRun,
+    ) -> Result<Answer, Failure> {
+        let package = self.parts.packages.current()?.owner_of(hook);
+        let target = package.declaration(hook).and_then(|declaration| {
+            let controller = declaration.controller()?;
+            controller.target(declaration, controller.object_of(&trigger)?)
+        });
+        if let Some(target) = target {
+            if run.state.awaits_cleanup() {
+                self.note(hook, &target, "the finalizer is removed after the cleanup");
+            }
+            if let Err(why) = self.run_for_object(intent, hook, trigger).await {
+                self.note(hook, &target, &format!("the run fails with {why}, which does not stop the change"));
+            }
+        }
+        Ok(Answer::HookRan { values_changed: false })
     }
 
     async fn run_for_object(&mut self, intent: &Intent, hook: &str, trigger: Trigger) -> Result<(), String> {

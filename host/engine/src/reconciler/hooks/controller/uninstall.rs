@@ -4,28 +4,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_domain::application::Intent;
-use barbless_domain::controller::{ControllerBinding, ObjectStep};
+use barbless_domain::controller::{ControllerBinding, FinalizerChange, ObjectRun, ObjectState};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::hook::HookDeclaration;
-use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
-use barbless_domain::request::SKIP_DELETE_HOOKS;
 
-use super::ObjectRun;
+use super::finalizers::{leave_if_skipped, names, remove};
 use crate::reconciler::bindings::listing;
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::hooks::{self, HookRunner, RunOptions};
 use crate::reconciler::package::LoadedPackage;
 
-const OBJECTS_NAMED: usize = 5;
 /// With skipped delete hooks a failure is only a warning, so the step is not retried as a whole.
 const ATTEMPTS_WHEN_SKIPPED: u32 = 6;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// An object that has the finalizer of a controller.
 struct HeldObject {
-    target: ObjectRef,
-    is_terminating: bool,
+    change: FinalizerChange,
+    state: ObjectState,
 }
 
 fn with_finalizers(
@@ -45,20 +42,14 @@ async fn held_objects(
 ) -> Result<Vec<HeldObject>, Failure> {
     Box::pin(listing::of_controller(&runner.bindings, owner, hook)).await?;
     let items = runner.bindings.objects_of(hook);
-    let held = items.iter().filter(|it| controller.finalizer_of(&it.projection).is_some()).filter_map(|it| {
-        let target = controller.target(hook, (it.namespace.clone(), it.name.clone()))?;
-        let is_terminating = matches!(controller.step(target.clone(), Some(&it.projection)), ObjectStep::CleanUp(_));
-        Some(HeldObject { target, is_terminating })
+    let hooks = Vec::from_iter(runner.packages.current()?.all_hooks().map(|(_, it)| it.declaration.clone()));
+    let held = items.iter().filter_map(|it| {
+        let state = Some(controller.state_of(&it.projection)).filter(|it| it.has_finalizer)?;
+        let change =
+            controller.finalizer_on(hook, &hooks, (it.namespace.clone(), it.name.clone()), state.uid.clone())?;
+        Some(HeldObject { change, state })
     });
     Ok(held.collect())
-}
-
-fn names(objects: &[&HeldObject]) -> String {
-    let named = Vec::from_iter(objects.iter().take(OBJECTS_NAMED).map(|it| it.target.to_string())).join(", ");
-    match objects.len().saturating_sub(OBJECTS_NAMED) {
-        0 => named,
-        more => format!("{named} and {more} more"),
-    }
 }
 
 /// An object that stays gets no cleanup. One that is being deleted gets a last attempt, because nobody would end its deletion later.
@@ -103,11 +94,7 @@ async fn release_those_of(
         };
         let Err(failure) = result else { continue };
         let message = format!("the finalizer of hook '{}' is not removed: {}", hook.name, failure.message);
-        if !intent.input.requests.skip_delete_hooks {
-            let hint = format!("to leave it on the objects, set the annotation {SKIP_DELETE_HOOKS}=true");
-            return Err(Failure { message, ..failure }.hint(hint));
-        }
-        runner.env.warn_user(Code::CleanupSkipped.failure(message)).await;
+        leave_if_skipped(&runner.env, intent, Failure { message, ..failure }).await?;
     }
     Ok(())
 }
@@ -121,29 +108,27 @@ async fn release(
     stop: &Stop,
 ) -> Result<(), Failure> {
     let may_run = !is_skipped(intent, hook);
-    let (of_hook, package) = runner.of_hook(hook)?;
     let mut without_cleanup = Vec::new();
     let mut first_failure = None;
-    for object in objects {
-        let trigger = controller.trigger((object.target.namespace.clone(), object.target.name.clone()));
-        let options = || RunOptions::new(&runner.env, intent, hook, &trigger);
-        if object.is_terminating && may_run {
-            match Box::pin(hooks::run(runner, hook, trigger.clone(), 1, options(), stop)).await {
-                Ok(Answer::HookRan { .. }) => continue,
+    for HeldObject { change, state } in objects {
+        let mut lacks_cleanup = state.awaits_cleanup();
+        if lacks_cleanup && may_run {
+            let trigger = controller.trigger((change.target.namespace.clone(), change.target.name.clone()));
+            let object = Some(ObjectRun { state: state.clone(), last_failure: None });
+            let options = RunOptions { object, ..RunOptions::new(&runner.env, intent, hook, &trigger) };
+            match Box::pin(hooks::run(runner, hook, trigger, 1, options, stop)).await {
+                Ok(Answer::HookRan { .. }) => lacks_cleanup = false,
                 Ok(Answer::Cancelled) => return Err(Code::Interrupted.failure("it was interrupted")),
                 _ => {}
             }
         }
-        let rules = options().rules;
-        let run = ObjectRun::begin(&of_hook, &package, hook, &trigger, &rules, stop);
-        let Some((run, operation)) = run.zip(controller.release(object.target.clone())) else { continue };
-        match run.write_finalizer(operation).await {
-            Ok(()) => without_cleanup.extend(Some(object).filter(|it| it.is_terminating)),
+        match Box::pin(remove(&runner.env, change)).await {
+            Ok(()) => without_cleanup.extend(lacks_cleanup.then_some(&change.target)),
             Err(failure) => _ = first_failure.get_or_insert(failure),
         }
     }
     if !without_cleanup.is_empty() {
-        let message = format!("hook '{hook}' has not finished the cleanup of {}", names(&without_cleanup));
+        let message = format!("hook '{hook}' has not finished the cleanup of {}", names(without_cleanup.into_iter()));
         runner.env.warn_user(Code::CleanupSkipped.failure(message)).await;
     }
     first_failure.map_or(Ok(()), Err)
@@ -158,9 +143,14 @@ pub(crate) async fn notes(runner: &HookRunner) -> Vec<String> {
         notes.push(format!("hook '{name}' cleans up for its objects that are deleted, which is not shown"));
         match held_objects(runner, owner, hook, controller).await {
             Ok(objects) => {
-                let staying = Vec::from_iter(objects.iter().filter(|it| !it.is_terminating));
-                let note =
-                    || format!("the finalizer of hook '{name}' is removed without a cleanup from {}", names(&staying));
+                let staying =
+                    Vec::from_iter(objects.iter().filter(|it| !it.state.is_terminating).map(|it| &it.change.target));
+                let note = || {
+                    format!(
+                        "the finalizer of hook '{name}' is removed without a cleanup from {}",
+                        names(staying.iter().copied())
+                    )
+                };
                 notes.extend((!staying.is_empty()).then(note));
             }
             Err(failure) => notes.push(format!("the objects of hook '{name}' cannot be listed: {}", failure.reason)),
