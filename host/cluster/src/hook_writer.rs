@@ -15,7 +15,7 @@ use barbless_domain::operation::precheck::{EarlierOperations, by_object};
 use barbless_domain::operation::{Action, Operation, OperationResult, Subresource};
 use barbless_domain::release::access::ReleaseAccess;
 use barbless_domain::release::rename::Obstacle;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::former_marks::{is_written_by_hooks, rename_marks};
 use crate::perform::{ObjectPrecheck, Performed};
@@ -137,9 +137,9 @@ impl HookWriter {
         Ok(HookWrite { result, version })
     }
 
-    /// Moves the fields of an apply that was made as a predecessor to the manager of the hook: the hook applies them too, and the
-    /// predecessor then applies nothing. Unlike a patch of `managedFields`, that needs no further permission. Returns the object if
-    /// both have succeeded. Otherwise the next apply finds the predecessor again.
+    /// Moves the fields of an apply from a predecessor to the manager of the hook: the hook has them too, and the predecessor
+    /// then applies only its others. Unlike a patch of `managedFields`, that needs no further permission. Returns the object if it
+    /// has succeeded. Otherwise the next apply finds the predecessor again.
     async fn take_over(
         &self,
         application: &ApplicationId,
@@ -151,20 +151,28 @@ impl HookWriter {
         let managers = self.cluster.hook_managers.as_ref()?;
         let shared = hook_manager(application);
         let predecessor = managers.predecessor(&shared, operation, before)?;
-        let mut object = operation.action.object()?.clone();
-        object["metadata"]["resourceVersion"] = after["metadata"]["resourceVersion"].clone();
-        let own = Operation { action: managers.own_apply(object), ..operation.clone() };
-        let applied = self.cluster.perform_seen(application, &shared, &own, jq).await.after?;
+        let applied = if managers.inherits(&shared, predecessor, before) {
+            // The apply was made as the predecessor.
+            let mut object = operation.action.object()?.clone();
+            object["metadata"]["resourceVersion"] = after["metadata"]["resourceVersion"].clone();
+            let own = Operation { action: managers.own_apply(object), ..operation.clone() };
+            self.cluster.perform_seen(application, &shared, &own, jq).await.after?
+        } else {
+            after.clone()
+        };
 
-        let mut nothing = json!({"apiVersion": applied["apiVersion"], "kind": applied["kind"]});
+        let mut rest = Value::from(managers.remainder(&shared, predecessor, operation, &applied));
+        for field in ["apiVersion", "kind"] {
+            rest[field] = applied[field].clone();
+        }
         for field in ["name", "uid", "resourceVersion"] {
-            nothing["metadata"][field] = applied["metadata"][field].clone();
+            rest["metadata"][field] = applied["metadata"][field].clone();
         }
         let object = ObjectRef::of(&applied).ok()?;
         let resource = self.cluster.resolve(&object.gvk).await.ok()?;
         let (target, part) =
             (Target { resource: &resource, object: &object }, operation.subresource.map(Subresource::as_str));
-        self.cluster.apply_in(&target, part, predecessor, false, &nothing).await.ok()
+        self.cluster.apply_in(&target, part, predecessor, false, &rest).await.ok()
     }
 
     /// See [`Cluster::foresee_operation`].

@@ -135,6 +135,26 @@ async fn a_hook_takes_over_its_fields_from_the_manager_that_all_hooks_once_share
     assert_eq!(managers, ["barbless-hooks-web/hook:serve"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hook_leaves_the_fields_of_another_with_the_manager_that_they_once_shared() {
+    let script = r#"hook("other", { beforeHelm: 1 }, () => {});
+    hook("serve", { kubernetes: [orders] }, (ctx) => {
+      for (const { data } of ctx.snapshot("orders")) {
+        ctx.patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "copy" }, data });
+      }
+    });"#;
+    let (env, _operator) = installed("", script).await;
+    let earlier = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "copy"},
+        "data": {"state": "old", "own": "old", "other": "old"}});
+    env.cluster.apply_object("barbless-hooks-web", env.api.namespace(), &earlier).await.unwrap();
+
+    order(&env, "a", json!({"state": "new", "own": "old"})).await;
+    becomes(&env, "copy", "new").await;
+    env.send("PATCH", "api/v1", "configmaps/a", &json!({"data": {"state": "newer", "own": null}})).await.unwrap();
+    becomes(&env, "copy", "newer").await;
+    assert_eq!(env.config_map("copy").await["data"], json!({"state": "newer", "other": "old"}));
+}
+
 /// Version 2 has another hook, so it starts without the value that keeps the ConfigMap `feature`.
 async fn waiting_with_an_invalid_object(template_of_second: &str) -> (OperatorEnv, TestOperator, Value) {
     let env = OperatorEnv::new().await;

@@ -2,11 +2,11 @@
 //!
 //! Each hook has its own, so that its apply leaves the fields of the others. A *predecessor* is a manager that no hook has any
 //! more: the one that all hooks shared up to 0.1.5, or that of a hook that was renamed. Only an apply under its name can remove
-//! its fields, so the hook that applies them now takes them over.
+//! its fields, so the hook that applies them now takes them over. It inherits the others too, unless they may be another hook's.
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::{Action, Operation, Subresource};
 use crate::grant::INSTANCE_LABEL;
@@ -37,9 +37,35 @@ impl HookManagers {
         if has_named_manager(operation) {
             return operation.field_manager(shared);
         }
-        match live.and_then(|live| self.predecessor(shared, operation, live)) {
-            Some(predecessor) => predecessor.to_owned(),
-            None => format!("{shared}/{}", self.own),
+        let inherited = live
+            .and_then(|live| self.predecessor(shared, operation, live).filter(|it| self.inherits(shared, it, live)));
+        inherited.map_or_else(|| format!("{shared}/{}", self.own), str::to_owned)
+    }
+
+    /// Whether all fields of a predecessor are the hook's. The shared one may have those of any hook that has not applied the
+    /// `live` object under its own manager yet.
+    #[must_use]
+    pub fn inherits(&self, shared: &str, predecessor: &str, live: &Value) -> bool {
+        let has_applied = |hook: &String| entries(live).any(|it| it["manager"] == format!("{shared}/{hook}"));
+        predecessor != shared || self.current.iter().filter(|it| **it != self.own).all(has_applied)
+    }
+
+    /// What a predecessor has to apply in order to keep only those of its fields that the hook does not have too.
+    #[must_use]
+    pub fn remainder(
+        &self,
+        shared: &str,
+        predecessor: &str,
+        operation: &Operation,
+        live: &Value,
+    ) -> Map<String, Value> {
+        let fields_of = |manager: &str| {
+            let entry = entries(live).find(|it| it["manager"] == manager && is_apply_of(operation, it));
+            entry.map_or(&Value::Null, |it| &it["fieldsV1"])
+        };
+        match extracted(live, fields_of(predecessor), fields_of(&format!("{shared}/{}", self.own))) {
+            Some(Value::Object(fields)) => fields,
+            _ => Map::new(),
         }
     }
 
@@ -60,13 +86,11 @@ impl HookManagers {
             return None;
         }
         let object = operation.action.object()?;
-        let part = operation.subresource.map_or("", Subresource::as_str);
-        live["metadata"]["managedFields"].as_array()?.iter().find_map(|entry| {
+        entries(live).find_map(|entry| {
             let manager = entry["manager"].as_str()?;
-            let is_apply = entry["operation"] == "Apply" && entry["subresource"].as_str().unwrap_or_default() == part;
             let is_unused =
                 manager == shared || suffix_of(shared, manager).is_some_and(|it| !self.current.contains(it));
-            (is_apply && is_unused && sets_any(object, &entry["fieldsV1"])).then_some(manager)
+            (is_apply_of(operation, entry) && is_unused && sets_any(object, &entry["fieldsV1"])).then_some(manager)
         })
     }
 }
@@ -75,6 +99,16 @@ impl HookManagers {
 #[must_use]
 pub fn is_default(shared: &str, manager: &str) -> bool {
     manager == shared || suffix_of(shared, manager).is_some()
+}
+
+fn entries(live: &Value) -> impl Iterator<Item = &Value> {
+    live["metadata"]["managedFields"].as_array().into_iter().flatten()
+}
+
+/// Whether an entry of `managedFields` is from an apply to the same part of the object.
+fn is_apply_of(operation: &Operation, entry: &Value) -> bool {
+    let part = operation.subresource.map_or("", Subresource::as_str);
+    entry["operation"] == "Apply" && entry["subresource"].as_str().unwrap_or_default() == part
 }
 
 fn has_named_manager(operation: &Operation) -> bool {
@@ -111,6 +145,38 @@ fn sets_any(manifest: &Value, fields: &Value) -> bool {
         }),
         _ => false,
     })
+}
+
+/// The part of a live value that the `fieldsV1` of `fields` has, and that of `taken` lacks. `None` if there is none.
+fn extracted(live: &Value, fields: &Value, taken: &Value) -> Option<Value> {
+    let parsed = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
+    let (mut members, mut items) = (Map::new(), Vec::new());
+    for (key, below) in fields.as_object()? {
+        let is_taken = taken.get(key).is_some();
+        match key.split_once(':') {
+            Some(("f", name)) => {
+                let Some(value) = live.get(name) else { continue };
+                let is_leaf = below.as_object().is_none_or(Map::is_empty);
+                let rest =
+                    if is_leaf { (!is_taken).then(|| value.clone()) } else { extracted(value, below, &taken[key]) };
+                members.extend(rest.map(|it| (name.to_owned(), it)));
+            }
+            Some(("v", value)) if !is_taken => items.push(parsed(value)),
+            Some(("k", keys)) => {
+                let Value::Object(mut item) = parsed(keys) else { continue };
+                let has_keys = |it: &&Value| item.iter().all(|(name, value)| it.get(name).is_none_or(|it| it == value));
+                let Some(value) = live.as_array().and_then(|it| it.iter().find(has_keys)) else { continue };
+                match extracted(value, below, &taken[key]) {
+                    Some(Value::Object(rest)) => item.extend(rest),
+                    _ if is_taken => continue,
+                    _ => {}
+                }
+                items.push(item.into());
+            }
+            _ => {}
+        }
+    }
+    if items.is_empty() { (!members.is_empty()).then(|| members.into()) } else { Some(items.into()) }
 }
 
 #[cfg(test)]
@@ -150,11 +216,38 @@ mod tests {
             ("web/named", "Apply", &own, false),
             ("web2", "Apply", &own, false),
         ] {
-            let live =
-                json!({"metadata": {"managedFields": [{"manager": manager, "operation": kind, "fieldsV1": fields}]}});
+            let entry = json!({"manager": manager, "operation": kind, "fieldsV1": fields});
+            let live = json!({"metadata": {"managedFields": [entry, {"manager": "web/hook:second"}]}});
             let expected = if is_predecessor { manager } else { "web/hook:first" };
             assert_eq!(managers.manager("web", &apply(None), Some(&live)), expected, "{live}");
             assert_eq!(managers.manager("web", &apply(Some("mine")), Some(&live)), "web/mine");
+        }
+    }
+
+    #[test]
+    fn the_shared_manager_keeps_the_fields_that_may_be_those_of_another_hook() {
+        let entry =
+            |manager: &str, fields: Value| json!({"manager": manager, "operation": "Apply", "fieldsV1": fields});
+        let port = |fields: Value| json!({r#"k:{"port":80}"#: fields});
+        let own =
+            json!({"f:data": {"f:a": {}}, "f:set": {r#"v:"x""#: {}}, "f:ports": port(json!({".": {}, "f:port": {}}))});
+        let mut more = own.clone();
+        more["f:data"]["f:b"] = json!({});
+        more["f:set"][r#"v:"y""#] = json!({});
+        more["f:ports"] = port(json!({".": {}, "f:port": {}, "f:name": {}}));
+        more["f:ports"][r#"k:{"port":81}"#] = json!({".": {}, "f:port": {}});
+        more["f:atomic"] = json!({});
+        let rest = json!({"data": {"b": 2}, "set": ["y"], "ports": [{"port": 80, "name": "http"}, {"port": 81}], "atomic": [1, 2]});
+        for (shared, expected) in [(own.clone(), json!({})), (more, rest)] {
+            let live = json!({
+                "metadata": {"managedFields": [entry("web", shared), entry("web/hook:first", own.clone())]},
+                "data": {"a": 1, "b": 2, "c": 3}, "set": ["x", "y", "z"], "atomic": [1, 2],
+                "ports": [{"port": 80, "name": "http", "targetPort": 80}, {"port": 81, "targetPort": 81}],
+            });
+            let managers = HookManagers::new("first", ["second"]);
+            assert_eq!(managers.manager("web", &apply(None), Some(&live)), "web/hook:first");
+            assert_eq!(Value::from(managers.remainder("web", "web", &apply(None), &live)), expected);
+            assert_eq!(HookManagers::new("first", []).manager("web", &apply(None), Some(&live)), "web");
         }
     }
 
