@@ -107,7 +107,7 @@ async fn a_hook_that_cannot_run_must_be_skipped_and_ignored_fields_are_a_conditi
     let env = OperatorEnv::new().await;
     env.publish(&plain("shop", "1.0.0", "").with("hooks/batchhooks", "\x7fELF"));
     std::fs::rename(env.path("packages/shop/1.0.0"), env.path("source")).unwrap();
-    assert_run(env.folder.path(), "package build @/source -o @/packages/layout", 0, &["hooks/batchhooks"]);
+    assert_run(env.folder.path(), "package build @/source -o @/packages/shop", 0, &["hooks/batchhooks"]);
     let operator = env.operator(&[]).await;
     env.install("web", "shop", json!({})).await;
     env.fails_with("web", "NotWebAssembly").await;

@@ -1,4 +1,4 @@
-//! The repository `local`: packages at `DIR`, `DIR/NAME` or `DIR/NAME/VERSION`, and OCI layouts at `DIR` or `DIR/ANY`.
+//! The repository `local`: packages at `DIR`, `DIR/NAME` or `DIR/NAME/VERSION`, and OCI layouts at `DIR` or `DIR/NAME`.
 //! A chart archive is `DIR` itself, `DIR/NAME-VERSION.tgz` or `DIR/NAME/ANY.tgz`.
 
 mod identity;
@@ -79,14 +79,14 @@ impl Listing {
     pub(super) fn of(folders: &[PathBuf], only: Option<&str>) -> Self {
         let mut listing = Self::default();
         for folder in folders {
-            if listing.layout(folder) || listing.package(folder, None) {
+            if listing.layout(folder, None) || listing.package(folder, None) {
                 continue;
             }
             for child in listing.children(folder, PACKAGES_PER_REPOSITORY) {
                 let Some(name) = name_of(&child) else { continue };
                 let name = name.as_str();
-                if listing.layout(&child)
-                    || only.is_some_and(|only| only != name)
+                if only.is_some_and(|only| only != name)
+                    || listing.layout(&child, Some(name))
                     || listing.package(&child, Some(name))
                 {
                     continue;
@@ -118,12 +118,21 @@ impl Listing {
         Err(failure)
     }
 
-    /// Takes the bundles of a folder if it is a layout, and says whether it is.
-    fn layout(&mut self, folder: &Path) -> bool {
+    /// Takes the bundles of a folder if it is a layout, and says whether it is. Like a package, it has only the `name` of its
+    /// folder.
+    fn layout(&mut self, folder: &Path, name: Option<&str>) -> bool {
         let Some(layout) = Layout::at(folder) else { return false };
-        for (id, digest) in
-            layout.bundles().map_err(|failure| self.unreadable.push(failure.message)).unwrap_or_default()
-        {
+        let bundles = layout.bundles().map_err(|failure| self.unreadable.push(failure.message)).unwrap_or_default();
+        let (own, others): (Vec<_>, Vec<_>) =
+            bundles.into_iter().partition(|(id, _)| name.is_none_or(|name| name == id.package()));
+        if let Some((id, _)) = others.first() {
+            self.unreadable.push(format!(
+                "{}: the name '{}' does not match its folder; give a layout of several packages its own --packages",
+                folder.display(),
+                id.package()
+            ));
+        }
+        for (id, digest) in own {
             self.versions.entry(id).or_insert_with(|| Place::Layout(layout.clone(), digest));
         }
         true

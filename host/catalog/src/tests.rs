@@ -30,7 +30,10 @@ async fn folders_and_layouts_are_the_repository_local() {
         write(&at(path), name, version);
     }
     for name in ["d", "impostor"] {
-        Layout(at("many/layout")).add(&id(name, "1.0.0"), &Image::of(&source("d", "1.0.0")).unwrap(), &[]).unwrap();
+        Layout(at("layout")).add(&id(name, "1.0.0"), &Image::of(&source("d", "1.0.0")).unwrap(), &[]).unwrap();
+    }
+    for name in ["e", "claimed"] {
+        Layout(at("many/e")).add(&id(name, "1.0.0"), &Image::of(&source(name, "1.0.0")).unwrap(), &[]).unwrap();
     }
     for package in ["one", "many/b"] {
         Layout(at(package))
@@ -38,9 +41,9 @@ async fn folders_and_layouts_are_the_repository_local() {
             .unwrap();
     }
     let cluster = Cluster::new(barbless_engine::setup::client_by(axum::Router::new(), "default"));
-    let catalogue = Catalogue::new(cluster, vec![at("one"), at("many")], None);
+    let catalogue = Catalogue::new(cluster, vec![at("one"), at("many"), at("layout")], None);
     let fetch = async |name, version| catalogue.bundles(None, name).fetch(version).await.map_err(|it| it.reason);
-    for (name, written) in [("a", "1.0.0"), ("b", "1.0.0"), ("c", "v1.0.0"), ("d", "1.0.0")] {
+    for (name, written) in [("a", "1.0.0"), ("b", "1.0.0"), ("c", "v1.0.0"), ("d", "1.0.0"), ("e", "1.0.0")] {
         assert_eq!(fetch(name, "1.0.0").await.unwrap().get("package.yaml"), source(name, written).get("package.yaml"));
     }
     for (name, version, reason) in [

@@ -21,7 +21,7 @@ async fn folders_archives_and_bundles_have_helms_values_and_files() {
     ];
     chart(&packages, "folder", &files);
     pack(&chart(&env.path("src"), "archive-2", &files), &packages.join("archive-2-1.0.0.tgz"));
-    let (source, layout) = (chart(&env.path("src"), "bundle", &files), packages.join("layout"));
+    let (source, layout) = (chart(&env.path("src"), "bundle", &files), packages.join("bundle"));
     let built = barbless(&["package", "build", source.to_str().unwrap(), "--output", layout.to_str().unwrap()]);
     assert!(built.status.success(), "{}", text(&built.stderr));
     let _operator = env.operator(&[]).await;
