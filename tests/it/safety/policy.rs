@@ -175,3 +175,20 @@ async fn a_denied_test_hook_is_not_stored_and_the_installation_goes_on() {
         warns(&env, "TestHookOmitted", "podSecurity: privileged").await;
     }
 }
+
+#[tokio::test]
+async fn test_hooks_beyond_the_limit_are_not_stored() {
+    let env = OperatorEnv::new().await;
+    let hooks = "{{ range until 203 }}\n---\n\
+                 {apiVersion: v1, kind: ConfigMap, metadata: {name: 'test-{{ . }}', annotations: {helm.sh/hook: test}}}\n\
+                 {{ end }}";
+    env.publish(&plain("shop", "1.0.0", "").with("templates/tests.yaml", hooks));
+    let _operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    let history = env.cluster.release_history(&env.id("web")).await.unwrap();
+    assert_eq!(history.last().unwrap().hooks.len(), 200);
+    if !env.api.has_faults() {
+        warns(&env, "TestHookOmitted", "3 test hooks are not stored").await;
+    }
+}

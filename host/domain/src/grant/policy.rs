@@ -35,7 +35,7 @@ mod tests;
 pub use exemptions::Exemptions;
 pub use neighbours::{Answer, Query};
 pub use pod_security::PodSecurity;
-pub use review::Review;
+pub use review::{ProvidedObjects, Review};
 
 /// On an object that others refer to: the applications that may use it, comma-separated.
 pub const USABLE_BY: &str = "packages.deckhouse.io/usable-by";

@@ -1,6 +1,7 @@
 //! Collects the needs of one write: a set of manifests, or the result of a hook's operation.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde_json::Value;
 
@@ -20,11 +21,37 @@ pub struct Review<'a> {
     /// With the first object that has each need.
     pub(super) needs: BTreeMap<Need, &'a ObjectRef>,
     pub(super) searches: Vec<(Search, &'a ObjectRef)>,
-    pub(super) written: ObjectSet,
+    pub(super) written: Arc<ObjectSet>,
     /// For each Pod Security need, the relaxation that applies to all workloads that have it.
     relaxations: BTreeMap<Need, Option<Relaxation>>,
     /// See [`Self::into_precheck`].
     pending: Option<EarlierOperations<'a>>,
+}
+
+/// The objects of a release, to which its other objects may refer.
+#[derive(Debug)]
+pub struct ProvidedObjects {
+    written: Arc<ObjectSet>,
+    for_hooks: ObjectSet,
+    for_objects: ObjectSet,
+}
+
+impl ProvidedObjects {
+    /// Takes those that the release will own.
+    #[must_use]
+    pub fn of<'a>(all: impl Iterator<Item = (&'a ObjectRef, &'a Value)>) -> Self {
+        // An existing object of that name stays, whoever owns it.
+        let all = all.filter(|(_, object)| !is_create_only(object));
+        let all = all.map(|(target, object)| (target, object, Directives::of(object)));
+        let owned = Vec::from_iter(all.filter(|(.., directives)| directives.ownership == Ownership::Release));
+        // An object that is never created would reserve its name for a later object of somebody else.
+        let created = || owned.iter().filter(|(.., it)| !it.resource_policies.contains(&ResourcePolicy::SkipCreate));
+        Self {
+            written: Arc::new(owned.iter().map(|it| it.0).collect()),
+            for_hooks: created().map(|it| it.0).collect(),
+            for_objects: created().filter(|it| is_deployed(it.1)).map(|it| it.0).collect(),
+        }
+    }
 }
 
 impl<'a> Review<'a> {
@@ -33,18 +60,15 @@ impl<'a> Review<'a> {
     #[must_use]
     pub fn of_manifests(objects: &[(&'a ObjectRef, &Value)], existing: &[(&ObjectRef, &Value)]) -> Self {
         let all = objects.iter().map(|(target, object)| (*target, *object)).chain(existing.iter().copied());
-        // An existing object of that name stays, whoever owns it.
-        let all = all.filter(|(_, object)| !is_create_only(object));
-        let all = all.map(|(target, object)| (target, object, Directives::of(object)));
-        let owned = Vec::from_iter(all.filter(|(.., directives)| directives.ownership == Ownership::Release));
-        // An object that is never created would reserve its name for a later object of somebody else.
-        let created = || owned.iter().filter(|(.., it)| !it.resource_policies.contains(&ResourcePolicy::SkipCreate));
-        let for_hooks = ObjectSet::from_iter(created().map(|it| it.0));
-        let for_objects = ObjectSet::from_iter(created().filter(|it| is_deployed(it.1)).map(|it| it.0));
+        Self::of_part(objects, &ProvidedObjects::of(all))
+    }
 
-        let mut review = Self::new(owned.iter().map(|it| it.0).collect());
+    /// Some of the objects of a release. The cost does not depend on how many others it has.
+    #[must_use]
+    pub fn of_part(objects: &[(&'a ObjectRef, &Value)], release: &ProvidedObjects) -> Self {
+        let mut review = Self::new(Arc::clone(&release.written));
         for &(source, object) in objects {
-            let provided = if is_deployed(object) { &for_objects } else { &for_hooks };
+            let provided = if is_deployed(object) { &release.for_objects } else { &release.for_hooks };
             let mut needs = needs_of(source, object);
             needs.retain(|need| !need.subject().is_some_and(|it| provided.contains(it)));
             let mut searches = References::of(source, object).searches;
@@ -60,7 +84,7 @@ impl<'a> Review<'a> {
         let old = before.map(|it| References::of(target, it).searches).unwrap_or_default();
         let mut searches = References::of(target, after).searches;
         searches.retain(|it| !old.contains(it));
-        let mut review = Self::new(ObjectSet::from_iter([target]));
+        let mut review = Self::new(Arc::new(ObjectSet::from_iter([target])));
         review.add(target, after, needs_of_change(target, before, after), searches);
         review
     }
@@ -77,7 +101,7 @@ impl<'a> Review<'a> {
         self.pending.is_some()
     }
 
-    fn new(written: ObjectSet) -> Self {
+    fn new(written: Arc<ObjectSet>) -> Self {
         Self { needs: BTreeMap::new(), searches: Vec::new(), written, relaxations: BTreeMap::new(), pending: None }
     }
 

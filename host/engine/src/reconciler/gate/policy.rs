@@ -127,7 +127,11 @@ impl WriteCheck for OperationCheck {
     }
 }
 
-async fn violations(env: &Environment, grant: &Grant, mut review: Review<'_>) -> Result<Vec<Violation>, Failure> {
+pub(super) async fn violations(
+    env: &Environment,
+    grant: &Grant,
+    mut review: Review<'_>,
+) -> Result<Vec<Violation>, Failure> {
     if review.depends_on_kubernetes_version()
         && let Ok(version) = Platform::parse_server_version(&env.server_version().await?)
     {

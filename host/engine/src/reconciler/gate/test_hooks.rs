@@ -3,11 +3,17 @@
 use barbless_domain::event::Failure;
 use barbless_domain::gate::authorize_test_hook;
 use barbless_domain::grant::Grant;
+use barbless_domain::grant::policy::{ProvidedObjects, Review};
 use barbless_domain::reason::Code;
 use barbless_domain::release::{HelmHook, HookEvent, Plan, ReleaseAction};
 
 use super::{Gate, policy};
 use crate::reconciler::environment::Environment;
+
+/// Test hooks that are stored. Each can cost requests of its own.
+const TEST_HOOKS_MAX: usize = 200;
+/// A hook may refer to one that has just been removed. A Pod, its ServiceAccount and that one's Secret take four rounds.
+const ROUNDS_MAX: usize = 5;
 
 /// Removes them from the plan, with a warning. The installation goes on, because it does not run them.
 pub(super) async fn omit_denied(gate: &Gate, grant: &Grant, plan: &mut Plan) -> Result<(), Failure> {
@@ -15,42 +21,69 @@ pub(super) async fn omit_denied(gate: &Gate, grant: &Grant, plan: &mut Plan) -> 
     if plan.action == ReleaseAction::Test || gate.env.purpose().is_some() {
         return Ok(());
     }
-    // A hook may refer to one that has just been removed.
-    loop {
-        let denied = denied(&gate.env, grant, plan).await?;
-        if denied.is_empty() {
+    omit_after(gate, plan, TEST_HOOKS_MAX, &format!("a release can have {TEST_HOOKS_MAX}")).await;
+    for _ in 0..ROUNDS_MAX {
+        let denials = denials(&gate.env, grant, plan).await?;
+        if denials.is_empty() {
             return Ok(());
         }
-        for (hook, denial) in denied {
-            plan.hooks.entry(HookEvent::Test).or_default().retain(|it| *it != hook);
-            let message =
-                format!("the test hook {} is not stored: {}", hook.target, denial.message.replace('\n', "; "));
-            let warning = Code::TestHookOmitted.failure(format!("{message}; {}", denial.hint.unwrap_or_default()));
-            if policy::is_new_warning(gate, &warning.message) {
-                gate.env.warn_user(warning).await;
-            }
+        let hooks = plan.hooks.entry(HookEvent::Test).or_default();
+        for (position, denial) in denials.into_iter().rev() {
+            let target = hooks.remove(position).target;
+            let (why, remedy) = (denial.message.replace('\n', "; "), denial.hint.unwrap_or_default());
+            warn(gate, format!("the test hook {target} is not stored: {why}; {remedy}")).await;
         }
+    }
+    omit_after(gate, plan, 0, "too many of them depend on one that is denied").await;
+    Ok(())
+}
+
+/// A hook that also has another event is checked with the rest of the plan.
+fn is_only_test(hook: &HelmHook) -> bool {
+    hook.events.iter().all(|event| *event == HookEvent::Test)
+}
+
+/// Removes all test hooks but the first `kept`.
+async fn omit_after(gate: &Gate, plan: &mut Plan, kept: usize, why: &str) {
+    let Some(hooks) = plan.hooks.get_mut(&HookEvent::Test) else { return };
+    let mut count = 0;
+    hooks.retain(|hook| {
+        count += usize::from(is_only_test(hook));
+        count <= kept || !is_only_test(hook)
+    });
+    if count > kept {
+        warn(gate, format!("{} test hooks are not stored: {why}", count - kept)).await;
     }
 }
 
-async fn denied(env: &Environment, grant: &Grant, plan: &Plan) -> Result<Vec<(HelmHook, Failure)>, Failure> {
-    let hooks = plan.all_hooks();
-    let tests = Vec::from_iter(hooks.iter().filter(|it| it.events.iter().all(|event| *event == HookEvent::Test)));
+async fn warn(gate: &Gate, message: String) {
+    if policy::is_new_warning(gate, &message) {
+        gate.env.warn_user(Code::TestHookOmitted.failure(message)).await;
+    }
+}
+
+/// Each with the position of its hook among those of the event `test`, in ascending order.
+async fn denials(env: &Environment, grant: &Grant, plan: &Plan) -> Result<Vec<(usize, Failure)>, Failure> {
+    let hooks = plan.hooks.get(&HookEvent::Test).into_iter().flatten();
+    let tests = Vec::from_iter(hooks.enumerate().filter(|(_, hook)| is_only_test(hook)));
     if tests.is_empty() {
         return Ok(Vec::new());
     }
-    let objects = plan.objects().map(|it| (&it.target, &it.object));
-    let provided = Vec::from_iter(objects.chain(hooks.iter().map(|it| (&it.target, &it.object))));
+    let provided = {
+        let hooks = plan.all_hooks().into_iter().map(|it| (&it.target, &it.object));
+        ProvidedObjects::of(plan.objects().map(|it| (&it.target, &it.object)).chain(hooks))
+    };
     let policy = env.instance.grants.policy();
-    let mut denied = Vec::new();
-    for &hook in tests {
+    let mut denials = Vec::new();
+    for (position, hook) in tests {
         // The grant comes first: nothing is read for an object that the package may not write.
         let mut verdict = authorize_test_hook(&env.id, grant, policy, hook, &[]);
         if verdict.is_ok() {
-            let violations = policy::violations_of(env, grant, &[(&hook.target, &hook.object)], &provided).await?;
+            let review = Review::of_part(&[(&hook.target, &hook.object)], &provided);
+            let violations = policy::violations(env, grant, review).await?;
             verdict = authorize_test_hook(&env.id, grant, policy, hook, &violations);
         }
-        denied.extend(verdict.err().map(|denial| (hook.clone(), denial)));
+        denials.extend(verdict.err().map(|denial| (position, denial)));
     }
-    Ok(denied)
+    Ok(denials)
 }
