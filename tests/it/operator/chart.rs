@@ -293,7 +293,11 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
     let (admin, namespace) = (env.api.client(), env.api.namespace());
     let here = format!("/api/v1/namespaces/{namespace}");
     let web = crate::support::chart::deployment("web").0.to_string();
-    env.publish(&witnessed("shop", "1.0.0", "").with("templates/web.yaml", &web));
+    // The policy looks for the bindings of a new ServiceAccount, and goes on if it may not.
+    let account = "{apiVersion: v1, kind: ServiceAccount, metadata: {name: web}}";
+    env.publish(
+        &witnessed("shop", "1.0.0", "").with("templates/web.yaml", &web).with("templates/account.yaml", account),
+    );
     env.publish(&witnessed("shop", "2.0.0", ""));
     let values = json!({
         "watchNamespace": if env.api.is_real() { namespace } else { "" },
