@@ -129,6 +129,7 @@ impl RecordedCluster {
     async fn start(release: Release) -> Self {
         let cluster = Self::start_as_recorded(release).await;
         cluster.let_demo_use_its_settings().await;
+        cluster.provide_a_missing_key().await;
         cluster
     }
 
@@ -160,6 +161,15 @@ impl RecordedCluster {
         let consent = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
         self.api.apply_object("administrator", "default", &consent).await.unwrap();
         self.server.clear_journal();
+    }
+
+    /// The upgrade step for an operator that has not signed its records.
+    async fn provide_a_missing_key(&self) {
+        let namespace = self.release.operator_namespace;
+        if self.find("v1", "Secret", namespace, barbless_domain::grant::policy::RECORD_KEY_SECRET).await.is_none() {
+            self.api.apply_object("administrator", namespace, &crate::support::record_key_for_all()).await.unwrap();
+            self.server.clear_journal();
+        }
     }
 
     /// Serves the API on a port until the server is dropped. Also returns the path of a kubeconfig for it.

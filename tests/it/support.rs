@@ -35,7 +35,7 @@ pub(crate) use command::{async_barbless_command, barbless, barbless_command, iso
 pub(crate) use diagnostics::operator_log;
 pub(crate) use engine::{TestApplication, TestEngine, sandbox, stop};
 pub(crate) use guests::{built, component, install_wasm_targets};
-pub(crate) use operator::{OperatorEnv, TestOperator, condition};
+pub(crate) use operator::{OperatorEnv, TestOperator, condition, record_key_for_all};
 pub(crate) use packages::{
     NEEDS_DB, module, nothing, package, plain, root, with_guest, with_script, with_settings, witnessed,
 };

@@ -112,7 +112,7 @@ async fn every_shard_learns_what_the_modules_provide() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_replicas_use_the_key_that_one_of_them_creates() {
+async fn all_replicas_use_a_replaced_key() {
     use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 
     let env = OperatorEnv::new().await;
@@ -128,11 +128,10 @@ async fn all_replicas_use_the_key_that_one_of_them_creates() {
     };
     let leader = env.operator(&["--shards=2"]).await;
     eventually("the installations", async || all_show(&env, &namespaces, &json!("hello")).await).await;
-    all_are_signed().await;
+    let other = env.operator(&["--shards=2"]).await;
+    one_shard_each(&[&leader, &other]).await;
 
-    env.send("DELETE", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &json!({})).await.unwrap();
-    let restarted = env.operator(&["--shards=2"]).await;
-    one_shard_each(&[&leader, &restarted]).await;
+    env.replace_record_key().await;
     all_are_signed().await;
     let change = async |word: &str| {
         for namespace in &namespaces {
@@ -142,7 +141,7 @@ async fn all_replicas_use_the_key_that_one_of_them_creates() {
         eventually(word, async || all_show(&env, &namespaces, &json!(word)).await).await;
     };
     change("new key").await;
-    // What the old replica has written since is valid for the new one.
+    // What one replica has written since is valid for the other.
     leader.stop().await;
     change("alone").await;
 }

@@ -1,6 +1,6 @@
 //! A package without a grant leaves the other objects of its namespace alone. See `docs/operating/policy.md`.
 
-use barbless_domain::grant::policy::{RECORD_KEY_SECRET, USABLE_BY, is_classified};
+use barbless_domain::grant::policy::{USABLE_BY, is_classified};
 use barbless_domain::identity::Gvk;
 use barbless_domain::package::PackageSource;
 use barbless_domain::request::ROLLBACK_TO;
@@ -167,7 +167,7 @@ async fn store_as_0_1_1(env: &OperatorEnv, exemptions: &Value) {
         let path = format!("secrets/{}", secret["metadata"]["name"].as_str().unwrap());
         env.send("PATCH", "api/v1", &path, &json!({"data": {"release": pack(&release)}})).await.unwrap();
     }
-    env.send("DELETE", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &json!({})).await.unwrap();
+    env.replace_record_key().await;
 }
 
 #[tokio::test]

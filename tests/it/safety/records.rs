@@ -117,6 +117,23 @@ async fn an_administrator_can_have_a_record_signed() {
 }
 
 #[tokio::test]
+async fn a_new_key_signs_no_record_unasked() {
+    let env = OperatorEnv::new().await;
+    env.publish(&plain("shop", "1.0.0", ""));
+    let operator = env.operator(&[]).await;
+    env.install("web", "shop", json!({})).await;
+    env.ready("web").await;
+    operator.stop().await;
+    edit_records(&env, |release| release["config"]["word"] = json!("edited")).await;
+    env.send("DELETE", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &json!({})).await.unwrap();
+
+    let _operator = env.operator(&[]).await;
+    set_word(&env, "new").await;
+    env.fails_with("web", "RecordNotAuthentic").await;
+    assert_eq!(env.config_map("web-config").await["data"]["word"], "hello");
+}
+
+#[tokio::test]
 async fn a_release_from_before_the_policy_is_signed_and_keeps_its_privileges_until_it_changes() {
     let env = OperatorEnv::new().await;
     configure(&env, json!({"grants": [{"packages": ["shop"], "podSecurity": "privileged"}]}));
@@ -129,7 +146,7 @@ async fn a_release_from_before_the_policy_is_signed_and_keeps_its_privileges_unt
     operator.stop().await;
     // 0.1.0 had no key, and stored neither a signature nor exemptions.
     edit_records(&env, |release| release["chart"]["files"] = json!([])).await;
-    env.send("DELETE", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &json!({})).await.unwrap();
+    env.replace_record_key().await;
 
     configure(&env, json!({}));
     let _operator = env.operator(&[]).await;

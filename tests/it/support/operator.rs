@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use barbless::cli::{Cli, Command};
-use barbless_cluster::Cluster;
+use barbless_cluster::{Cluster, SIGN_RECORDS};
+use barbless_domain::grant::policy::RECORD_KEY_SECRET;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::package::PackageSource;
 use barbless_engine::report::Report;
@@ -24,6 +25,12 @@ use super::{TestCluster, async_barbless_command, eventually, sandbox, with_timeo
 pub(crate) fn condition(object: &Value, kind: &str) -> String {
     let found = object["status"]["conditions"].as_array().into_iter().flatten().find(|it| it["type"] == kind);
     found.map(|it| format!("{}/{}", it["status"].as_str().unwrap(), it["reason"].as_str().unwrap())).unwrap_or_default()
+}
+
+/// A new key, with the request to sign all release records with it.
+pub(crate) fn record_key_for_all() -> Value {
+    let metadata = json!({"name": RECORD_KEY_SECRET, "annotations": {SIGN_RECORDS: "*"}});
+    json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"key": "A".repeat(43) + "="}})
 }
 
 /// A cluster, a folder of packages and a configuration. Operators run on it in this process or as child processes, and use
@@ -190,6 +197,11 @@ impl OperatorEnv {
         }
         std::os::unix::fs::symlink(shared, self.path("data/components")).unwrap();
         format!("--data-dir={}", self.path("data").display())
+    }
+
+    /// Replaces the key of the release records, and has all of them signed with the new one.
+    pub(crate) async fn replace_record_key(&self) {
+        self.send("PATCH", "api/v1", &format!("secrets/{RECORD_KEY_SECRET}"), &record_key_for_all()).await.unwrap();
     }
 
     /// Makes an Application of version 1.0.0 of a package.

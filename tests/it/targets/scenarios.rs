@@ -44,7 +44,7 @@ pub(super) const NEED_A_REAL_SERVER: &[&str] = &[
 
 /// Tests that run on the development cluster only: a test or the beginning of its name, and why.
 pub(super) const DEVCLUSTER_ONLY: &[(&str, &str)] = &[
-    ("operator::shards::all_replicas_use_the_key_that_one_of_them_creates", "its operators watch all namespaces"),
+    ("operator::shards::all_replicas_use_a_replaced_key", "its operators watch all namespaces"),
     (
         "operator::depends_on::another_namespace_needs_a_grant_and_may_be_in_another_shard",
         "its operators watch all namespaces",

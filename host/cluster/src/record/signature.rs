@@ -163,7 +163,8 @@ fn key_in(secret: &Value) -> Option<RecordKey> {
 
 impl Cluster {
     /// Reads the key in the operator's namespace, or stores `fresh` as the key. From then on this connection and its clones sign
-    /// and verify records. Returns the entries of [`SIGN_RECORDS`]; for a new key that is `*`.
+    /// and verify records. Returns the entries of [`SIGN_RECORDS`]. A new key has none: nothing tells an
+    /// earlier record from a forged one.
     ///
     /// # Errors
     /// If the API server refuses or does not answer, or the Secret is damaged.
@@ -174,7 +175,7 @@ impl Cluster {
             None => {
                 let metadata = json!({
                     "namespace": namespace, "name": target.name,
-                    "labels": {"app.kubernetes.io/name": "barbless"}, "annotations": {SIGN_RECORDS: "*"},
+                    "labels": {"app.kubernetes.io/name": "barbless"},
                 });
                 let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"key": STANDARD.encode(fresh)}});
                 let resource = self.resolve(&target.gvk).await?;

@@ -1,4 +1,4 @@
-//! Loads the key of the release records, and signs the records that an administrator or a new key asks for.
+//! Loads the key of the release records, and signs the records that an administrator names.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub(super) async fn load(shared: &Shared) -> Option<Releases> {
     retrying(shared, || try_load(shared)).await.flatten()
 }
 
-/// Signs what a new key asks for, when another replica has created it or an administrator has restored it. Never ends.
+/// Signs what the request on a new key names, when an administrator has replaced or restored it. Never ends.
 pub(super) async fn sign_after_replacement(shared: &Shared) {
     let mut replacements = shared.cluster.record_key_replacements();
     while replacements.next().await.is_some() {
@@ -128,7 +128,7 @@ fn uninstalled(shared: &Shared, entry: &str) -> Option<(ApplicationId, Cluster)>
     Some((ApplicationId::new(namespace, name).ok()?, shared.services.cluster.clone()))
 }
 
-/// Leaves out the releases of namespaces that have nothing to sign, as on a new cluster. If one list cannot tell, all stay.
+/// Leaves out the releases of namespaces that have nothing to sign. If one list cannot tell, all stay.
 async fn skip_without_records(shared: &Shared, releases: &mut Releases) {
     if releases.len() < SURVEY_FROM {
         return;
@@ -188,7 +188,7 @@ async fn releases(shared: &Shared) -> Result<Releases, Error> {
         releases.push((seen.id, cluster));
     }
     if let Some(modules) = shared.modules() {
-        // A module that has left the folder still has to be uninstalled.
+        // A module that has left the folder can return, or be uninstalled.
         let mut names = BTreeSet::from_iter(cluster.module_releases(modules.namespace()).await?);
         names.extend(modules.ids().map(|id| id.name().to_owned()));
         for id in names.iter().filter_map(|name| ApplicationId::module(modules.namespace(), name).ok()) {
