@@ -145,6 +145,7 @@ async fn an_adoption_needs_access_to_the_records_or_a_grant() {
 
     let config = barbless_devcluster::Config { rbac: true, ..Default::default() };
     let env = OperatorEnv::on(crate::support::TestCluster::start(config).await).await;
+    env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true}]));
     env.publish(&plain("shop", "1.0.0", ""));
     env.publish(&plain("stuck", "1.0.0", "").with("templates/fail.yaml", "{{ fail \"never applied\" }}"));
     for (user, secrets) in [("tenant", json!(["own"])), ("owner", json!([]))] {

@@ -77,7 +77,7 @@ fn grant(env: &OperatorEnv, take_over_from: &[&str]) {
     let permissions = json!([{"apiGroups": [""], "kinds": ["Secret"], "verbs": ["watch"]}]);
     env.configure(
         &json!({}),
-        &json!([{"packages": ["*"], "permissions": permissions, "takeOverFrom": take_over_from}]),
+        &json!([{"packages": ["*"], "permissions": permissions, "takeOver": true, "takeOverFrom": take_over_from}]),
     );
 }
 

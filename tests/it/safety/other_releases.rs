@@ -14,7 +14,7 @@ hook("write", { beforeHelm: 1 }, (ctx) => {
 
 async fn start(env: &OperatorEnv) -> TestOperator {
     env.publish(&plain("shop", "1.0.0", ""));
-    let grant = json!({"packages": ["*"], "asRequested": true, "attachments": "Allowed", "attachmentPermissions": permissions()});
+    let grant = json!({"packages": ["*"], "asRequested": true, "takeOver": true, "attachments": "Allowed", "attachmentPermissions": permissions()});
     env.configure(&json!({}), &json!([grant]));
     env.operator(&[]).await
 }

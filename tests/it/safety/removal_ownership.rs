@@ -25,7 +25,7 @@ async fn says(env: &OperatorEnv, name: &str, text: &str) {
     env.wait_for_application(name, text, |it| it["status"].to_string().contains(text)).await;
 }
 
-/// An operator that has its key, and so does not sign the records that follow.
+/// An operator that has begun to reconcile.
 async fn started_operator(env: &OperatorEnv) -> TestOperator {
     let operator = env.operator(&[]).await;
     env.install("first", "missing", json!({})).await;
@@ -71,7 +71,7 @@ async fn deleting_an_application_leaves_a_release_without_an_operator() {
 
     // Asking for the adoption is not enough.
     operator.stop().await;
-    configure(&env, json!({"grants": [{"packages": ["*"], "asApproved": true}]}));
+    configure(&env, json!({"grants": [{"packages": ["*"], "asApproved": true, "takeOver": true}]}));
     let _operator = env.operator(&[]).await;
     create(&env, "web", json!({TAKE_OVER: "true"}), json!({})).await;
     says(&env, "web", "AwaitingApproval").await;
@@ -79,6 +79,30 @@ async fn deleting_an_application_leaves_a_release_without_an_operator() {
     assert_eq!(release(&env).await, before);
     run(&env, "uninstall web --yes --no-operator", 0).await;
     assert_eq!(env.config_map("theirs").await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_the_webhook_an_adoption_needs_the_consent_of_a_record() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    write_chart(&env);
+    env.publish(&witnessed("shop", "1.0.0", ""));
+    configure(&env, json!({"grants": [{"packages": ["*"], "asRequested": true}]}));
+    let _operator = env.operator(&[]).await;
+    run(&env, "install web shop --yes --no-operator", 0).await;
+    let before = release(&env).await;
+
+    create(&env, "web", json!({TAKE_OVER: "true"}), json!({})).await;
+    says(&env, "web", "TakeOverForbidden").await;
+    env.delete("web").await;
+    assert_eq!(release(&env).await, before);
+    assert_eq!(env.marks("web").await, [0; 4]);
+
+    let consent = json!({"metadata": {"annotations": {barbless_domain::grant::policy::USABLE_BY: "web"}}});
+    env.send("PATCH", "api/v1", "secrets/sh.helm.release.v1.web.v1", &consent).await.unwrap();
+    create(&env, "web", json!({TAKE_OVER: "true"}), json!({})).await;
+    // The package renders other objects, which the adoption only finds out by reading the records.
+    says(&env, "web", "AdoptionBlocked").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

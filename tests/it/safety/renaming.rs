@@ -37,7 +37,7 @@ fn permissions() -> Value {
 async fn env_with(objects: &str) -> OperatorEnv {
     let env = OperatorEnv::new().await;
     env.publish(&plain("shop", "1.0.0", "").with("templates/config.yaml", objects));
-    let grant = json!({"packages": ["*"], "asRequested": true, "attachments": "Allowed", "attachmentPermissions": permissions()});
+    let grant = json!({"packages": ["*"], "asRequested": true, "takeOver": true, "attachments": "Allowed", "attachmentPermissions": permissions()});
     env.configure(&json!({}), &json!([grant]));
     env
 }
@@ -151,7 +151,10 @@ async fn a_chart_with_a_stateful_set_is_renamed_twice_without_a_new_generation()
     std::fs::write(folder.join("Chart.yaml"), "{apiVersion: v2, name: shop, version: 1.0.0}").unwrap();
     std::fs::write(folder.join("templates/set.yaml"), format!("{set:#}")).unwrap();
     std::fs::write(folder.join("templates/more.yaml"), OBJECTS).unwrap();
-    configure(&env, json!({"enforcement": "enforce", "grants": [{"packages": ["*"], "asRequested": true}]}));
+    configure(
+        &env,
+        json!({"enforcement": "enforce", "grants": [{"packages": ["*"], "asRequested": true, "takeOver": true}]}),
+    );
     let _operator = env.operator(&[]).await;
     let workload = async || {
         let mut set = env.object("apps/v1", "StatefulSet", "db").await;

@@ -76,7 +76,7 @@ impl TestOperator {
 }
 
 impl OperatorEnv {
-    /// A cluster with the definitions, on which packages get all that they ask for.
+    /// A cluster with the definitions, on which packages get all that they ask for, and users may adopt any release.
     pub(crate) async fn new() -> Self {
         Self::on(TestCluster::start(barbless_devcluster::Config::default()).await).await
     }
@@ -108,7 +108,7 @@ impl OperatorEnv {
     }
 
     pub(crate) fn platform(&self, platform: &Value) {
-        self.configure(platform, &json!([{"packages": ["*"], "asRequested": true}]));
+        self.configure(platform, &json!([{"packages": ["*"], "asRequested": true, "takeOver": true}]));
     }
 
     /// Puts a package into the folder, all of it at once.

@@ -645,7 +645,7 @@ reasons! {
             "The rollback would put back a password that has since been replaced.")
             .fix("To keep the current password, set the version and the other settings of that revision instead, and remove an unfinished rotation from `rotate-secrets`. To return to the earlier one, give it first."),
         TakeOverForbidden(Failed, "The user may not read the records of the Helm release to adopt, or they are in a namespace that is not granted.")
-            .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant. For another namespace, set `takeOverFrom`.")
+            .fix("Ask a user who may get all Secrets in the namespace, or set `takeOver: true` in the grant. Without the admission webhook, annotate a record with `usable-by`. For another namespace, set `takeOverFrom`.")
             .except("6 in commands that change a release"),
         TooManyObjects(Failed, "The release has more objects than the limit."),
         UninstallTimedOut(Failed, "Deleted objects still exist after the timeout.")

@@ -573,7 +573,8 @@ fn consent_name(application: &ApplicationId, target: &ObjectRef) -> String {
     }
 }
 
-fn consents(application: &ApplicationId, target: &ObjectRef, live: &Value) -> bool {
+/// Whether [`USABLE_BY`] on the object names the application.
+pub(crate) fn consents(application: &ApplicationId, target: &ObjectRef, live: &Value) -> bool {
     let name = consent_name(application, target);
     // `*` alone does not reach beyond the applications of the object's namespace.
     let matches = |pattern: &str| pattern.contains('/') == name.contains('/') && matches_glob(pattern, &name);

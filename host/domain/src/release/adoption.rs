@@ -6,6 +6,7 @@ use crate::reason::Code;
 use crate::request::{KEEP_SECRETS, TAKE_OVER_ALLOW_CHANGES, TAKE_OVER_FROM};
 
 mod changes;
+mod consent;
 mod flux;
 mod number_types;
 mod pins;
@@ -14,6 +15,7 @@ mod values;
 mod verdict;
 
 pub use changes::{changed_fields, disruptive_changes};
+pub use consent::{is_consented, needs_consent, not_consented};
 pub use flux::check_helm_releases;
 pub use number_types::IntegerSearch;
 pub use pins::{PinnedAnnotation, apply_pins, pin_annotations};

@@ -10,12 +10,13 @@ use crate::pipeline::App;
 use crate::reason::Code;
 
 /// Failures that are checked again soon, although only a person can end them.
-const NEEDS_DECISION: [Code; 6] = [
+const NEEDS_DECISION: [Code; 7] = [
     Code::RecordNotAuthentic,
     Code::ReleaseNotAdopted,
     Code::ReleaseOfApplication,
     Code::ReleaseOfHelm,
     Code::ReleaseOfOtherNamespace,
+    Code::TakeOverForbidden,
     Code::ValuesOfAnotherPackage,
 ];
 

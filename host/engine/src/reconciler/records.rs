@@ -19,9 +19,11 @@ use serde_json::{Map, Value};
 use super::environment::{Environment, cluster_failure};
 
 mod claim;
+mod consent;
 pub(crate) mod edited_secrets;
 
 pub(crate) use claim::{continued_history, unrecorded_of_former};
+pub(crate) use consent::may_adopt;
 
 /// The name of an application in [`SIGN_RECORDS`].
 #[must_use]
@@ -120,6 +122,10 @@ pub(crate) async fn read_on(
         && let Some(other) = Box::pin(cluster.release_claimant(&env.id)).await.map_err(cluster_failure)?
     {
         return Err(claim::refusal(env, &other).await);
+    }
+    // An uninstall has passed no check of consent, so its hooks do not get Helm's values.
+    if take_over && intent.is_uninstalling() && env.instance.adopts_by_consent() {
+        return Ok(history);
     }
     if (take_over || history.is_empty())
         && let Some(theirs) = cluster.helm_release(&env.id).await.map_err(cluster_failure)?

@@ -289,6 +289,13 @@ impl Instance {
         self.known_seed.map_or_else(Seed::fresh, Ok).map_err(|error| Code::NoRandomness.failure(error.to_string()))
     }
 
+    /// Whether an adoption needs the consent of the release, because nothing has checked who asks for it and the grant does
+    /// not let everybody. A preview has a caller whose access is checked.
+    pub(crate) fn adopts_by_consent(&self) -> bool {
+        let is_granted = matches!(&self.grants, Grants::Configured(trust) if trust.allows_take_over());
+        self.source_access == SourceAccess::ByConsent && !is_granted && !self.is_preview()
+    }
+
     /// Whether it only plans or renders. Time stands still for those.
     pub(crate) fn is_preview(&self) -> bool {
         self.moment.is_some()

@@ -28,20 +28,39 @@ pub(crate) async fn continued_history(
     } else {
         super::history_on(cluster, env, intent).await
     };
-    match &result {
-        Ok(history) => {
-            let former = Record::former_applications(&env.id, history);
-            env.set_release_access(match former.is_empty() {
-                true => ReleaseAccess::of(!history.is_empty(), take_over),
-                false => ReleaseAccess::Renaming(former),
-            });
+    let access = match &result {
+        Ok(history) => Box::pin(access(cluster, env, intent, history)).await,
+        Err(failure) => Err(failure.clone()),
+    };
+    let refusals = [Code::ReleaseNotAdopted, Code::ReleaseOfApplication, Code::TakeOverForbidden];
+    match access {
+        Ok(access) => {
+            env.set_release_access(access);
+            result
         }
-        Err(failure) if failure.reason == Code::ReleaseNotAdopted || failure.reason == Code::ReleaseOfApplication => {
-            env.set_release_access(ReleaseAccess::NotAdopted);
+        Err(failure) => {
+            if refusals.iter().any(|code| failure.reason == code.as_str()) {
+                env.set_release_access(ReleaseAccess::NotAdopted);
+            }
+            Err(failure)
         }
-        Err(_) => {}
     }
-    result
+}
+
+/// What the application may write of the release that has this history.
+async fn access(
+    cluster: &Cluster,
+    env: &Environment,
+    intent: &Intent,
+    history: &[Record],
+) -> Result<ReleaseAccess, Failure> {
+    let take_over = super::consent::check_take_over(cluster, env, intent, history).await?;
+    let former = Record::former_applications(&env.id, history);
+    Ok(if former.is_empty() {
+        ReleaseAccess::of(!history.is_empty(), take_over)
+    } else {
+        ReleaseAccess::Renaming(former)
+    })
 }
 
 /// The application's own records, and those that it takes over from a deleted Application.

@@ -60,6 +60,9 @@ pub(super) async fn check_plan(
     adoption: Option<Adoption<'_>>,
     may_take_unrecorded: bool,
 ) -> Result<(), Failure> {
+    if adoption.is_none() && intent.input.requests.take_over && !records::may_adopt(env).await? {
+        Box::pin(check_takes_nothing(env, plan)).await?;
+    }
     if adoption.is_some() || may_take_unrecorded {
         match Box::pin(env.cluster.helm_releases(env.id.namespace())).await {
             Err(error) if error.code() == Some(403) => {
@@ -81,6 +84,21 @@ pub(super) async fn check_plan(
         Box::pin(env.cluster.check_rbac(plan, env.instance.installer(), MANAGER)).await?;
     }
     checked
+}
+
+/// Stops a take-over without consent if it would get an object from Helm.
+async fn check_takes_nothing(env: &Environment, plan: &Plan) -> Result<(), Failure> {
+    let cluster = &env.cluster;
+    for target in plan.objects().map(|it| &it.target) {
+        let live = match cluster.get(target).await {
+            Err(barbless_cluster::Error::KindNotServed { .. }) => None,
+            live => live.map_err(cluster_failure)?,
+        };
+        if live.is_some_and(|it| adoption::needs_consent(&env.id, &it) && !cluster.imports(&env.id, target, &it)) {
+            return Err(adoption::not_consented(&env.id));
+        }
+    }
+    Ok(())
 }
 
 /// Tries the plan with dry runs, and lets the adoption judge the result.

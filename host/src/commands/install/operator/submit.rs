@@ -3,11 +3,12 @@
 use barbless_cluster::{Cluster, crd, harmless};
 use barbless_domain::application::CommandRequest;
 use barbless_domain::attachment;
-use barbless_domain::identity::ObjectRef;
+use barbless_domain::grant::policy::USABLE_BY;
+use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::install::Progress;
 use barbless_domain::install::answer::status_of;
 use barbless_domain::reason::Code;
-use barbless_domain::release::scope;
+use barbless_domain::release::{adoption, scope};
 use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, RETRY, ROLLBACK_TO};
 use barbless_engine::report::Report;
 use serde_json::Value;
@@ -17,7 +18,7 @@ use crate::commands::debug::Session;
 use crate::commands::install::application::Draft;
 use crate::commands::install::approvals::{self};
 use crate::commands::install::release::{Release, parse};
-use crate::commands::install::{Request, ask, confirmation};
+use crate::commands::install::{Request, ask, ask_if_allowed, confirmation};
 
 /// Returns the Application as it was written. The operator has to stay within the plan.
 pub(super) async fn write(
@@ -64,6 +65,9 @@ pub(super) async fn write(
             ..CommandRequest::new(parse(&stored)?.generation(), jiff::Timestamp::now())
         };
         draft.annotate(COMMAND, command.to_annotation());
+        if request.args.take_ownership {
+            Box::pin(consent_to_adoption(session, &release.id)).await?;
+        }
         approvals.create(session, &mut created).await?;
         send(session, &session.cluster, release, &draft).await
     };
@@ -94,6 +98,20 @@ fn remove_replaced_rollback(stored: &mut Value, release: &Release) {
         annotations
             .retain(|name, value| name != ROLLBACK_TO || *value != before["metadata"]["annotations"][ROLLBACK_TO]);
     }
+}
+
+/// Annotates the newest release record, because an operator without its webhook cannot tell that this user may read it.
+async fn consent_to_adoption(session: &Session, id: &ApplicationId) -> Result<(), Report> {
+    let secret = Gvk { group: String::new(), version: "v1".to_owned(), kind: "Secret".to_owned() };
+    let labels = format!("owner=helm,name={}", id.release_name());
+    let listed = ask_if_allowed(session, session.cluster.list(&secret, Some(id.namespace()), &labels)).await?;
+    let records = listed.unwrap_or_default();
+    let newest = records.iter().max_by_key(|it| it["metadata"]["labels"]["version"].as_str()?.parse::<u32>().ok());
+    if let Some(record) = newest.filter(|_| !adoption::is_consented(id, &records)) {
+        let consent = [(USABLE_BY.to_owned(), id.name().to_owned())].into();
+        ask_if_allowed(session, session.cluster.annotate_unchanged(record, &consent)).await?;
+    }
+    Ok(())
 }
 
 /// Fails if somebody has changed a request in the annotations since the draft was made. That leaves the generation as it is.

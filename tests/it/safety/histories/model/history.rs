@@ -43,6 +43,7 @@ pub(super) fn configuration(rule: GrantRule, is_suspended: bool) -> Value {
         _ => json!({"packages": ["*"], "permissions": package::permissions(rule == GrantRule::Wide)}),
     };
     grant["attachments"] = "Allowed".into();
+    grant["takeOver"] = true.into();
     let modules = if is_suspended { json!({}) } else { json!({"storage": "1.0.0"}) };
     json!({"kind": "OperatorConfiguration", "enforcement": "enforce", "platform": {"modules": modules}, "grants": [grant]})
 }

@@ -479,7 +479,7 @@ impl Desired {
             {"apiGroups": ["apiextensions.k8s.io"], "kinds": ["CustomResourceDefinition"], "verbs": ["apply"], "cluster": true},
             {"apiGroups": ["gateway.networking.k8s.io"], "kinds": ["HTTPRoute"], "verbs": ["apply"]},
         ]);
-        let grant = json!({"packages": ["*"], "permissions": permissions, "attachments": "Approved"});
+        let grant = json!({"packages": ["*"], "permissions": permissions, "attachments": "Approved", "takeOver": true});
         let rule = json!({"packages": ["*"], "attach": [extension("image-mirror", &json!({"mirrors": {"docker.io": "hub.test"}}))]});
         let required = Vec::from_iter(self.has_required_mirror.then_some(rule));
         json!({"kind": "OperatorConfiguration", "enforcement": "enforce", "grants": [grant], "extensions": required})
