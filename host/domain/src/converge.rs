@@ -49,6 +49,8 @@ pub enum Input {
     GlobalValues(Arc<Value>),
     /// The platform without what modules add to it.
     Platform(Platform),
+    /// The names that a ModuleConfig disables, and that the platform does not have. Only their releases are purged.
+    MissingDisabled(BTreeSet<String>),
     /// The names of all releases of modules.
     Discovered(Ticket, Result<Vec<String>, Failure>),
     /// How a purge ended.
@@ -153,6 +155,8 @@ pub struct Scheduler {
     disabled: BTreeSet<String>,
     /// Explicitly disabled modules that are not in the graph.
     disabled_external: BTreeSet<String>,
+    /// See [`Input::MissingDisabled`].
+    missing_disabled: BTreeSet<String>,
     /// An earlier process has written the global values down.
     inherited: bool,
     /// Converges in a row for [`Reason::AfterAllValuesChanged`].
@@ -241,6 +245,7 @@ impl Scheduler {
             doubtful: Vec::new(),
             disabled: BTreeSet::new(),
             disabled_external: BTreeSet::new(),
+            missing_disabled: BTreeSet::new(),
             inherited: found.get(&ModuleId::GLOBAL).is_some_and(Option::is_some),
             repeats: 0,
             converges: Bucket::new(Resource::Reconciliations, &Default::default()),
@@ -270,6 +275,12 @@ impl Scheduler {
             Input::Platform(base) => {
                 if std::mem::replace(&mut self.base, base) != self.base {
                     self.request_converge(Reason::PlatformChanged);
+                }
+            }
+            Input::MissingDisabled(names) => {
+                if std::mem::replace(&mut self.missing_disabled, names) != self.missing_disabled {
+                    self.discovered = false;
+                    self.request_converge(Reason::KubeConfigChanged);
                 }
             }
             Input::Discovered(ticket, releases) => self.releases_discovered(ticket, releases),

@@ -83,18 +83,25 @@ async fn take_stock(
         writes.push(async move { cluster.put_module(id.name(), &spec).await.map(|seen| (*module, seen)) });
     }
     let seen = BTreeMap::from_iter(try_join_all(writes).await?);
-    let removed = Code::ModuleRemoved
-        .failure("the platform no longer has this module: its hooks and webhooks do not run")
-        .hint("it is purged when a converge has finished; see barbless debug queue list");
+    let releases = cluster.module_releases(&modules.namespace).await?;
     for module in cluster.modules().await? {
-        if module.namespace == modules.namespace
-            && set.graph.id(&module.name).is_none()
-            && !set.unavailable.contains(&module.name)
-        {
-            cluster.refuse_module(&module, &removed).await?;
+        let name = &module.name;
+        if module.namespace != modules.namespace || set.graph.id(name).is_some() || set.unavailable.contains(name) {
+            continue;
+        }
+        // Nothing answers them any more.
+        shared.registrar.withdraw(name).await?;
+        if releases.contains(name) || module.recorded().has_begun() {
+            let missing = Code::ModuleRemoved
+                .failure(
+                    "the platform no longer has this module: its objects stay, and its hooks and webhooks do not run",
+                )
+                .hint("restore it, or set spec.enabled to false in its ModuleConfig to uninstall it without its hooks");
+            cluster.refuse_module(&module, &missing).await?;
+        } else {
+            cluster.delete_module(name).await?;
         }
     }
-    let releases = cluster.module_releases(&modules.namespace).await?;
     let mut present = Found::new();
     for (module, object) in &seen {
         let name = &object.name;
@@ -308,7 +315,7 @@ impl<'a> Conductor<'a> {
         const DELETED: &str = "a Module was deleted";
         let (changes, mut wishes) = mpsc::channel(1);
         let (shared, modules, set) = (self.shared, self.modules, &Arc::clone(&self.set));
-        let following = Box::pin(configs::follow(shared, (modules, set), seen, changes));
+        let following = Box::pin(configs::follow(shared, (modules, set), seen, changes, self.inputs.clone()));
         let mut sets = modules.current.subscribe();
         sets.mark_changed();
         let mut configuration = self.shared.fleet.configuration();

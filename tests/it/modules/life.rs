@@ -88,7 +88,7 @@ async fn global_hooks_run_around_the_modules_and_their_values_reach_modules_and_
 }
 
 #[tokio::test]
-async fn the_next_process_purges_unknown_releases_and_leaves_the_rest_alone() {
+async fn a_missing_module_stays_until_it_is_disabled_and_the_rest_is_left_alone() {
     let platform = TestPlatform::new().await;
     platform.put("global-hooks", &global(&[("count", "onStartup: 1")]));
     platform.configure("global", json!({"settings": {"most": 9}})).await;
@@ -112,6 +112,8 @@ async fn the_next_process_purges_unknown_releases_and_leaves_the_rest_alone() {
     platform.has("db", "Stalled", "True/HookInitializationFailed").await;
     platform.configure("db", json!({"enabled": true})).await;
     converged(&second).await;
+    platform.shows("old", "word", json!("hello")).await;
+    platform.configure("old", json!({"enabled": false})).await;
     platform.wait_for_object(crd::gvk("Module"), "", "old", Value::is_null).await;
     platform.shows("old", "word", Value::Null).await;
     assert_eq!(platform.env.cluster.module_releases(&platform.namespace()).await.unwrap(), ["db", "global"]);

@@ -290,9 +290,19 @@ fn the_start_has_its_order_and_ties_go_by_name() {
         "GlobalHookWaitKubernetesSynchronization",
         "ConvergeModules OperatorStartup WaitAfterAll",
         "DiscoverHelmReleases",
-        "ModulePurge old",
     ];
     assert_eq!(only(&simulation.tasks, "main "), tasks.map(|task| format!("main {task}")));
+}
+
+#[test]
+fn the_release_of_a_missing_module_is_purged_only_when_that_module_is_disabled() {
+    let mut simulation = SchedulerSimulation::new(vec![module("a", None, &[])]);
+    simulation.settle();
+    for (disabled, purges) in [("another", &[][..]), ("old", &["main ModulePurge old"])] {
+        simulation.input(Input::MissingDisabled([disabled.to_owned()].into()));
+        simulation.settle();
+        assert_eq!(Vec::from_iter(simulation.tasks.iter().filter(|it| it.contains("ModulePurge"))), purges);
+    }
 }
 
 #[test]

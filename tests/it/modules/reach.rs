@@ -196,6 +196,7 @@ async fn a_module_is_installed_restored_pruned_and_purged_in_a_namespace_of_its_
     operator.stop().await;
 
     std::fs::remove_dir_all(platform.env.path("platform/modules/my-dns")).unwrap();
+    platform.configure("my-dns", json!({"enabled": false})).await;
     let operator = platform.operator(&[]).await;
     platform.finds(&server, Value::is_null).await;
     platform.finds(&hello, Value::is_null).await;

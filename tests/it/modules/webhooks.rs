@@ -134,13 +134,14 @@ async fn admission_webhooks_stay_within_their_grant_and_go_with_their_module() {
     platform.ready("policy").await;
     ban(&platform, "worse").await;
 
-    // Nor does a module that is gone hold up the converge after which it is purged.
+    // Nor does a module that is gone hold up the converge.
     operator.stop().await;
     std::fs::remove_dir_all(platform.env.path("platform/modules/policy")).unwrap();
     platform.put("modules/second", &module("second", "critical: true"));
     let operator = platform.operator(HTTPS).await;
     platform.ready("second").await;
     registration(&platform, Validating, Value::is_null).await;
+    platform.configure("policy", json!({"enabled": false})).await;
     platform.wait_for_object(crd::gvk("Module"), "", "policy", Value::is_null).await;
     operator.stop().await;
 }
@@ -287,6 +288,7 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_a_module() {
     std::fs::remove_dir_all(platform.env.path("platform/modules/policy")).unwrap();
     platform.put("modules/other", &module("other", ""));
     let operator = platform.env.operator_on(router, &flags).await;
+    platform.configure("policy", json!({"enabled": false})).await;
     platform.wait_for_object(crd::gvk("Module"), "", "policy", Value::is_null).await;
     operator.stop().await;
     assert_eq!(*forbidden.lock().unwrap(), [].into());

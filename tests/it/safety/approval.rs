@@ -424,6 +424,7 @@ async fn the_removal_of_a_module_deletes_no_pvc_without_approval() {
     operator.stop().await;
 
     std::fs::remove_dir_all(platform.env.path("platform/modules/old")).unwrap();
+    platform.configure("old", json!({"enabled": false})).await;
     platform.configure("base", json!({"enabled": false})).await;
     let operator = platform.operator(&[]).await;
     platform.has("db", "Stalled", WAITING).await;

@@ -220,7 +220,8 @@ async fn a_module_that_is_missing_for_one_start_keeps_its_password() {
         platform.put("modules/other", &module("other", ""));
         std::fs::remove_dir_all(platform.env.path("platform/modules/db")).unwrap();
         let operator = platform.operator(&[]).await;
-        platform.wait_for_object(crd::gvk("Module"), "", "db", Value::is_null).await;
+        platform.has("db", "Ready", "False/ModuleRemoved").await;
+        converged(&operator).await;
         operator.stop().await;
     }
     assert_eq!(passwords[0], passwords[1]);

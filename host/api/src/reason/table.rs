@@ -823,7 +823,8 @@ reasons! {
         GlobalValuesUnsettled(Failed, "The global hooks keep changing the global values; see `ConvergeLoop`."),
         ModuleNotLoaded(Failed, "A conversion request arrived for a module that is not loaded.")
             .fix("Enable the module, or use the stored version of the resource."),
-        ModuleRemoved(Failed, "The platform no longer has this module. It is purged after the next converge."),
+        ModuleRemoved(Failed, "The platform no longer has this module. Its objects stay, and its hooks do not run.")
+            .fix("Restore the module, or disable it in its ModuleConfig to uninstall it."),
         NoConversion(Failed, "No hook converts between the requested versions of the CRD.")
             .fix("Declare the missing step in a conversion binding."),
         NoModules(NotFound, "The `modules/` folder is missing, unreadable or empty.")

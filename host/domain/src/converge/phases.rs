@@ -171,9 +171,7 @@ impl Scheduler {
                 .hint("modules do not see the last change: make the hooks set the same values for the same cluster")
         });
         self.tell(ModuleId::GLOBAL, Event::Unsettled(why));
-        // A frozen module suggests an incomplete folder, so the modules that the folder lacks are not purged.
-        let is_complete = self.modules.iter().all(|it| it.verdict.frozen().is_none());
-        if is_complete && !std::mem::replace(&mut self.discovered, true) {
+        if !std::mem::replace(&mut self.discovered, true) {
             self.add(QueueId::MAIN, Position::After, vec![Task::DiscoverHelmReleases]);
         }
         self.end(QueueId::MAIN, Ok(()));

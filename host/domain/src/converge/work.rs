@@ -253,8 +253,9 @@ impl Scheduler {
     pub(super) fn releases_discovered(&mut self, ticket: Ticket, releases: Result<Vec<String>, Failure>) {
         let Some((queue, _)) = self.answered(ticket) else { return };
         let outcome = releases.map(|releases| {
-            let unknown = releases.into_iter().filter(|name| self.graph.id(name).is_none());
-            let purges = unknown.take(limits::PURGES).map(Task::ModulePurge).collect();
+            let missing = releases.into_iter().filter(|name| self.graph.id(name).is_none());
+            let disabled = missing.filter(|name| self.missing_disabled.contains(name));
+            let purges = disabled.take(limits::PURGES).map(Task::ModulePurge).collect();
             self.add(queue, Position::After, purges);
         });
         self.end(queue, outcome);

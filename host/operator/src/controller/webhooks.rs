@@ -89,7 +89,7 @@ async fn answer(shared: &Shared, route: &Route, body: Bytes) -> Result<(&'static
             Code::ModuleNotLoaded.failure("it is not loaded").hint("enable it, or use the stored version"),
         ),
         None if modules.may_have(&route.module) => return Err("the module is not loaded".into()),
-        // It is purged after the first converge, which it must not hold up.
+        // The platform no longer has the module, and its webhooks are being withdrawn.
         None => Response::Skipped,
     };
     Ok((response.result(), Json(response.review(&route.module, &uid)).into_response()))

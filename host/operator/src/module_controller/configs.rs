@@ -9,7 +9,7 @@ use std::time::Duration;
 use barbless_cluster::crd::{IGNORED_MODULE_CONFIG_FIELDS, Maintenance, ModuleConfigSpec};
 use barbless_cluster::{MODULE, MODULE_CONFIG, SeenModule};
 use barbless_domain::application::AnnotationRequests;
-use barbless_domain::converge::{ModuleId, ModuleInput};
+use barbless_domain::converge::{Input, ModuleId, ModuleInput};
 use barbless_domain::event::{Failure, RefusedRequest};
 use barbless_domain::package::nearest;
 use barbless_domain::reason::Code;
@@ -38,6 +38,10 @@ struct Config {
 }
 
 impl Config {
+    fn disables(&self) -> bool {
+        self.spec.as_ref().is_some_and(|spec| spec.enabled == Some(false))
+    }
+
     fn of(object: &Value) -> Self {
         Self {
             uid: object["metadata"]["uid"].clone(),
@@ -61,6 +65,7 @@ pub(super) async fn follow(
     (all, modules): (&Modules, &ModuleSet),
     started: &BTreeMap<ModuleId, SeenModule>,
     changes: mpsc::Sender<Vec<(ModuleId, ModuleInput)>>,
+    scheduler: mpsc::UnboundedSender<Input>,
 ) {
     let mut configs = Objects::watch(&shared.cluster, MODULE_CONFIG, Config::of);
     let mut objects = Objects::watch(&shared.cluster, MODULE, SeenModule::of);
@@ -69,7 +74,7 @@ pub(super) async fn follow(
     objects.changed().await;
     let mut judged: BTreeMap<String, Judged> = BTreeMap::new();
     let (mut wishes, mut again) = (BTreeMap::new(), BTreeSet::new());
-    let mut purge_requests = Vec::new();
+    let (mut purge_requests, mut missing_disabled) = (Vec::new(), None);
     let (mut retries, mut problems) = (tokio::time::interval(PAUSE), all.problems.subscribe());
     loop {
         let (mut changed, mut unreported) = (Vec::new(), Vec::new());
@@ -100,6 +105,13 @@ pub(super) async fn follow(
         let requests = Vec::from_iter(requests.filter(|it| *it != AnnotationRequests::default()));
         let retries_purge = std::mem::replace(&mut purge_requests, requests) != purge_requests;
         if (retries_purge || !changed.is_empty()) && changes.send(changed).await.is_err() {
+            return;
+        }
+        let disabled = configs.by_name.iter().filter(|(name, it)| it.disables() && modules.graph.id(name).is_none());
+        let disabled = BTreeSet::from_iter(disabled.map(|(name, _)| name.clone()));
+        if missing_disabled.replace(disabled.clone()).as_ref() != Some(&disabled)
+            && scheduler.send(Input::MissingDisabled(disabled)).is_err()
+        {
             return;
         }
         for name in unreported {
@@ -140,6 +152,10 @@ async fn judge(
         if modules.unavailable.contains(name) {
             let failure = Code::ModuleNotLoaded.failure("the module cannot be loaded, so this has no effect yet");
             return Err(failure.hint(format!("see barbless why module/{name}")));
+        }
+        if config.disables() && seen.is_some() {
+            // It uninstalls a module that has left the platform, whose schema is unknown.
+            return Ok((1, json!({})));
         }
         let names: Vec<&str> = modules.ids().map(|id| id.name()).collect();
         let hint =

@@ -1,4 +1,4 @@
-//! Removes a module whose package is gone.
+//! Removes a disabled module whose package is gone.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ pub(super) async fn purge(services: Arc<Services>, instance: Instance) -> Result
         Ok(()) => services.cluster.delete_module(id.name()).await.map_err(cluster_failure),
         Err(Answer::NeedsApproval(pending)) => {
             let PendingDecision { mut failure, subject } = *pending;
-            failure.message += "; cause: the modules folder no longer has this module";
+            failure.message += "; cause: its ModuleConfig disables it";
             let deletion = if let PendingSubject::Deletion(it) = &subject { Some(it.into()) } else { None };
             Box::pin(ask_for_approval(&services.cluster, &id, &failure, deletion)).await.map_err(cluster_failure)?;
             Err(failure)
