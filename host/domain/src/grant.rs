@@ -356,11 +356,16 @@ pub fn allows_hook_read(application: &ApplicationId, grant: &Grant, request: Req
         Request::Read { gvk, namespace, .. } if !namespace.is_empty() && !application.may_enter(namespace) => {
             out_of_reach(application, &format_args!("read of {gvk}"), namespace)
         }
+        Request::Read { gvk, namespace, scope, .. }
+            if !application.is_module() && Place::of_request(gvk, scope, namespace) == Place::AllNamespaces =>
+        {
+            out_of_reach(application, &format_args!("read of {gvk}"), namespace)
+        }
         _ => allows(application, grant, request),
     }
 }
 
-/// Unlike hooks, templates can be granted named other namespaces.
+/// Unlike hooks, templates can be granted named other namespaces, and a list across all of them.
 fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
     let Wanted { application, gvk, name, place, .. } = *wanted;
     let what = name.map_or_else(|| format!("list of {gvk}"), |name| format!("read of {gvk} {name:?}"));
@@ -374,8 +379,8 @@ fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
         return Decision::Allow;
     }
     match (place, wanted.not_granted(grant, &what)) {
-        (Place::AllNamespaces, _) if !application.is_module() => {
-            let why = "an application cannot read all namespaces";
+        (Place::AllNamespaces, _) if !application.is_module() && name.is_some() => {
+            let why = "the kind is namespaced";
             deny(Code::ForeignNamespace.as_str(), &what, why, "name the namespace, for example .Release.Namespace")
         }
         (Place::Namespace(other), Decision::Deny(denial)) if !application.may_enter(other) => {

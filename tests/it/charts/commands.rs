@@ -128,16 +128,16 @@ fn an_api_service_is_waited_for_until_its_service_has_a_pod() {
 }
 
 #[test]
-fn the_first_render_sees_the_charts_crds_and_only_its_own_namespace() {
+fn the_first_render_sees_the_charts_crds_and_lists_all_namespaces() {
     let kite = r#"{{ if .Capabilities.APIVersions.Has "example.com/v1/Kite" }}
 apiVersion: example.com/v1
 kind: Kite
-metadata: {name: "of-{{ range (lookup "v1" "ServiceAccount" "" "").items }}{{ .metadata.namespace }}-{{ end }}only"}
+metadata: {name: "of-{{ range (lookup "v1" "ServiceAccount" "" "").items }}{{ .metadata.namespace }}-{{ end }}end"}
 {{ end }}"#;
     let dir = tempfile::tempdir().unwrap();
     let folder = chart(dir.path(), "web", &[("crds/kite.yaml", CRD), ("templates/kite.yaml", kite)]);
     let (plan, _) = run("plan", &folder, &[], 3);
-    assert!(plan.contains("of-default-only"), "{plan}");
+    assert!(plan.contains("of-default-") && plan.contains("-kube-system-"), "{plan}");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Compares sets of permissions, and describes the difference to an administrator.
 
 use super::needs::consolidate;
-use super::reach::{Place, Wanted};
+use super::reach::{Place, Wanted, lists_all_namespaces};
 use super::{Permission, Verb, kinds, matches_glob};
 use crate::identity::{ApplicationId, Gvk};
 
@@ -32,7 +32,9 @@ pub fn added(application: &ApplicationId, new: &[Permission], old: &[Permission]
                 let candidates = Vec::from_iter(old.iter().filter(|it| wanted.has_kind(it) && has_names(it, line)));
                 let mut places = namespaces(application, line);
                 places.retain(|place| !candidates.iter().any(|it| namespaces(application, it).contains(place)));
-                let cluster = line.cluster && !candidates.iter().any(|it| it.cluster);
+                places.retain(|place| *place != "*" || application.is_module() || verb == Verb::Watch);
+                let adds_list = !application.is_module() && places.contains(&"*");
+                let cluster = adds_list || (line.cluster && !candidates.iter().any(|it| it.cluster));
                 if cluster || !places.is_empty() {
                     added.push(Permission {
                         api_groups: vec![group.clone()],
@@ -55,7 +57,8 @@ fn has_names(old: &Permission, line: &Permission) -> bool {
     line.names.as_ref().map_or_else(|| has("*"), |names| names.iter().all(|name| has(name)))
 }
 
-/// The namespaces that a permission reaches. For an application, a wildcard stands at most for its own.
+/// The namespaces that a permission reaches. For an application, a wildcard stands at most for its own, and `*` is
+/// the list across all namespaces.
 fn namespaces<'a>(application: &'a ApplicationId, line: &'a Permission) -> Vec<&'a str> {
     let own = application.namespace();
     let Some(patterns) = &line.namespaces else { return vec![own] };
@@ -63,7 +66,8 @@ fn namespaces<'a>(application: &'a ApplicationId, line: &'a Permission) -> Vec<&
         true => matches_glob(it, own).then_some(own),
         false => Some(it.as_str()),
     });
-    std::collections::BTreeSet::from_iter(reached).into_iter().collect()
+    let all = lists_all_namespaces(line).then_some("*");
+    std::collections::BTreeSet::from_iter(reached.chain(all)).into_iter().collect()
 }
 
 /// One permission in plain words, such as "read Secrets in shop".
@@ -96,6 +100,7 @@ pub fn describe(application: &ApplicationId, line: &Permission) -> String {
         line.kinds.iter().all(|kind| kinds::is_cluster_scoped(&gvk(kind)))
     });
     let text = match namespaces(application, line) {
+        _ if !application.is_module() && lists_all_namespaces(line) => format!("{text} in all namespaces"),
         places if line.cluster && (is_cluster_scoped || places.is_empty()) => format!("{text} in the whole cluster"),
         places if line.cluster => format!("{text} in {}, or in the whole cluster if not namespaced", enumerate(places)),
         places => format!("{text} in {}", enumerate(places)),

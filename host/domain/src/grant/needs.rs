@@ -122,8 +122,8 @@ impl MissingPermission {
         let Permission { api_groups, kinds, verbs, namespaces, cluster, .. } = &self.permission;
         let gvk = Gvk { group: api_groups.first()?.clone(), version: String::new(), kind: kinds.first()?.clone() };
         let place = match namespaces.iter().flatten().next().map(String::as_str) {
-            _ if *cluster => Place::Cluster,
             Some("*") => Place::AllNamespaces,
+            _ if *cluster => Place::Cluster,
             namespace => Place::Namespace(namespace.unwrap_or(application.namespace())),
         };
         let wanted = Wanted { application, verb: *verbs.first()?, gvk: &gvk, name: self.name.as_deref(), place };

@@ -71,8 +71,9 @@ impl<'a> Wanted<'a> {
         let mut patterns = line.namespaces.iter().flatten();
         match self.place {
             Place::Cluster => line.cluster,
-            Place::AllNamespaces => self.application.is_module() && patterns.any(|it| it == "*"),
-            // No wildcard takes an application out of its namespace.
+            Place::AllNamespaces if self.application.is_module() => patterns.any(|it| it == "*"),
+            Place::AllNamespaces => self.verb == Verb::Watch && self.name.is_none() && lists_all_namespaces(line),
+            // Apart from that list, no wildcard takes an application out of its namespace.
             Place::Namespace(name) if !self.application.may_enter(name) => {
                 dns_label("namespace", name).is_ok() && patterns.any(|it| it == name)
             }
@@ -129,7 +130,8 @@ impl<'a> Wanted<'a> {
             verbs: vec![self.verb],
             names: self.name.filter(|_| self.needs_exact_name(grant)).map(|it| vec![it.to_owned()]),
             namespaces: namespace.map(|it| vec![it.to_owned()]),
-            cluster: self.place == Place::Cluster,
+            cluster: self.place == Place::Cluster
+                || (self.place == Place::AllNamespaces && !self.application.is_module()),
         }
     }
 
@@ -138,6 +140,11 @@ impl<'a> Wanted<'a> {
         let hint = Requester::Package.remedy(&[self.permission(grant)]);
         deny(Code::NotGranted.as_str(), what, format!("{self} is not granted"), hint)
     }
+}
+
+/// Whether a permission lets the templates of an application list objects across all namespaces.
+pub(super) fn lists_all_namespaces(line: &Permission) -> bool {
+    line.cluster && line.verbs.contains(&Verb::Watch) && line.namespaces.iter().flatten().any(|it| it == "*")
 }
 
 impl fmt::Display for Wanted<'_> {
@@ -164,5 +171,7 @@ pub fn sees(application: &ApplicationId, grant: &Grant, gvk: &Gvk, object: &Valu
         return true;
     }
     let place = Place::of(metadata["namespace"].as_str().unwrap_or_default());
-    Wanted { application, verb: Verb::Watch, gvk, name: Some(name), place }.is_in(grant)
+    let wanted = Wanted { application, verb: Verb::Watch, gvk, name: Some(name), place };
+    let whole_list = Wanted { name: None, place: Place::AllNamespaces, ..wanted };
+    wanted.is_in(grant) || (!application.is_module() && whole_list.is_in(grant))
 }

@@ -150,7 +150,7 @@ proptest! {
         let application = &web();
         prop_assert_eq!(added(application, &new, &new), []);
         let [more, new, old] = [added(application, &new, &old), new, old].map(Grant::with);
-        let places = [Place::Cluster, Place::Namespace("shop"), Place::Namespace("system"), Place::Namespace("stage")];
+        let places = [Place::Cluster, Place::AllNamespaces, Place::Namespace("shop"), Place::Namespace("system"), Place::Namespace("stage")];
         for (group, kind) in GROUPS[..3].iter().flat_map(|group| ["Role", "Secret", "Pod"].map(|kind| (group, kind))) {
             let gvk = &Gvk { group: (*group).into(), version: "v1".into(), kind: kind.into() };
             for (verb, place) in places.into_iter().flat_map(|it| [(Verb::Watch, it), (Verb::Apply, it)]) {

@@ -61,6 +61,26 @@ fn other_namespaces_and_reading_crds_need_an_explicit_grant() {
 }
 
 #[test]
+fn only_templates_list_all_namespaces_and_only_with_a_permission_for_the_whole_cluster() {
+    let gvk = Gvk::parse("v1", "Service").unwrap();
+    let list = Request::Read { gvk: &gvk, namespace: "", name: None, scope: Scope::Namespaced };
+    let elsewhere = json!({"metadata": {"namespace": "db", "name": "a"}});
+    let grant =
+        |reach: &str| Grant::with(parsed(&format!("[{{apiGroups: [''], kinds: [Service], verbs: [watch], {reach}}}]")));
+    let missing = MissingPermission::of_request(&app(), &Grant::none(), list, "lookup");
+    for (grant, expected) in [
+        (grant("namespaces: ['*']"), false),
+        (grant("cluster: true"), false),
+        (grant("namespaces: ['*'], cluster: true"), true),
+        (Grant::none().extended(&missing), true),
+    ] {
+        let is_allowed = crate::grant::allows(&app(), &grant, list).into_result().is_ok();
+        assert_eq!([is_allowed, sees(&app(), &grant, &gvk, &elsewhere)], [expected; 2], "{grant:?}");
+        assert!(crate::grant::allows_hook_read(&app(), &grant, list).into_result().is_err());
+    }
+}
+
+#[test]
 fn release_records_of_another_namespace_stay_hidden() {
     let grant = Grant::with(parsed("[{apiGroups: [''], kinds: ['*'], verbs: [watch, apply], namespaces: [db]}]"));
     let (gvk, record) = (Gvk::parse("v1", "Secret").unwrap(), "sh.helm.release.v1.db.v1");

@@ -99,14 +99,7 @@ impl ClusterLookup {
                 ));
             }
         };
-        let namespace = match namespace {
-            _ if resource.scope == Scope::Cluster => "",
-            "" if name.is_empty() && !self.application.is_module() => {
-                tracing::warn!(application = %self.application, kind = gvk.kind, "lookup in all namespaces lists only the application's own");
-                self.application.namespace()
-            }
-            named => named,
-        };
+        let namespace = if resource.scope == Scope::Cluster { "" } else { namespace };
         // Charts build such names by mistake. In Helm they find nothing, and only a name that is no path segment fails.
         if grant::bad_name(gvk, name).is_some() && !matches!(name, "" | "." | "..") && !name.contains(['/', '%']) {
             return Ok(json!({}));
