@@ -715,7 +715,7 @@ spec:
                   type: object
                 type: array
               approvalRevokedTime:
-                description: Since when no ApplicationApproval covers the installed revision, RFC 3339.
+                description: When the ApplicationApproval from Git that covered the installed revision was deleted, RFC 3339.
                 nullable: true
                 type: string
               blockedBy:
@@ -1985,7 +1985,7 @@ spec:
                   type: object
                 type: array
               approvalRevokedTime:
-                description: Since when no ApplicationApproval covers the installed revision, RFC 3339.
+                description: When the ApplicationApproval from Git that covered the installed revision was deleted, RFC 3339.
                 nullable: true
                 type: string
               blockedBy:

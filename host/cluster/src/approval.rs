@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use barbless_domain::attachment::policy::AttachmentRequest;
+use barbless_domain::gitops::is_applied_with_others;
 use barbless_domain::grant::approval::{Approval, ApprovalRequest};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use futures::{Stream, StreamExt as _};
@@ -12,6 +13,15 @@ use serde_json::{Value, json};
 use crate::application::MANAGER;
 use crate::request::Target;
 use crate::{Cluster, Error, WatchEvent, WatchSpec};
+
+/// One step of [`Cluster::watch_approvals`].
+#[derive(Debug)]
+pub struct ApprovalChange {
+    /// All approvals.
+    pub current: Vec<Approval>,
+    /// The approvals from Git that it has deleted.
+    pub pruned: Vec<Approval>,
+}
 
 fn gvk() -> Gvk {
     crate::crd::gvk("ApplicationApproval")
@@ -48,18 +58,33 @@ impl Cluster {
         Ok(self.list(&gvk(), None, "").await?.iter().filter_map(approval_of).collect())
     }
 
-    /// All approvals after each change, or why the watch is interrupted.
-    pub fn watch_approvals(&self) -> impl Stream<Item = Result<Vec<Approval>, String>> + Send + use<> {
-        let mut all = BTreeMap::new();
+    /// The approvals after each change, or why the watch is interrupted.
+    pub fn watch_approvals(&self) -> impl Stream<Item = Result<ApprovalChange, String>> + Send + use<> {
+        let mut all: BTreeMap<String, (Option<Approval>, bool)> = BTreeMap::new();
         let name = |object: &Value| object["metadata"]["name"].to_string();
+        let read = |object: &Value| (approval_of(object), is_applied_with_others(&object["metadata"]));
         self.watch(WatchSpec::all(gvk(), None)).map(move |event| {
+            let mut deleted = Vec::new();
             match event {
-                WatchEvent::Synced(objects) => all = objects.iter().map(|it| (name(it), approval_of(it))).collect(),
-                WatchEvent::Applied(object) => drop(all.insert(name(&object), approval_of(&object))),
-                WatchEvent::Deleted(object) => drop(all.remove(&name(&object))),
+                WatchEvent::Synced(objects) => {
+                    let listed = objects.iter().map(|it| (name(it), read(it))).collect();
+                    let earlier = std::mem::replace(&mut all, listed);
+                    deleted.extend(earlier.into_iter().filter(|(name, _)| !all.contains_key(name)).map(|it| it.1));
+                }
+                WatchEvent::Applied(object) => {
+                    let earlier = all.insert(name(&object), read(&object));
+                    deleted.extend(earlier.filter(|_| object["metadata"]["deletionTimestamp"].is_string()));
+                }
+                WatchEvent::Deleted(object) => deleted.extend(all.remove(&name(&object))),
                 WatchEvent::Failed { reason, message } => return Err(format!("{reason}: {message}")),
             }
-            Ok(all.values().flatten().cloned().collect())
+            Ok(ApprovalChange {
+                current: all.values().filter_map(|(approval, _)| approval.clone()).collect(),
+                pruned: deleted
+                    .into_iter()
+                    .filter_map(|(approval, is_from_git)| approval.filter(|_| is_from_git))
+                    .collect(),
+            })
         })
     }
 

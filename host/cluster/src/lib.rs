@@ -62,7 +62,7 @@ mod write_recovery;
 mod tests;
 
 pub use application::{ApplicationEvent, MalformedApplication};
-pub use approval::{approval_object, attachment_approval_object};
+pub use approval::{ApprovalChange, approval_object, attachment_approval_object};
 #[doc(inline)]
 pub use barbless_api::crd;
 #[doc(inline)]

@@ -105,7 +105,7 @@ pub fn is_prunable_by(owner: &str, metadata: &Value) -> bool {
     owners.iter().any(|it| is_meant(&it.name) && !it.keeps(metadata))
 }
 
-/// Whether an Application is written and deleted together with the objects that it needs, in no particular order.
+/// Whether an Application or an approval is written and deleted together with other objects, in no particular order.
 #[must_use]
 pub fn is_applied_with_others(metadata: &Value) -> bool {
     metadata["annotations"][AWAIT_PACKAGE] == "true" || GitOwner::of(metadata).is_some()

@@ -163,6 +163,7 @@ impl Operator {
             shards: watch::Sender::default(),
             being_signed: watch::Sender::default(),
             approvals: watch::Sender::default(),
+            pruned_approvals: watch::Sender::default(),
             permission_sink: std::sync::OnceLock::new(),
         });
         probes.show(&shared);

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use barbless_catalog::Catalogue;
 use barbless_cluster::{Cluster, Fence};
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::release::revocation::PrunedApprovals;
 use barbless_domain::shard::Shard;
 use barbless_engine::reconciler::{AutoGrant, KnownApprovals, PermissionSink, Registrar, Services};
 
@@ -39,6 +40,7 @@ pub struct Shared {
     /// They start once their release records are signed.
     pub(crate) being_signed: tokio::sync::watch::Sender<BTreeSet<ApplicationId>>,
     pub(crate) approvals: tokio::sync::watch::Sender<KnownApprovals>,
+    pub(crate) pruned_approvals: tokio::sync::watch::Sender<PrunedApprovals>,
     pub(crate) permission_sink: OnceLock<Arc<dyn PermissionSink>>,
 }
 

@@ -50,7 +50,7 @@ pub struct ApplicationStatus {
     /// The requests for actions that are under way, and the last five that have ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<super::ActionSummary>,
-    /// Since when no ApplicationApproval covers the installed revision, RFC 3339.
+    /// When the ApplicationApproval from Git that covered the installed revision was deleted, RFC 3339.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval_revoked_time: Option<String>,
     /// The schedules of hooks. A time that no operator has handled leads to one run.

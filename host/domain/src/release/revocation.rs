@@ -41,3 +41,38 @@ pub fn lost_approvals(
 pub fn is_same_commit(revoked: Timestamp, deleted: Timestamp) -> bool {
     revoked.duration_since(deleted).unsigned_abs() <= SAME_COMMIT
 }
+
+/// The approvals from Git that were deleted a moment ago. The same commit may delete their Applications next. Any other
+/// approval that goes was revoked.
+#[derive(Debug, Default)]
+pub struct PrunedApprovals(Vec<(Timestamp, Approval)>);
+
+impl PrunedApprovals {
+    /// Notes their deletion, and forgets those that are no longer recent.
+    pub fn add(&mut self, approvals: Vec<Approval>, now: Timestamp) {
+        self.0.retain(|(deleted, _)| is_same_commit(*deleted, now));
+        self.0.extend(approvals.into_iter().map(|it| (now, it)));
+    }
+
+    /// Those that one commit can have deleted together with something that goes now.
+    #[must_use]
+    pub fn recent(&self, now: Timestamp) -> Vec<Approval> {
+        self.0.iter().filter(|(deleted, _)| is_same_commit(*deleted, now)).map(|(_, it)| it.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::identity::ApplicationId;
+
+    #[test]
+    fn a_pruned_approval_is_recent_for_two_minutes() {
+        let application = &ApplicationId::new("shop", "web").unwrap();
+        let approval = ApprovalRequest { application, repository: "main", package: "web", permissions: &[] }.approval();
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let mut pruned = PrunedApprovals::default();
+        pruned.add(vec![approval], at(0));
+        assert_eq!([0, 120, 121].map(|second| pruned.recent(at(second)).len()), [1, 1, 0]);
+    }
+}

@@ -22,6 +22,11 @@ pub(super) async fn follow(shared: Arc<Shared>) {
         if let Err(error) = &change {
             tracing::warn!(error, "watching ApplicationApprovals");
         }
+        // Before the applications learn that they have lost them.
+        let change = change.map(|change| {
+            shared.pruned_approvals.send_modify(|it| it.add(change.pruned, jiff::Timestamp::now()));
+            change.current
+        });
         shared.approvals.send_if_modified(|known| {
             let new = Some(change.map(Arc::from));
             // An interrupted watch revokes nothing.

@@ -1,4 +1,4 @@
-//! Notes when a release loses its approval, so that a deletion in the same commit can still run its delete hooks.
+//! Notes when the approval of a release is pruned, so that a deletion in the same commit can still run its delete hooks.
 
 use barbless_cluster::{Cluster, Error, SeenApplication};
 use barbless_domain::application::status::whole_seconds;
@@ -19,6 +19,8 @@ pub(super) struct Revocation {
     time: Option<Timestamp>,
     /// The approvals of the last check, and whether the Application was deleted or ready then.
     checked: Option<(Vec<Approval>, [bool; 2])>,
+    /// The process has seen the Application before its deletion, and so sees each approval go.
+    was_alive: bool,
     /// During a deletion, the revisions in use. Some hooks run after their records are deleted.
     revisions: Vec<ReleaseIdentity>,
     /// The approvals that the deletion has in addition.
@@ -34,6 +36,8 @@ impl Revocation {
         }
     }
 
+    /// `recently_pruned` are the approvals from Git that have just been deleted.
+    ///
     /// Returns whether [`Self::pruned`] has changed. It reads the records only if something is wrong with the Application.
     pub(super) async fn check(
         &mut self,
@@ -41,7 +45,9 @@ impl Revocation {
         seen: &SeenApplication,
         trust: &Trust,
         current: Vec<Approval>,
+        recently_pruned: Vec<Approval>,
     ) -> Result<bool, Error> {
+        self.was_alive |= !seen.is_deleting();
         let Some(status) = &seen.application.status else { return Ok(false) };
 
         let holds = |kind: &str| status.conditions.iter().any(|it| it.kind == kind && it.status == "True");
@@ -65,9 +71,13 @@ impl Revocation {
             .filter(|it| it.is_authentic() && it.package.0 == spec.package_name);
         let revisions =
             if history.is_empty() { self.revisions.clone() } else { in_use.filter_map(|it| it.identity()).collect() };
-        let mut lost = Vec::from_iter(
-            revisions.iter().flat_map(|it| lost_approvals(subject, it, trust, holds(VERIFIED), &state.0)),
-        );
+        let lost_with = |approvals: &[Approval]| {
+            Vec::from_iter(
+                revisions.iter().flat_map(|it| lost_approvals(subject, it, trust, holds(VERIFIED), approvals)),
+            )
+        };
+        let mut lost = lost_with(&state.0);
+        let were_pruned = lost_with(&[state.0.clone(), recently_pruned].concat()).is_empty();
         if seen.is_deleting() {
             self.revisions = revisions;
         }
@@ -79,9 +89,10 @@ impl Revocation {
             .as_ref()
             .and_then(|it| Timestamp::from_second(it.0.as_second()).ok());
         // Both have gone while no operator ran.
-        let unseen = deleted
-            .filter(|_| self.checked.is_none() && status.pending_approval.is_none() && status.deletion_step.is_none());
-        let time = (!lost.is_empty()).then(|| self.time.or(unseen).unwrap_or_else(Timestamp::now));
+        let is_first_sight = self.checked.is_none() && !self.was_alive;
+        let unseen =
+            deleted.filter(|_| is_first_sight && status.pending_approval.is_none() && status.deletion_step.is_none());
+        let time = self.time.or(unseen).or_else(|| were_pruned.then(Timestamp::now)).filter(|_| !lost.is_empty());
         if time != self.time {
             cluster.with_application_uid(&seen.uid).write_revocation(&seen.id, time.map(whole_seconds)).await?;
             self.time = time;

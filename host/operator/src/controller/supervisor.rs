@@ -195,7 +195,8 @@ impl Supervisor {
             let _ = tokio::time::timeout(PAUSE, self.shared.approvals.subscribe().wait_for(Option::is_some)).await;
         }
         let Some(own) = super::approvals::of_application(&self.shared.approvals.borrow(), seen) else { return true };
-        match Box::pin(self.revocation.check(cluster, seen, trust, own)).await {
+        let pruned = self.shared.pruned_approvals.borrow().recent(jiff::Timestamp::now());
+        match Box::pin(self.revocation.check(cluster, seen, trust, own, pruned)).await {
             Ok(true) => handle.send(Event::CatalogueChanged).await,
             Ok(false) => {}
             // The loop reads the same records, and reports the error.

@@ -81,8 +81,8 @@ pub(super) async fn print(request: &Request<'_>, format: Manifests) -> Result<Ex
     let objects = [
         args.create_namespace.then_some(own_namespace),
         repository.manifest(),
-        Some(barbless_cluster::approval_object(&approval)),
-        attachments.as_ref().map(barbless_cluster::attachment_approval_object),
+        Some(from_git(barbless_cluster::approval_object(&approval))),
+        attachments.as_ref().map(barbless_cluster::attachment_approval_object).map(from_git),
         Some(draft.object),
     ];
     let objects: Vec<Value> = objects.into_iter().flatten().collect();
@@ -149,4 +149,10 @@ pub(super) async fn preview_offline(request: &Request<'_>, draft: &Draft) -> Res
     let preview = Box::pin(preview).await;
     devcluster.stop().await;
     preview
+}
+
+/// Marks an approval as one that can be deleted just before its Application, which is no revocation.
+fn from_git(mut approval: Value) -> Value {
+    approval["metadata"]["annotations"] = json!({AWAIT_PACKAGE: "true"});
+    approval
 }

@@ -158,3 +158,30 @@ async fn an_upgrade_edits_one_line_and_only_a_recent_approval_serves_the_deletio
     assert!(env.config_map("a-farewell").await.is_object());
     operator.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_approval_that_is_not_from_git_is_revoked_at_once() {
+    let git = GitFixture::start().await;
+    let env = &git.env;
+    let operator = env.operator(&[]).await;
+    let mut objects = git.generate("a").await;
+    objects[1]["metadata"].as_object_mut().unwrap().remove("annotations").unwrap();
+    for object in &mut objects {
+        *object = git.apply(object).await;
+    }
+    env.ready("a").await;
+
+    env.cluster.delete_for_user(&objects[1]).await.unwrap();
+    env.wait_for_application("a", "stopped", |it| it["status"].to_string().contains("AwaitingApproval")).await;
+    env.cluster.delete_application(&env.id("a")).await.unwrap();
+    env.stalled("a", "DeletionFailed").await;
+    assert!(env.config_map("a-farewell").await.is_null());
+
+    env.cluster
+        .annotate_application(&env.id("a"), barbless_domain::request::SKIP_DELETE_HOOKS, Some("true"))
+        .await
+        .unwrap();
+    env.cluster.delete_for_user(&objects[0]).await.unwrap();
+    git.wait(&objects[0], Value::is_null).await;
+    operator.stop().await;
+}
