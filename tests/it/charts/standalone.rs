@@ -180,7 +180,7 @@ async fn an_operator_adopts_the_release_only_when_asked_and_keeps_its_values() {
     let _server = env.serve(env.api.router()).await;
     chart(&env.path("packages"), "web", &[("templates/db.yaml", PASSWORD), ("templates/claim.yaml", CLAIM)]);
     let _operator = env.operator(&[]).await;
-    // The operator has its key, and has signed what there was.
+    // The operator has begun to reconcile.
     env.install("other", "missing", json!({})).await;
     env.wait_for_application("other", "seen", |_| true).await;
     run(&env, "install web packages/web --set disk=true --yes --no-operator", 0).await;

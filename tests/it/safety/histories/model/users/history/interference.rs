@@ -156,7 +156,7 @@ impl History<'_> {
     }
 
     pub(super) async fn delete_refused_application(&mut self) -> Result<(), Violation> {
-        // It exists when the first operator creates its key and signs the records.
+        // It exists before the first operator starts.
         Cluster::new(self.env.cluster.client()).establish_crds().await.unwrap();
         let version = &self.desired.spec()["packageVersion"];
         let spec = json!({"packageName": "shop", "packageVersion": version, "deletionPolicy": "Delete"});
