@@ -1,7 +1,6 @@
 //! Mistakes in the operator's configuration, flags and modules folder delete no PVC or Namespace, and can be undone.
 
 use barbless::cli::{Cli, Command};
-use barbless_cluster::crd;
 use barbless_domain::identity::Gvk;
 use barbless_domain::package::PackageSource;
 use barbless_engine::report::Report;
