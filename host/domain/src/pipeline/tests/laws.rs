@@ -6,6 +6,9 @@
 //! 4. Success is true: the status is Current, and a command succeeds, only if what was asked for runs.
 //! 5. Nothing runs unasked: every Job follows a request. With `helmHooks: Automatic`, a new value or a missing object is one too.
 //!
+//! The package has a migration, a PVC and a controller. So the PVC goes only with an approval, a version's controller acts only after
+//! its migration, an object has a recorded finalizer from its first run to its cleanup, and no finalizer outlasts its declaration.
+//!
 //! `PROPTEST_CASES` sets the number of histories, and `PROPTEST_RNG_SEED` draws others.
 
 use barbless_api::crd::HelmHookMode;
@@ -18,8 +21,10 @@ use self::player::{Outcome, play};
 mod application;
 mod history;
 mod operator;
+mod orders;
 mod player;
 mod release;
+mod volume;
 
 const AUTOMATIC: Option<HelmHookMode> = Some(HelmHookMode::Automatic);
 
@@ -57,6 +62,13 @@ fn each_request_has_one_job() {
     assert_eq!(play(&steps, AUTOMATIC).unwrap().jobs, expected);
     let requested = ["1 0 0 0", "1 1 0 0", "2 1 0 0", "1 0 0 0", "2 1 1 0", "2 1 1 1"];
     assert_eq!(play(&steps, None).unwrap().jobs, requested);
+}
+
+#[test]
+fn a_user_is_asked_before_the_volume_goes_and_before_a_failed_migration_runs_again() {
+    use Action::{Delete, FailMigration, Order, Version, Word};
+    let steps = quiet(&[Order(0), Word(release::WORD_WITHOUT_VOLUME), FailMigration(1), Version(2), Delete]);
+    assert_eq!(play(&steps, None).unwrap().jobs, ["1 0 0 0", "1 8 0 0", "1 1 0 0", "1 1 0 0", "2 1 0 0", "2 1 0 0"]);
 }
 
 #[test]

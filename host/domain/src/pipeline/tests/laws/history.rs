@@ -2,13 +2,17 @@
 
 use proptest::prelude::*;
 
-use super::release::BROKEN_WORD;
+use super::release::{BROKEN_WORD, WORD_WITHOUT_VOLUME};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
     Version(u8),
     /// Edits the setting.
     Word(u8),
+    /// The same, and the first Job of that change fails.
+    FailMigration(u8),
+    /// Creates this object of the controller, or deletes it.
+    Order(u8),
     /// Edits the object whose data a hook copies into the values.
     Tenant(u8),
     /// `barbless upgrade` with the same inputs.
@@ -56,6 +60,9 @@ pub(super) fn any() -> impl Strategy<Value = Vec<Step>> {
         2 => (1..3u8).prop_map(Action::Version),
         3 => (0..3u8).prop_map(Action::Word),
         1 => Just(Action::Word(BROKEN_WORD)),
+        1 => Just(Action::Word(WORD_WITHOUT_VOLUME)),
+        1 => (0..3u8).prop_map(Action::FailMigration),
+        2 => (0..2u8).prop_map(Action::Order),
         2 => (0..3u8).prop_map(Action::Tenant),
         2 => Just(Action::Upgrade),
         3 => Just(Action::Rollback),
@@ -68,11 +75,11 @@ pub(super) fn any() -> impl Strategy<Value = Vec<Step>> {
     ];
     let noise = prop_oneof![
         1 => Just(Noise::None),
-        4 => (0..16u8).prop_map(Noise::Restart),
+        4 => (0..24u8).prop_map(Noise::Restart),
         2 => Just(Noise::RestartDuringApply),
-        2 => (0..16u8).prop_map(Noise::Failure),
-        1 => (0..16u8).prop_map(Noise::Echo),
-        2 => (0..24u8).prop_map(Noise::Pause),
+        2 => (0..24u8).prop_map(Noise::Failure),
+        1 => (0..24u8).prop_map(Noise::Echo),
+        2 => (0..32u8).prop_map(Noise::Pause),
     ];
     let step = (action, noise, proptest::bool::weighted(0.3));
     proptest::collection::vec(step.prop_map(|(action, noise, is_overtaken)| Step { action, noise, is_overtaken }), 1..6)

@@ -7,20 +7,27 @@ use jiff::Timestamp;
 
 use super::super::{hooks, id};
 use super::application::{StoredApplication, TIMEOUT_SECONDS};
-use super::release::{BROKEN_WORD, Objects, Plan, Release};
+use super::orders::{self, Orders};
+use super::player::Law;
+use super::release::{BROKEN_WORD, Inputs, Objects, Plan, Release};
 use crate::application::status::{StatusHistory, merged};
 use crate::application::{AnnotationRequests, AttemptProgress, Intent};
+use crate::approval::APPROVE_DELETION;
+use crate::controller::FinalizerWork;
 use crate::drift::{Correction, DriftReport};
 use crate::effect::Effect;
 use crate::event::{Answer, Event, Failure, Loaded};
 use crate::health::ApplicationHealth;
 use crate::hook::{Stage, Trigger};
+use crate::identity::{Gvk, ObjectRef};
 use crate::pipeline::{App, step};
 use crate::queue::{Ticket, Time};
 use crate::release::ReleaseStatus;
 use crate::request::ROLLBACK_TO;
 
-const JOB_DURATION: Duration = Duration::from_secs(20);
+const JOB_DURATION: Duration = Duration::from_secs(10);
+/// With its Job.
+const REVISION_DURATION: Duration = Duration::from_secs(20);
 const EFFECT_DURATION: Duration = Duration::from_millis(10);
 
 /// What outlives a process.
@@ -34,11 +41,27 @@ pub(super) struct Cluster {
     pub(super) unmet: Vec<String>,
     /// The hooks of this stage fail.
     pub(super) failing_stage: Option<Stage>,
+    pub(super) orders: Orders,
+    /// The first law that an effect has broken, and how.
+    pub(super) broken: Option<(Law, &'static str)>,
 }
 
 impl Cluster {
     pub(super) fn application(&mut self) -> &mut StoredApplication {
         self.application.as_mut().unwrap()
+    }
+
+    fn require_migration(&mut self, inputs: Inputs, what: &'static str) {
+        if !self.release.is_migrated_for(inputs) {
+            self.broken.get_or_insert((Law::ControllersFollowTheirMigration, what));
+        }
+    }
+
+    fn answer_of_orders(&mut self, result: Result<Answer, &'static str>) -> Answer {
+        result.unwrap_or_else(|what| {
+            self.broken.get_or_insert((Law::FinalizersGuardTheCleanup, what));
+            Answer::Done
+        })
     }
 }
 
@@ -52,7 +75,9 @@ struct Work {
 #[derive(Clone, Copy)]
 enum WorkState {
     Queued,
-    /// A revision is pending.
+    /// A revision is pending until this time, and has not come past its Job.
+    Migrating(Objects, Time),
+    /// Its objects are applied.
     Applying(Objects),
 }
 
@@ -62,11 +87,14 @@ pub(super) struct Operator {
     work: BTreeMap<Ticket, Work>,
     inbox: VecDeque<Event>,
     plan: Option<Plan>,
+    /// The setting that hooks get.
+    word: u8,
 }
 
 impl Operator {
     pub(super) fn start(cluster: &mut Cluster) -> Self {
-        let mut operator = Self { app: App::new(id()), work: BTreeMap::new(), inbox: VecDeque::new(), plan: None };
+        let mut operator =
+            Self { app: App::new(id()), work: BTreeMap::new(), inbox: VecDeque::new(), plan: None, word: 0 };
         operator.observe(cluster);
         operator
     }
@@ -89,7 +117,7 @@ impl Operator {
                 }
                 Effect::Cancel { ticket, .. } => {
                     if let Some(work) = self.work.remove(&ticket) {
-                        if matches!(work.state, WorkState::Applying(_)) {
+                        if !matches!(work.state, WorkState::Queued) {
                             cluster.release.cancel();
                         }
                         self.inbox.push_back(Event::Answered(ticket, Answer::Cancelled));
@@ -105,12 +133,26 @@ impl Operator {
     }
 
     pub(super) fn is_applying(&self) -> bool {
-        self.work.values().any(|it| matches!(it.state, WorkState::Applying(_)))
+        self.revision_end().is_some()
     }
 
-    /// When the next effect ends.
-    pub(super) fn next_due(&self) -> Time {
-        self.work.values().map(|it| it.due).min().unwrap_or(Time::NEVER)
+    /// When the pending revision ends.
+    pub(super) fn revision_end(&self) -> Option<Time> {
+        self.work.values().find_map(|it| match it.state {
+            WorkState::Queued => None,
+            WorkState::Migrating(_, end) => Some(end),
+            WorkState::Applying(_) => Some(it.due),
+        })
+    }
+
+    fn inputs(&self) -> Option<Inputs> {
+        Some(Inputs { version: self.app.loaded()?.version[..1].parse().unwrap(), word: self.word })
+    }
+
+    /// Lets the watch of the controller report what has changed.
+    pub(super) fn watch_orders(&mut self, cluster: &mut Cluster) {
+        let event = self.inputs().and_then(|it| cluster.orders.take_event(it.version));
+        self.inbox.extend(event);
     }
 
     /// Whether nothing is under way. A retry or a drift check may be waiting for its time.
@@ -148,6 +190,14 @@ impl Operator {
         let work = self.work.remove(&ticket).unwrap();
         let annotations = cluster.application().annotations.clone();
         let answer = match work.state {
+            WorkState::Migrating(objects, end) => match cluster.release.end_migration(&work.intent) {
+                Ok(()) => {
+                    self.work.insert(ticket, Work { state: WorkState::Applying(objects), due: end, ..work });
+                    let progress = AttemptProgress { has_passed_early_hooks: true, ..progress_of(cluster) };
+                    return self.send(cluster, Event::Attempt(Box::new(progress)));
+                }
+                Err(failure) => Answer::Failed(failure),
+            },
             WorkState::Applying(objects) => self.finish_revision(cluster, &work, objects),
             WorkState::Queued => match self.begin_revision(cluster, &work) {
                 Ok(objects) => return self.await_revision(cluster, ticket, work, objects),
@@ -155,6 +205,7 @@ impl Operator {
             },
         };
         self.send(cluster, Event::Answered(ticket, answer));
+        self.watch_orders(cluster);
         if cluster.application.as_ref().is_some_and(|it| it.annotations != annotations) {
             self.observe(cluster);
         }
@@ -162,19 +213,23 @@ impl Operator {
 
     /// The error is the answer of an effect that makes no revision.
     fn begin_revision(&mut self, cluster: &mut Cluster, Work { effect, intent, .. }: &Work) -> Result<Objects, Answer> {
+        let approval = cluster.application().annotations.get(APPROVE_DELETION).cloned().unwrap_or_default();
         match effect {
-            Effect::Apply { .. } => Ok(cluster.release.begin_apply(intent, self.plan.clone().unwrap())),
-            Effect::Rollback { revision, .. } => cluster.release.begin_rollback(intent, *revision),
+            Effect::Apply { .. } => cluster.release.begin_apply(intent, self.plan.clone().unwrap(), approval),
+            Effect::Rollback { revision, .. } => cluster.release.begin_rollback(intent, *revision, approval),
             _ => Err(self.perform(cluster, effect, intent)),
         }
     }
 
     fn await_revision(&mut self, cluster: &mut Cluster, ticket: Ticket, work: Work, objects: Objects) {
         let timeout = work.intent.time_left.unwrap_or(Duration::from_secs(TIMEOUT_SECONDS));
-        let due = cluster.now.after(if objects.word == BROKEN_WORD { timeout } else { JOB_DURATION });
-        self.work.insert(ticket, Work { state: WorkState::Applying(objects), due, ..work });
-        let progress =
-            AttemptProgress { revision: Some(cluster.release.last_revision()), ..AttemptProgress::default() };
+        let end = cluster.now.after(if objects.word == BROKEN_WORD { timeout } else { REVISION_DURATION });
+        let due = end.min(cluster.now.after(JOB_DURATION));
+        self.work.insert(ticket, Work { state: WorkState::Migrating(objects, end), due, ..work });
+        let job =
+            ObjectRef { gvk: Gvk::parse("batch/v1", "Job").unwrap(), namespace: "demo".into(), name: "migrate".into() };
+        let running_hooks = Vec::from_iter(cluster.release.has_job().then_some(job));
+        let progress = AttemptProgress { running_hooks, ..progress_of(cluster) };
         self.send(cluster, Event::Attempt(Box::new(progress)));
     }
 
@@ -205,7 +260,7 @@ impl Operator {
             Effect::Load { version, .. } => {
                 let loaded = Loaded {
                     version: version.clone(),
-                    hooks: hooks(),
+                    hooks: [hooks(), vec![orders::controller(version[..1].parse().unwrap())]].concat(),
                     foreign_hooks: Vec::new(),
                     release: release.last_revision() > 0,
                     installed: release.installed_version(),
@@ -213,6 +268,33 @@ impl Operator {
                 release.restored(intent).filter(|_| intent.looks_for_hold()).unwrap_or(Answer::Loaded(loaded))
             }
             Effect::CheckRequirements { .. } => Answer::Requirements(cluster.unmet.clone()),
+            Effect::Configure { settings, .. } => {
+                self.word = serde_json::from_value(settings["word"].clone()).unwrap();
+                Answer::Done
+            }
+            Effect::StartBindings { .. } => {
+                cluster.orders.list();
+                Answer::Done
+            }
+            Effect::RunHook { trigger, object: Some(run), .. } => {
+                let inputs = self.inputs().unwrap();
+                if !run.state.is_terminating {
+                    cluster.require_migration(inputs, "it runs for an object");
+                }
+                let key = orders::controller(inputs.version).controller().unwrap().object_of(trigger).unwrap();
+                let result = cluster.orders.run(&key, run, inputs);
+                cluster.answer_of_orders(result)
+            }
+            Effect::KeepFinalizers { work, .. } => {
+                if matches!(**work, FinalizerWork::Add(_) | FinalizerWork::Sweep(_))
+                    && !intent.input.observed.is_deleting
+                {
+                    cluster.require_migration(self.inputs().unwrap(), "it changes finalizers");
+                }
+                let recorded = &mut cluster.application.as_mut().unwrap().status.controller_finalizers;
+                let result = cluster.orders.keep_finalizers(work, recorded);
+                cluster.answer_of_orders(result)
+            }
             Effect::RunHook { trigger: Trigger::Synchronization(_) | Trigger::Events(_), .. } => {
                 let before = std::mem::replace(&mut release.tenant, cluster.tenant);
                 Answer::HookRan { values_changed: before != cluster.tenant }
@@ -243,6 +325,10 @@ impl Operator {
             _ => write_application(cluster, effect, intent),
         }
     }
+}
+
+fn progress_of(cluster: &Cluster) -> AttemptProgress {
+    AttemptProgress { revision: Some(cluster.release.last_revision()), ..AttemptProgress::default() }
 }
 
 fn write_application(cluster: &mut Cluster, effect: &Effect, intent: &Intent) -> Answer {

@@ -9,12 +9,15 @@ use serde_json::json;
 use super::application::{StoredApplication, TIMEOUT_SECONDS};
 use super::history::{Action, Noise, Step};
 use super::operator::{Cluster, Operator};
+use super::orders::Orders;
 use super::release::{BROKEN_WORD, Objects, Release};
 use crate::application::CommandRequest;
+use crate::approval::APPROVE_DELETION;
 use crate::event::Event;
 use crate::hook::{Change, Stage, WatchEventType};
 use crate::queue::Time;
-use crate::request::{ROLLBACK_TO, ROTATE_SECRETS, UPGRADE};
+use crate::reason::Code;
+use crate::request::{RETRY, ROLLBACK_TO, ROTATE_SECRETS, UPGRADE};
 
 /// One attempt that runs into its deadline, and the backoff after one failure. A restart does not extend it.
 const CHANGE_MAX: Duration = Duration::from_secs(TIMEOUT_SECONDS + 45);
@@ -30,6 +33,9 @@ pub(super) enum Law {
     EveryChangeEnds,
     SuccessIsTrue,
     NothingRunsUnasked,
+    OnlyAnApprovalDeletesData,
+    ControllersFollowTheirMigration,
+    FinalizersGuardTheCleanup,
 }
 
 #[derive(Debug)]
@@ -84,7 +90,10 @@ pub(super) fn play(steps: &[Step], helm_hooks: Option<HelmHookMode>) -> Result<O
         tenant: 0,
         unmet: Vec::new(),
         failing_stage: None,
+        orders: Orders::default(),
+        broken: None,
     };
+    cluster.orders.toggle(0);
     let operator = Operator::start(&mut cluster);
     let spec = Objects { version: 1, ..Objects::default() };
     let is_automatic = helm_hooks == Some(HelmHookMode::Automatic);
@@ -123,6 +132,16 @@ impl Player {
                     self.expected = Expected::Spec;
                 }
             }
+            Action::FailMigration(word) => {
+                // The Job that fails is that of this change.
+                self.wait(Noise::None, false)?;
+                self.cluster.release.fails_next_job = true;
+                return self.take(number, Step { action: Action::Word(word), noise, is_overtaken: false });
+            }
+            Action::Order(order) => {
+                self.cluster.orders.toggle(order);
+                self.operator.watch_orders(&mut self.cluster);
+            }
             Action::Tenant(tenant) => self.edit_tenant(tenant),
             Action::Upgrade => {
                 application.request(&command, (UPGRADE, command.id.clone()), ROLLBACK_TO);
@@ -141,7 +160,7 @@ impl Player {
             Action::DeleteAndKeep => self.delete_and_keep(noise)?,
         }
         self.jobs_asked_for += usize::from(match action {
-            Action::Maintain | Action::DeleteAndKeep => false,
+            Action::Maintain | Action::DeleteAndKeep | Action::Order(_) => false,
             Action::Tenant(_) | Action::Rotate | Action::DeleteObject => self.is_automatic,
             _ => true,
         });
@@ -163,7 +182,7 @@ impl Player {
         if target.password != self.spec.password || revision == self.cluster.release.last_revision() {
             return;
         }
-        let inputs = |it: Objects| (it.version, it.word);
+        let inputs = Objects::inputs;
         self.expected = match self.expected {
             _ if inputs(target) != inputs(self.spec) => Expected::Restored(target),
             Expected::Frozen(_) => Expected::Frozen(target),
@@ -246,8 +265,11 @@ impl Player {
             if self.has_change_reported() {
                 deadline = begun.after(SETTLING_MAX);
             }
-            self.operator.advance(&mut self.cluster);
+            if !self.decide(&mut noise) {
+                self.operator.advance(&mut self.cluster);
+            }
             self.check_success()?;
+            self.check_effects()?;
             if self.cluster.release.jobs.len() > self.jobs_asked_for {
                 return Err(self.violation(Law::NothingRunsUnasked));
             }
@@ -259,7 +281,11 @@ impl Player {
             }
         }
         self.jobs_asked_for = self.cluster.release.jobs.len();
-        if self.cluster.release.live != self.expected_objects() {
+        self.cluster.release.fails_next_job = false;
+        let is_uninstalled = self.cluster.application.is_none() && !matches!(self.expected, Expected::Kept(_));
+        if self.cluster.release.live != self.expected_objects()
+            || (is_uninstalled && !self.cluster.orders.are_released())
+        {
             return Err(self.violation(Law::HistoryLeavesNoTrace));
         }
         // A restart that was not due yet meets the settled release.
@@ -268,6 +294,45 @@ impl Player {
             return self.wait(Noise::None, false);
         }
         Ok(())
+    }
+
+    /// Approves or retries what the status asks for, once the operator has come to rest. False if it asks for nothing.
+    fn decide(&mut self, noise: &mut Noise) -> bool {
+        let Cluster { application, release, .. } = &mut self.cluster;
+        let Some(application) = application.as_mut().filter(|it| it.is_observed() && self.operator.is_quiet()) else {
+            return false;
+        };
+        let StoredApplication { annotations, status, .. } = application;
+        let unapproved =
+            status.pending_deletion.as_ref().filter(|it| annotations.get(APPROVE_DELETION) != Some(&it.id));
+        let has_given_up =
+            status.change.as_ref().is_some_and(|it| it.reason.as_deref() == Some(Code::RetriesExceeded.as_str()));
+        let needs_retry = has_given_up && release.awaits_retry(annotations.get(RETRY).map_or("", String::as_str));
+        match (unapproved, &mut *noise) {
+            (None, _) if !needs_retry => return false,
+            // A restart that is not due yet meets the wait.
+            (_, Noise::Restart(left)) => {
+                *left = 0;
+                return true;
+            }
+            (Some(pending), _) => {
+                release.volume.is_approved = true;
+                annotations.insert(APPROVE_DELETION.to_owned(), pending.id.clone());
+            }
+            (None, _) => {
+                self.jobs_asked_for += 1;
+                annotations.insert(RETRY.to_owned(), release.jobs.len().to_string());
+            }
+        }
+        self.operator.observe(&mut self.cluster);
+        true
+    }
+
+    fn check_effects(&self) -> Result<(), Violation> {
+        let lost =
+            self.cluster.release.volume.is_lost.then_some((Law::OnlyAnApprovalDeletesData, "the PVC is deleted"));
+        let Some((law, what)) = self.cluster.broken.or(lost) else { return Ok(()) };
+        Err(Violation { law, details: format!("{what}; {}", self.violation(law).details) })
     }
 
     /// Whether the status has the result of the newest change, the failure of an attempt that made a revision, or a wait.
@@ -287,7 +352,7 @@ impl Player {
             _ if cluster.application.is_none() => {}
             Noise::Restart(0) => self.restart()?,
             Noise::RestartDuringApply if operator.is_applying() => {
-                cluster.now = Time(operator.next_due().0 - 1000).max(cluster.now);
+                cluster.now = Time(operator.revision_end().unwrap().0 - 1000).max(cluster.now);
                 self.restart()?;
             }
             Noise::Failure(0) if operator.fail_next(cluster) => {}
@@ -344,6 +409,10 @@ impl Player {
         if !self.operator.is_quiet() || self.cluster.release.lacks_object || !application.is_observed() {
             return false;
         }
+        let served = self.expected_objects().filter(|_| !application.is_deleting).map(Objects::inputs);
+        if served.is_some_and(|it| !self.cluster.orders.are_served(it)) {
+            return false;
+        }
         let change = application.status.change.as_ref().unwrap();
         if self.expected_objects().is_some_and(|it| it.word == BROKEN_WORD) && !application.is_deleting {
             let has_failed = app
@@ -378,10 +447,12 @@ impl Player {
         let Release { live, jobs, .. } = &self.cluster.release;
         let status = self.cluster.application.as_ref().map(|it| json!(it.status)).unwrap_or_default();
         let (expected, jobs) = (self.expected_objects(), Vec::from_iter(jobs.iter().map(Objects::to_string)));
-        let queue = self.operator.app.lifecycle();
+        let (queue, orders) = (self.operator.app.lifecycle(), &self.cluster.orders);
         Violation {
             law,
-            details: format!("{live:?} runs, {expected:?} is expected; Jobs: {jobs:?}; {status}; {queue:?}"),
+            details: format!(
+                "{live:?} runs, {expected:?} is expected; Jobs: {jobs:?}; {orders:?}; {status}; {queue:?}"
+            ),
         }
     }
 }

@@ -2,24 +2,29 @@
 //!
 //! As in the engine, a revision starts the package's Job if its cause runs Helm hooks, unless it repeats an attempt at the same work.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
 use serde_json::json;
 
+use super::volume::Volume;
 use crate::application::Intent;
 use crate::application::hold::{self, RestoredInputs, RevisionInputs};
 use crate::event::{Answer, Failure, Released, Rendered};
+use crate::reason::Code;
 use crate::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause, RevisionOrigin};
 use crate::release::hook_policy::{HelmHookMode, HelmHookPolicy, RepairKind};
 use crate::release::rendering::RenderContext;
 use crate::release::request::ReleaseRequest;
 use crate::release::revision::{self, RestoredRevision};
 use crate::release::revisions::{RollbackVerdict, StoredRevision, check_rollback};
-use crate::release::{Hold, ReleaseIdentity, ReleaseStatus};
+use crate::release::{Hold, ReleaseAction, ReleaseIdentity, ReleaseStatus};
 
 /// With this setting, the objects never become ready.
 pub(super) const BROKEN_WORD: u8 = 9;
+/// With this one, the templates have no PVC.
+pub(super) const WORD_WITHOUT_VOLUME: u8 = 8;
 const PACKAGE_DIGEST: &str = "package";
 
 /// Everything that the objects follow from.
@@ -30,6 +35,29 @@ pub(super) struct Objects {
     pub(super) tenant: u8,
     /// How often it was rotated.
     pub(super) password: usize,
+}
+
+/// What a user decides about them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Inputs {
+    pub(super) version: u8,
+    pub(super) word: u8,
+}
+
+impl Objects {
+    pub(super) fn inputs(self) -> Inputs {
+        Inputs { version: self.version, word: self.word }
+    }
+}
+
+/// The Job of a revision.
+#[derive(Clone, PartialEq)]
+enum Migration {
+    None,
+    Succeeds,
+    Fails,
+    /// It has failed, and the Application had this request for a retry.
+    Failed(String),
 }
 
 impl fmt::Display for Objects {
@@ -48,6 +76,7 @@ struct Record {
     rollback_of: Option<u32>,
     identity: ReleaseIdentity,
     work: String,
+    migration: Migration,
 }
 
 /// The result of a render, which an apply needs.
@@ -69,6 +98,10 @@ pub(super) struct Release {
     pub(super) tenant: u8,
     /// The objects of each Job that has started.
     pub(super) jobs: Vec<Objects>,
+    pub(super) fails_next_job: bool,
+    /// The inputs of the revisions that have come past their Job.
+    migrated: BTreeSet<Inputs>,
+    pub(super) volume: Volume,
 }
 
 impl Release {
@@ -183,12 +216,17 @@ impl Release {
         })
     }
 
-    pub(super) fn begin_apply(&mut self, intent: &Intent, plan: Plan) -> Objects {
-        self.begin(intent, plan, None, &ReleaseRequest::to_apply(intent, PACKAGE_DIGEST))
+    pub(super) fn begin_apply(&mut self, intent: &Intent, plan: Plan, approval: String) -> Result<Objects, Answer> {
+        self.begin(intent, plan, approval, None, &ReleaseRequest::to_apply(intent, PACKAGE_DIGEST))
     }
 
     /// The error is the answer if no revision follows.
-    pub(super) fn begin_rollback(&mut self, intent: &Intent, revision: u32) -> Result<Objects, Answer> {
+    pub(super) fn begin_rollback(
+        &mut self,
+        intent: &Intent,
+        revision: u32,
+        approval: String,
+    ) -> Result<Objects, Answer> {
         let verdict = check_rollback(&self.stored(), revision, &[]).map_err(Answer::Refused)?;
         let (target, last) = (&self.records[revision as usize - 1], self.records.last().unwrap());
         if target.objects.password != last.objects.password {
@@ -209,7 +247,7 @@ impl Release {
         let maintenance = intent.input.is_in_maintenance();
         let cause = cause::of_rollback(intent, &self.stored(), maintenance);
         let plan = Plan { objects: target.objects, maintenance, identity, cause };
-        Ok(self.begin(intent, plan, Some(revision), &ReleaseRequest::to_roll_back(intent, revision)))
+        self.begin(intent, plan, approval, Some(revision), &ReleaseRequest::to_roll_back(intent, revision))
     }
 
     fn hold_of(&self, intent: &Intent, revision: u32) -> Option<Hold> {
@@ -237,19 +275,35 @@ impl Release {
         &mut self,
         intent: &Intent,
         Plan { objects, maintenance, mut identity, cause }: Plan,
+        approval: String,
         rollback_of: Option<u32>,
         request: &ReleaseRequest,
-    ) -> Objects {
+    ) -> Result<Objects, Answer> {
+        if objects.word == WORD_WITHOUT_VOLUME && self.live.is_some_and(|it| it.word != WORD_WITHOUT_VOLUME) {
+            let action = if rollback_of.is_some() { ReleaseAction::Rollback } else { ReleaseAction::Upgrade };
+            self.volume.delete(action, intent.input.observed.generation, approval)?;
+        }
+        if self.awaits_retry(&intent.input.requests.retry) {
+            return Err(Code::RetriesExceeded.failure("the migration has failed").into());
+        }
         let work = request.work().to_owned();
         let attempt = self.records.last().filter(|it| it.status != ReleaseStatus::Deployed);
         let policy = HelmHookPolicy::of(intent, HelmHookPolicy::default());
         let is_automatic = policy.mode == Some(HelmHookMode::Automatic);
-        let is_new = attempt.is_none_or(|it| it.work != work || (is_automatic && it.objects != objects));
+        let is_new = attempt.is_none_or(|it| it.work != work || (is_automatic && it.objects != objects))
+            || attempt.is_some_and(|it| matches!(it.migration, Migration::Failed(_)));
         identity.origin = Some(RevisionOrigin { cause, requested_by: None });
-        if policy.runs_hooks(cause, RepairKind::Upgrade) && is_new {
+        let migration = match policy.runs_hooks(cause, RepairKind::Upgrade) {
+            true if self.fails_next_job => Migration::Fails,
+            true => Migration::Succeeds,
+            false => Migration::None,
+        };
+        if migration != Migration::None && is_new {
             self.jobs.push(objects);
         }
-        (self.live, self.lacks_object) = (Some(objects), false);
+        if migration != Migration::Fails {
+            (self.live, self.lacks_object) = (Some(objects), false);
+        }
         self.records.push(Record {
             status: ReleaseStatus::PendingUpgrade,
             objects,
@@ -259,8 +313,36 @@ impl Release {
             rollback_of,
             identity,
             work,
+            migration,
         });
-        objects
+        Ok(objects)
+    }
+
+    /// Whether the last revision has a Job.
+    pub(super) fn has_job(&self) -> bool {
+        self.records.last().is_some_and(|it| it.migration != Migration::None)
+    }
+
+    /// The Job of the last revision ends. If it fails, so does the revision.
+    pub(super) fn end_migration(&mut self, intent: &Intent) -> Result<(), Failure> {
+        let last = self.records.last_mut().unwrap();
+        if last.migration != Migration::Fails {
+            self.migrated.insert(last.objects.inputs());
+            return Ok(());
+        }
+        (last.migration, last.status) = (Migration::Failed(intent.input.requests.retry.clone()), ReleaseStatus::Failed);
+        self.fails_next_job = false;
+        Err(Failure::new("HelmHookFailed", "the migration has failed"))
+    }
+
+    /// Whether a Job has failed since this request for a retry was made.
+    pub(super) fn awaits_retry(&self, retry: &str) -> bool {
+        self.records.last().is_some_and(|it| it.migration == Migration::Failed(retry.to_owned()))
+    }
+
+    /// Whether a controller with these inputs finds the data as it expects them. Before an installation there are none.
+    pub(super) fn is_migrated_for(&self, inputs: Inputs) -> bool {
+        self.deployed().is_none() || self.migrated.contains(&inputs)
     }
 
     /// The engine takes a cancelled revision for an interrupted one.
