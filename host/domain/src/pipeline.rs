@@ -658,9 +658,11 @@ impl App {
             .lifecycle
             .head()
             .is_some_and(|it| it.task == Task::Configure && (it.running.is_some() || it.failures == 0));
+        let is_uninstalling =
+            self.is_removing() || self.is_removal_explicit() || (self.is_suspending() && !self.is_suspension_pending());
         Situation {
             activity,
-            duty: if self.is_removing() || self.is_removal_explicit() { Duty::CleanUp } else { Duty::Serve },
+            duty: if is_uninstalling { Duty::CleanUp } else { Duty::Serve },
             triggers_runs: self.bindings.trigger_runs() && !checks_settings,
             has_snapshots: !self.are_hooks_held() && self.facts.degraded.is_empty(),
             skipped: requests.map(|it| it.skip_hooks.clone()).unwrap_or_default(),

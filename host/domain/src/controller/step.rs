@@ -67,7 +67,7 @@ pub(super) enum Finalizer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Duty {
     Serve,
-    /// The application is being removed. The loaded version or its settings may never have passed their upgrade.
+    /// The release is being uninstalled. The loaded version or its settings may never have passed their upgrade.
     CleanUp,
 }
 

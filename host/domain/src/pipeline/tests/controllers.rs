@@ -146,7 +146,7 @@ fn the_upgrade_that_follows_a_refused_rollback_holds_it() {
 
 #[test]
 fn an_uninstall_after_a_failed_upgrade_runs_that_of_the_installed_version() {
-    let mut world = running();
+    let mut world = with_finalizer();
     world.digest = "d2".into();
     world.observe(input_of("2.0.0"));
     assert!(!runs_during(&mut world, "Apply"));
@@ -156,7 +156,10 @@ fn an_uninstall_after_a_failed_upgrade_runs_that_of_the_installed_version() {
     reach(&mut world, "Uninstall");
     assert!(!world.take_log().contains(&RUN.to_owned()));
     assert_eq!(world.app.loaded().unwrap().version, "1.0.0");
-    assert!(runs_during(&mut world, "Uninstall"));
+    observe_object(&mut world, true, false);
+    assert!(!world.take_log().contains(&RUN.to_owned()));
+    observe_object(&mut world, true, true);
+    assert!(world.take_log().contains(&RUN.to_owned()));
 }
 
 pub(super) fn word_of(work: &FinalizerWork) -> String {

@@ -72,6 +72,13 @@ fn a_user_is_asked_before_the_volume_goes_and_before_a_failed_migration_runs_aga
 }
 
 #[test]
+fn a_new_process_lets_no_controller_of_an_unfinished_upgrade_act_in_a_suspension() {
+    let mut steps = quiet(&[Action::Version(2), Action::Suspend]);
+    (steps[0].is_overtaken, steps[1].noise) = (true, Noise::Restart(0));
+    play(&steps, None).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
+#[test]
 fn maintenance_mode_starts_no_job() {
     use Action::{Maintain, Rollback, Tenant};
     assert_eq!(play(&quiet(&[Maintain]), AUTOMATIC).unwrap().jobs, ["1 0 0 0"]);
