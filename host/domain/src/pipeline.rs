@@ -542,9 +542,14 @@ impl App {
             self.facts.refused_rollback = self.stored_refusal().or(automatic);
         }
         let wanted = self.rollback.follow_request(old.as_ref().and_then(|old| old.rollback_to()), new.rollback_to());
-        // A module that is not loaded finds the request at its first run.
-        if let Some(revision) = wanted.filter(|_| !self.id.is_module() || self.loaded.is_some()) {
-            self.begin_rollback(revision, now, out);
+        match wanted {
+            // A module that is not loaded finds the request at its first run.
+            Some(_) if self.id.is_module() && self.loaded.is_none() => {
+                self.rollback.begun = None;
+                self.facts.refused_rollback = None;
+            }
+            Some(revision) => self.begin_rollback(revision, now, out),
+            None => {}
         }
         // What else is new follows the rollback.
         let Some((old, changes)) = old.zip(changes) else {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::application::change::AUTO_ROLLBACK;
 use crate::catalogue::signature::BAD_VERIFICATION;
 use crate::event::Failure;
 use crate::grant::approval::AWAITING_APPROVAL;
@@ -347,7 +348,7 @@ fn unknown_hooks(app: &App) -> Option<Failure> {
 /// silence.
 fn requests(app: &App) -> Option<StatusCondition> {
     let input = app.input()?;
-    let requester = if app.is_automatic_rollback_stopped() { "spec.autoRollback" } else { ROLLBACK_TO };
+    let requester = if app.is_automatic_rollback_stopped() { AUTO_ROLLBACK } else { ROLLBACK_TO };
     let rollback = app.facts().refused_rollback.as_ref().map(|failure| (requester, failure));
     let unreadable = input.refused.iter().map(|refused| (refused.place.as_str(), &refused.failure));
     let unknown = unknown_hooks(app);

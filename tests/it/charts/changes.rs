@@ -1,7 +1,9 @@
 //! Commands and edits that meet an unfinished change.
 
 use barbless_devcluster::{Fault, Scope};
-use barbless_domain::request::{FORCE_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS, TAKE_OVER};
+use barbless_domain::application::CommandRequest;
+use barbless_domain::install::answer::request_of;
+use barbless_domain::request::{COMMAND, FORCE_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS, TAKE_OVER};
 use serde_json::{Value, json};
 
 use super::standalone::run;
@@ -364,6 +366,30 @@ async fn a_refused_rollback_does_not_keep_an_atomic_upgrade_from_being_undone() 
         env.send("PATCH", "apis/batch/v1", &format!("jobs/{job}"), &fail).await.unwrap();
     });
     assert!(said.contains("was rolled back"), "{said}");
+    assert_eq!(fixture.values().await, json!({"word": "first"}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_operator_undoes_an_atomic_upgrade_whose_request_a_refused_rollback_has_overwritten() {
+    let fixture = installed(Mode::Operator, &[MIGRATION]).await;
+    let env = &fixture.env;
+    let job = tokio::select! {
+        said = fixture.upgrade("--set migration=hang --atomic", 1) => panic!("{said}"),
+        job = started_job(env) => job,
+    };
+    let upgrade = request_of(&env.wait_for_application("web", "present", |_| true).await).unwrap();
+    let rollback = CommandRequest {
+        rollback_to: Some(9),
+        replaces: Some(Box::new(upgrade.clone())),
+        ..CommandRequest::new(upgrade.generation, jiff::Timestamp::now())
+    };
+    let request = json!({"metadata": {"annotations": {ROLLBACK_TO: "9", COMMAND: rollback.to_annotation()}}});
+    env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &request).await.unwrap();
+    env.wait_for_application("web", "refused", |it| it["status"]["previousChange"]["phase"] == "Refused").await;
+
+    let fail = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "fail"}}});
+    env.send("PATCH", "apis/batch/v1", &format!("jobs/{job}"), &fail).await.unwrap();
+    env.rolled_back("web").await;
     assert_eq!(fixture.values().await, json!({"word": "first"}));
 }
 

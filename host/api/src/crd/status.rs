@@ -190,6 +190,9 @@ pub struct BlockedBy {
     /// The reason code with which the requested rollback is refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback: Option<String>,
+    /// The revision of that rollback.
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "rollbackRevision")]
+    pub rollback_revision: Option<u32>,
 }
 
 /// How an apply goes on: numbers that can be printed in columns, and a report that grows with what there is to tell.

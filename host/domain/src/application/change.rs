@@ -15,7 +15,7 @@ use barbless_api::crd::{
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-pub(crate) use self::refusal::is_unchecked_rollback;
+pub(crate) use self::refusal::{AUTO_ROLLBACK, is_unchecked_rollback};
 use super::requests::{rollback_id, upgrade_id};
 use super::status::whole_seconds;
 use super::{ApplicationInput, CommandRequest};
@@ -36,6 +36,8 @@ pub struct ChangeLog {
     pub(crate) follow_up: Option<Box<FollowUpStatus>>,
     /// Why the last request for a rollback was refused.
     refusal: Option<Box<Failure>>,
+    /// The revision of that request, if the status of an earlier process says that it still stands refused.
+    refused_revision: Option<u32>,
 }
 
 /// What the running attempt of a change reports.
@@ -118,6 +120,7 @@ impl Requests {
             [requests.command.as_ref().map(CommandRequest::request_id), upgrade.clone(), annotated, automatic.clone()];
         let starters = Vec::from_iter(starters.into_iter().flatten());
         let mut present = starters.clone();
+        present.extend(requests.command.iter().flat_map(|it| &it.replaces).map(|it| it.request_id()));
         present.extend(requests.forces_conflicts.then(|| FORCE_CONFLICTS.to_owned()));
         // One that no command has set stays until a user removes it.
         present.extend(
@@ -157,6 +160,7 @@ fn ids_of(command: &CommandRequest) -> Vec<String> {
         timeout_seconds: _,
         undoes: _,
         user: _,
+        replaces: _,
     } = command;
     let options = [
         rollback_to.map(rollback_id),
@@ -173,6 +177,7 @@ impl ChangeLog {
             previous: status.previous_change.clone(),
             follow_up: status.follow_up.clone(),
             refusal: refusal::stored(status).map(Box::new),
+            refused_revision: status.blocked_by.as_ref().and_then(|it| it.rollback_revision),
         }
     }
 

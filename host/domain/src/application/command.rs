@@ -35,6 +35,9 @@ pub struct CommandRequest {
     /// Who has run the command, by its own account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
+    /// The request with `--rollback-on-failure` that a rollback has overwritten. It applies again if the rollback is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<Box<CommandRequest>>,
 }
 
 /// What the operator needs to undo an upgrade whose command has ended early.
@@ -65,6 +68,18 @@ impl CommandRequest {
     pub fn change_in<'a>(&self, status: &'a ApplicationStatus) -> Option<&'a ChangeStatus> {
         let changes = [status.change.as_deref(), status.previous_change.as_deref()];
         changes.into_iter().flatten().find(|it| it.command.as_ref() == Some(&self.id))
+    }
+
+    /// This request or the one that it has overwritten, whichever has started the change.
+    #[must_use]
+    pub fn starter_of(&self, change: &ChangeStatus) -> Option<&Self> {
+        [self].into_iter().chain(self.replaces.as_deref()).find(|it| change.command.as_ref() == Some(&it.id))
+    }
+
+    /// This request or the one that it has overwritten, whichever has `--rollback-on-failure`.
+    #[must_use]
+    pub fn to_undo(&self) -> Option<&Self> {
+        [self].into_iter().chain(self.replaces.as_deref()).find(|it| it.on_failure.is_some())
     }
 
     /// Its entry in the requests of a change.

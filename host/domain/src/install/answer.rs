@@ -35,6 +35,13 @@ pub fn request_of(application: &Value) -> Option<CommandRequest> {
     serde_json::from_str(application["metadata"]["annotations"][COMMAND].as_str()?).ok()
 }
 
+/// The same, or the request that a refused rollback has overwritten.
+pub(super) fn request_in_force(application: &Value) -> Option<CommandRequest> {
+    let request = request_of(application)?;
+    let change = status_of(application).change.filter(|it| it.expired_requests.contains(&request.request_id()));
+    Some(change.and_then(|it| request.starter_of(&it).cloned()).unwrap_or(request))
+}
+
 /// The status of an Application.
 #[must_use]
 pub fn status_of(application: &Value) -> ApplicationStatus {
@@ -64,7 +71,13 @@ impl CommandAnswer {
         if written["metadata"]["deletionTimestamp"].is_string() {
             return Self::of_uninstall(written, live, &status, newest);
         }
-        let Some(request) = request_of(written) else { return Self::Unsupported };
+        request_of(written).map_or(Self::Unsupported, |request| Self::to(&request, live))
+    }
+
+    /// The answer in `live` to a request that is no uninstall.
+    pub(super) fn to(request: &CommandRequest, live: &Value) -> Self {
+        let status = status_of(live);
+        let Some(newest) = status.change.as_deref() else { return Self::Unsupported };
         if request_of(live).is_some_and(|it| it.undoes.as_ref() == Some(&request.id)) {
             let reason = request.change_in(&status).and_then(|it| it.reason.clone());
             return Self::Failed(reason.unwrap_or_else(|| Code::RolledBack.as_str().to_owned()));

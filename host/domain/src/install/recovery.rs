@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::Progress;
-use super::answer::{CommandAnswer, request_of, status_of};
+use super::answer::{CommandAnswer, request_in_force, status_of};
 use crate::application::{ChangeLog, CommandRequest, UndoExtent};
 use crate::event::Failure;
 use crate::identity::ObjectRef;
@@ -103,7 +103,7 @@ pub fn undo_request(
     generation: i64,
     now: Timestamp,
 ) -> BTreeMap<String, String> {
-    let failed = request_of(live).unwrap_or_default();
+    let failed = request_in_force(live).unwrap_or_default();
     let mut annotations = BTreeMap::new();
     if let Some(revision) = target {
         annotations.insert(ROLLBACK_TO.to_owned(), revision.to_string());
@@ -130,7 +130,8 @@ pub fn undo_request(
 #[must_use]
 pub fn undo_by_operator(live: &Value, now: Timestamp) -> Option<BTreeMap<String, String>> {
     let metadata = &live["metadata"];
-    let rollback = request_of(live)?.on_failure.filter(|it| metadata["uid"] == it.uid)?;
+    let request = request_in_force(live)?;
+    let rollback = request.on_failure.as_ref().filter(|it| metadata["uid"] == it.uid)?;
     let status = status_of(live);
     let requested = metadata["annotations"][ROLLBACK_TO].as_str().and_then(|it| it.parse().ok());
     let awaits_rollback = requested.is_some_and(|it| ChangeLog::of(&status).refusal_of(it).is_none());
@@ -138,7 +139,7 @@ pub fn undo_by_operator(live: &Value, now: Timestamp) -> Option<BTreeMap<String,
     // The status may not show a newer request yet.
     let is_newest =
         metadata["generation"] == change.generation && !awaits_rollback && metadata["deletionTimestamp"].is_null();
-    let has_failed = matches!(CommandAnswer::of(live, live), CommandAnswer::Failed(_));
+    let has_failed = matches!(CommandAnswer::to(&request, live), CommandAnswer::Failed(_));
     (is_newest && has_failed)
         .then(|| undo_request(live, Some(rollback.revision), UndoExtent::Objects, change.generation, now))
 }
@@ -191,6 +192,14 @@ mod tests {
             *other.pointer_mut(pointer).unwrap() = value;
             assert_eq!(undo_by_operator(&other, Timestamp::UNIX_EPOCH), None, "{pointer}");
         }
+
+        let replaces = serde_json::from_str(request).unwrap();
+        let rollback = CommandRequest { id: "b".into(), rollback_to: Some(9), replaces, ..CommandRequest::default() };
+        let mut overwritten = live;
+        overwritten["metadata"]["annotations"][COMMAND] = rollback.to_annotation().into();
+        assert_eq!(undo_by_operator(&overwritten, Timestamp::UNIX_EPOCH), None, "the rollback may yet take place");
+        overwritten["status"]["change"]["expiredRequests"] = serde_json::json!([rollback.request_id()]);
+        assert_eq!(undo_by_operator(&overwritten, Timestamp::UNIX_EPOCH), Some(undo));
     }
 
     #[test]

@@ -86,6 +86,7 @@ impl App {
             self.actions.read_status(actions);
             self.schedules.read_status(schedules, now);
         }
+        let refusal = stored.inherited_refusal(&input).filter(|_| self.change.received.is_none()).cloned();
         let mut transition = Transition::None;
         if !self.id.is_module() {
             let log = &mut self.change.log;
@@ -96,6 +97,11 @@ impl App {
             }
             transition = log.receive(&input, self.facts.installed || input.observed.recorded.version.is_some(), now);
             self.cleanup.expired = log.expired(&input);
+        }
+        // A rollback that is a new change has been requested again.
+        if refusal.is_some() && self.changes().unfinished().is_none_or(|it| it.kind != ChangeKind::Rollback) {
+            self.rollback.begun = input.rollback_to();
+            self.facts.refused_rollback = refusal;
         }
         let begun = self.rollback.begun;
         self.change.received = Some(Arc::new(input));
@@ -151,8 +157,7 @@ impl App {
 
     /// The request of the unfinished change.
     fn command(&self) -> Option<&CommandRequest> {
-        let id = self.changes().unfinished()?.command.as_ref()?;
-        self.input()?.requests.command.as_ref().filter(|it| it.id == *id)
+        self.input()?.requests.command.as_ref()?.starter_of(self.changes().unfinished()?)
     }
 
     /// How long an apply or a hook may wait.

@@ -140,6 +140,7 @@ impl App {
             dependency: awaited.map(|it| it.target.to_string()),
             module: facts.held_up_by.clone(),
             rollback: facts.refused_rollback.as_ref().map(|it| it.reason.clone()),
+            rollback_revision: self.refused_revision(),
         };
         (blocked != BlockedBy::default()).then_some(blocked)
     }

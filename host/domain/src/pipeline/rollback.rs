@@ -56,7 +56,7 @@ impl App {
     }
 
     /// Stores the refusal of a requested rollback, and goes on with the change that it has interrupted. A command has no such
-    /// change, and a module stores none.
+    /// change, and neither has a module.
     pub(super) fn store_refusal(&mut self, now: Time, out: &mut Vec<Effect>) {
         let is_requested = |it: &ChangeStatus| it.kind == ChangeKind::Rollback && it.origin == ChangeOrigin::Request;
         let is_due = self.mode == ReconcileMode::Continuous
@@ -73,6 +73,12 @@ impl App {
     /// Why the request in the annotation is not carried out, if that is stored.
     pub(super) fn stored_refusal(&self) -> Option<Failure> {
         self.changes().refusal_of(self.received_input()?.requests.rollback_to?).cloned()
+    }
+
+    /// The revision of the rollback that stands refused.
+    pub(super) fn refused_revision(&self) -> Option<u32> {
+        self.facts.refused_rollback.as_ref()?;
+        self.rollback.begun.or_else(|| self.received_input()?.rollback_to())
     }
 
     /// Whether the current change is an automatic rollback that would have put back a password. Only a user can go on from there.

@@ -21,6 +21,8 @@ pub(super) struct ShownStatus {
     /// What the applied release shows. Absent until this process has rendered or applied it.
     pub(super) publication: Tracked<Option<Box<Publication>>>,
     pub(super) package_conditions: Tracked<Vec<StatusCondition>>,
+    /// The conditions of two refusals can be the same.
+    refused_revision: Option<u32>,
 }
 
 impl App {
@@ -31,7 +33,9 @@ impl App {
             return;
         }
         self.shown.quiet_until = None;
+        let refused_revision = self.refused_revision();
         let is_published = self.shown.publication.take_touched()
+            | (std::mem::replace(&mut self.shown.refused_revision, refused_revision) != refused_revision)
             | self.change.take_news()
             | self.actions.take_news()
             | self.schedules.take_news();

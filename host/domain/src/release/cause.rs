@@ -1,7 +1,7 @@
 //! Why a revision is made. It follows from the records, so a restart and a plan find the same cause.
 
+use barbless_api::crd::ChangeOrigin;
 pub use barbless_api::crd::RevisionCause;
-use barbless_api::crd::{ChangeOrigin, ChangeStatus};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -148,11 +148,10 @@ fn changes_mode(history: &[StoredRevision<'_>], maintenance: bool) -> bool {
 /// Who has requested a change. `None` if only the field managers of the Application can tell.
 #[must_use]
 pub fn requester(intent: &Intent) -> Option<String> {
-    let ChangeStatus { origin, command, .. } = intent.change.as_deref()?;
-    let field = match origin {
+    let change = intent.change.as_deref()?;
+    let field = match change.origin {
         ChangeOrigin::Spec | ChangeOrigin::Request => {
-            let request = intent.input.requests.command.as_ref().filter(|it| Some(&it.id) == command.as_ref());
-            return request?.user.clone();
+            return intent.input.requests.command.as_ref()?.starter_of(change)?.user.clone();
         }
         ChangeOrigin::Source => "settingsFrom or scriptFrom",
         ChangeOrigin::UpdatePolicy => "spec.update",

@@ -244,7 +244,7 @@ impl Supervisor {
                 Ok(()) = self.sightings.changed() => {}
                 Ok(()) = configuration.changed() => continue,
                 () = tokio::time::sleep(PAUSE), if !is_checked => {}
-                () = &mut recovery, if told.requests.command.as_ref().is_some_and(|it| it.on_failure.is_some()) => {}
+                () = &mut recovery, if told.requests.command.as_ref().is_some_and(|it| it.to_undo().is_some()) => {}
                 () = observer.changed() => {
                     observer.set_dependencies(dependencies(&known));
                     observer.refresh().await;

@@ -148,3 +148,40 @@ fn an_edit_that_comes_with_a_refused_rollback_is_a_change_of_its_own() {
     assert_ne!(log.unfinished().unwrap().id, after(&[&first]).current.unwrap().id);
     assert_eq!((log.unfinished().unwrap().kind, log.refusal_of(9).is_some()), (ChangeKind::Upgrade, true));
 }
+
+#[test]
+fn a_rollback_that_is_refused_as_the_first_change_gives_its_place_to_the_spec() {
+    let refused = with_rollback(9, input(1, "a"));
+    let mut log = after_refusal(&[&refused]);
+    assert!(!log.follow(&refused, true, NOW));
+    assert_eq!(log.unfinished().map(|it| (it.kind, it.origin)), Some((ChangeKind::Upgrade, ChangeOrigin::Spec)));
+    assert_eq!(log.previous.as_ref().unwrap().phase, ChangePhase::Refused);
+    assert!(log.refusal_of(9).is_some());
+}
+
+#[test]
+fn a_refused_command_gives_the_command_that_it_has_overwritten_its_change() {
+    let first = input(1, "a");
+    let upgrade = CommandRequest { id: "upgrade".to_owned(), generation: 2, ..CommandRequest::default() };
+    let mut upgraded = input(2, "b");
+    upgraded.requests.command = Some(upgrade.clone());
+    let [once, twice] = ["once", "twice"].map(|id| {
+        let mut input = with_rollback(9, input(2, "b"));
+        let replaces = Some(Box::new(upgrade.clone()));
+        input.requests.command =
+            Some(CommandRequest { id: id.to_owned(), rollback_to: Some(9), replaces, ..upgrade.clone() });
+        input
+    });
+    for (case, inputs) in
+        [("seen", vec![&first, &upgraded, &once]), ("unseen", vec![&first, &once]), ("first", vec![&once])]
+    {
+        let mut log = after_refusal(&inputs);
+        assert!(!log.follow(&once, true, NOW), "{case}");
+        let resumed = log.unfinished().unwrap().clone();
+        assert_eq!(once.requests.command.as_ref().unwrap().starter_of(&resumed), Some(&upgrade), "{case}");
+
+        assert!(log.follow(&twice, true, NOW), "{case}");
+        log.refuse(Failure::new("NoSuchRevision", "there is none"), &twice, true, NOW);
+        assert_eq!(log.unfinished().unwrap().id, resumed.id, "{case}");
+    }
+}

@@ -236,3 +236,66 @@ fn a_new_process_does_not_carry_out_a_rollback_that_was_refused() {
     assert!(!restarted.take_log().contains(&"Rollback".to_owned()));
     assert_eq!(condition(&restarted, "RequestsAccepted"), Some("False InMaintenance".into()));
 }
+
+/// The changes and the refusal that a new process reads from the status.
+fn stored_changes(app: &App) -> crate::application::ChangeLog {
+    crate::application::ChangeLog::of(&app.application_status(&app.status(), Default::default()))
+}
+
+#[test]
+fn a_new_process_does_not_carry_out_an_automatic_rollback_that_was_refused() {
+    let mut world = installed();
+    let request = input_of("1.0.0").edited(|it| it.observed.automatic_rollback = Some(1));
+    world.observe(request.clone());
+    let (ticket, _) = world.flying.pop_first().unwrap();
+    world.send(Event::Answered(ticket, Answer::Refused(Code::RollbackUndoesRotation.failure("the password is newer"))));
+    world.settle();
+    let refusal = |world: &World| world.app.status().conditions.into_iter().find(|it| it.kind == "RequestsAccepted");
+    assert_eq!(refusal(&world).unwrap().message, "field spec.autoRollback: the password is newer");
+
+    // The operator takes the request back once it has seen the refusal.
+    for input in [request, input_of("1.0.0")] {
+        let mut restarted = World { released: world.released.clone(), ..World::new() };
+        restarted.observe(input.edited(|it| it.observed.changes = stored_changes(&world.app)));
+        restarted.settle();
+        assert!(!restarted.take_log().contains(&"Rollback".to_owned()));
+        assert_eq!(refusal(&restarted), refusal(&world));
+    }
+}
+
+#[test]
+fn a_new_process_carries_out_only_another_rollback_of_a_module_than_the_refused_one() {
+    let run = |input: ApplicationInput| {
+        let app = App::new(ApplicationId::module("modules", "dns").unwrap());
+        let mut world = World { app, released: Some(released("d1", false)), ..World::new() };
+        let turn = Turn { ticket: Ticket(0), order: Order::Run(Arc::default()), failures: 0 };
+        let mut events = std::collections::VecDeque::from([
+            Event::Input(input.into()),
+            Event::Requirements(Vec::new()),
+            Event::Turn(Some(turn)),
+        ]);
+        let mut has_rolled_back = false;
+        while let Some(event) = events.pop_front() {
+            let (app, effects) = step(world.app.clone(), event, world.now);
+            world.app = app;
+            for effect in effects {
+                let Some(ticket) = effect.ticket() else { continue };
+                has_rolled_back |= word(&effect) == "Rollback";
+                let answer = match effect {
+                    Effect::SetWebhooks { registered, .. } => Answer::Registered(registered),
+                    effect => world.answer_of(&effect),
+                };
+                events.push_back(Event::Answered(ticket, answer));
+            }
+        }
+        (world.app, has_rolled_back)
+    };
+    let (refused, has_rolled_back) = run(input_of("1.0.0").with_rollback(1).in_maintenance());
+    assert!(!has_rolled_back);
+    for (revision, expected) in [(1, (false, Some("InMaintenance"))), (2, (true, None))] {
+        let input = input_of("1.0.0").with_rollback(revision);
+        let (app, has_rolled_back) = run(input.edited(|it| it.observed.changes = stored_changes(&refused)));
+        let reason = app.blocked_by().and_then(|it| it.rollback);
+        assert_eq!((has_rolled_back, reason.as_deref()), expected);
+    }
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use barbless_domain::application::CommandRequest;
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::install::answer::passes_by_itself;
+use barbless_domain::install::answer::{passes_by_itself, request_of};
 use barbless_domain::install::{ApplicationWrite, git_warning};
 use barbless_domain::reason::Code;
 use barbless_domain::release::history::KEPT_REVISIONS;
@@ -213,6 +213,7 @@ async fn request(
         rollback_to: Some(revision),
         force_conflicts: forces_conflicts,
         user: session.user_name().await.ok(),
+        replaces: request_of(live).and_then(|it| it.to_undo().cloned()).map(Box::new),
         ..CommandRequest::new(install::release::parse(live)?.generation(), jiff::Timestamp::now())
     };
     let mut annotations =
