@@ -80,12 +80,15 @@ impl App {
         // Only a hook that opens a snapshot fails for the lack of it.
         if let Task::Rollback(RollbackAt::Prepare(revision)) = rollback
             && *task == Task::StartBindings
+            && !self.has_action_ahead()
         {
             self.become_task(self.prepared_rollback(revision));
             self.report_failure(None, now);
             return true;
         }
-        let (what, hint) = if self.needs_package_for_action() {
+        let (what, hint) = if *task == Task::StartBindings {
+            ("the action before it cannot finish", "cancel its request, or wait for spec.release.timeout")
+        } else if self.needs_package_for_action() {
             ("the action before it cannot finish", "repair the package, or wait for spec.release.timeout")
         } else {
             ("its beforeApply and onFailure hooks cannot run", "repair the package, or skip those hooks")

@@ -47,6 +47,11 @@ impl App {
         self.active_actions().next().is_some() && !self.has_begun_attempt()
     }
 
+    /// Whether that request would run once the hooks have started.
+    pub(in crate::pipeline) fn has_action_ahead(&self) -> bool {
+        self.has_action_to_finish() && self.hold_of_first_action().is_none()
+    }
+
     /// Whether it also has to load the package for that.
     pub(in crate::pipeline) fn needs_package_for_action(&self) -> bool {
         self.loaded.is_none() && !self.actions.is_package_given_up && self.has_action_to_finish()

@@ -162,3 +162,48 @@ fn a_request_that_waits_for_a_helm_hook_does_not_hold_up_the_change_that_replace
     let log = world.take_log();
     assert!(log.iter().any(|it| it == "Apply") && log.iter().all(|it| it != "action h"), "{log:?}");
 }
+
+#[test]
+fn a_rollback_after_a_failover_waits_for_an_action_whose_watches_do_not_start() {
+    for (ending, outcome) in [("start", Ok(())), ("cancel", Err("HookCancelled")), ("time", Err("HookWaitTimedOut"))] {
+        let mut world = World { hooks: vec![backup()], released: Some(released("d1", false)), ..World::new() };
+        let running = barbless_api::crd::ActionSummary {
+            id: "1".into(),
+            name: "backup".into(),
+            user: String::new(),
+            phase: barbless_api::crd::ActionSummaryPhase::Running,
+            reason: String::new(),
+            message: String::new(),
+            start_time: crate::application::change::format_time(world.now),
+        };
+        world.observe(input_of("1.0.0").with_rollback(1).edited(|it| it.observed.actions = vec![running]));
+        let (ticket, _) = world.flying.pop_first().unwrap();
+        world.send(Event::Answered(ticket, Answer::NeedsPackage("1.0.0".into())));
+        world.send(Event::ActionsFound(vec![crate::action::StoredAction {
+            application_uid: "uid".into(),
+            hook: "h".into(),
+            call: ActionCall { name: "backup".into(), id: "1".into(), ..ActionCall::default() },
+            start: world.now,
+            progress: crate::action::ActionProgress::Waiting,
+        }]));
+        while !world.take_log().contains(&"StartBindings".to_owned()) {
+            assert!(world.answer());
+        }
+        world.fail(NOT_SYNCHRONISED);
+        assert!(world.flying.is_empty(), "{ending}: {:?}", world.flying);
+
+        match ending {
+            "cancel" => world.send(Event::ActionCancelled { id: "1".into(), user: "admin".into() }),
+            "time" => {
+                world.now = world.now.after(limits::APPLY_DEADLINE);
+                world.send(Event::Tick);
+            }
+            _ => {}
+        }
+        world.settle();
+        let log = world.take_log();
+        let rollback = log.iter().position(|it| it == "Rollback").unwrap();
+        assert_eq!(log[..rollback].contains(&"action h".to_owned()), outcome.is_ok(), "{ending}: {log:?}");
+        assert_eq!(result(&world, "1"), outcome.map_err(str::to_owned), "{ending}");
+    }
+}
