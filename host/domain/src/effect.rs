@@ -1,10 +1,12 @@
 //! Everything that an application can ask the world to do.
 
+use std::any::Any;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::application::Intent;
 use crate::controller::{FinalizerWork, ObjectRun};
 use crate::drift::ObjectEdit;
 use crate::event::{Answer, Failure};
@@ -16,61 +18,64 @@ use crate::reason::Code;
 use crate::requirement::Platform;
 use crate::status::Status;
 
-/// One thing to do. Each variant with a ticket is answered by one [`crate::event::Event::Answered`] with that ticket.
+/// One thing to do.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
+    /// Do some work, and answer with one [`crate::event::Event::Answered`]. No other effect is answered.
+    Perform {
+        /// To be given back with the answer.
+        ticket: Ticket,
+        /// What to do.
+        work: Work,
+        /// The input and the decisions of the step that asks for it.
+        intent: Box<Intent>,
+    },
+    /// Stop the work with this ticket. It is still answered.
+    Cancel(Ticket, Cause),
+    /// Have the running apply recreate the missing Secrets, which its Helm hook or its Pods may wait for.
+    RepairDuringHook,
+    /// Add the annotations against Argo CD's pruning to the objects that lack them.
+    ProtectObjects(AdmittedProtection),
+    /// Log a warning and write an Event.
+    Warn(Failure),
+    /// Tell the scheduler of modules.
+    Signal(Signal),
+    /// Show this status. The latest wins.
+    WriteStatus(Box<Status>),
+}
+
+/// What an application waits for the result of.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Work {
     /// Fetch the bundle of this version.
     Deploy {
-        /// To be given back.
-        ticket: Ticket,
         /// Version of the package.
         version: String,
     },
     /// Read the bundle of this version and its components; the loaded package is replaced only when that succeeds.
     Load {
-        /// To be given back.
-        ticket: Ticket,
         /// Version of the package.
         version: String,
     },
     /// The package that was loaded last takes the place of the current one; values that hooks of the old one set are
     /// forgotten.
-    Adopt {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    Adopt,
     /// Evaluate the requirements of the loaded package.
-    CheckRequirements {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    CheckRequirements,
     /// Validate the settings and make the values.
     Configure {
-        /// To be given back.
-        ticket: Ticket,
         /// `spec.settings`.
         settings: Value,
     },
     /// Make the values from the settings of the last revision.
-    ConfigureAccepted {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    ConfigureAccepted,
     /// Start schedules and watches of the loaded package; answered when every snapshot is synchronised. Changes that
     /// happen meanwhile are reported after the answer.
-    StartBindings {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    StartBindings,
     /// Stop schedules and watches; answered when none is active.
-    StopBindings {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    StopBindings,
     /// Run a hook, validate all that it asked for, carry it out, keep its values.
     RunHook {
-        /// To be given back.
-        ticket: Ticket,
         /// Hook.
         hook: String,
         /// Why.
@@ -82,207 +87,157 @@ pub enum Effect {
     },
     /// Record, add or remove the finalizers of controllers.
     KeepFinalizers {
-        /// To be given back.
-        ticket: Ticket,
         /// Which of these.
         work: Box<FinalizerWork>,
     },
     /// Render the templates with the current values.
     Render {
-        /// To be given back.
-        ticket: Ticket,
         /// Put the maintenance label on.
         maintenance: bool,
         /// Objects that somebody else owns may be part of the plan.
         take_over: bool,
     },
-    /// Apply what was rendered last, and wait until it is ready.
-    Apply {
-        /// To be given back.
-        ticket: Ticket,
-        /// It carries the maintenance label.
-        maintenance: bool,
-        /// Objects that somebody else owns are taken over.
-        take_over: bool,
-        /// What is to be done about fields that other managers have, as in [`crate::request::FIELD_CONFLICTS`].
-        field_conflicts: String,
-    },
+    /// Pass the plan of a render through the gate, and keep it for `beforeApply` hooks. Answered with [`Answer::Revision`], or
+    /// with [`Answer::Done`] if they need not run.
+    Admit(RenderedPlan),
+    /// Apply the plan of a render, and wait until it is ready.
+    Apply(RenderedPlan),
     /// Find out which revision "the one before the last" is, and write that number into the request, so that a process
-    /// that goes on with it later goes back to the same one. Answered with [`crate::event::Answer::Revision`].
-    PinRollback {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    /// that goes on with it later goes back to the same one. Answered with [`Answer::Revision`].
+    PinRollback,
     /// Make the objects those of an earlier revision again, as a new revision, and wait until they are ready. Nothing is
     /// rendered. The new revision remembers the digest that it puts aside: that of the last revision, or what that one
     /// had put aside itself. The last revision may be named too: its objects are made again what they were.
-    /// [`crate::event::Answer::Refused`] if there is no such revision.
+    /// [`Answer::Refused`] if there is no such revision.
     Rollback {
-        /// To be given back.
-        ticket: Ticket,
         /// The revision to go back to, never 0.
         revision: u32,
-        /// What is to be done about fields that other managers have.
-        field_conflicts: String,
     },
     /// The request to go back to this revision is done with: take it off the `Application`, unless it is another one by
     /// now.
     SettleRollback {
-        /// To be given back.
-        ticket: Ticket,
         /// The revision of the request.
         revision: u32,
     },
-    /// Pass a plan through the gate, and keep it for `beforeApply` hooks. Answered with [`Answer::Revision`], or with
-    /// [`Answer::Done`] if they need not run.
-    Admit {
-        /// To be given back.
-        ticket: Ticket,
-        /// The revision of a rollback. Without one, the plan is that of the last render.
-        rollback: Option<u32>,
+    /// As [`Self::Admit`], for the plan of a rollback.
+    AdmitRollback {
+        /// The revision to go back to.
+        revision: u32,
     },
     /// Keep the last revision for `onFailure` hooks, if it has failed and they have not run for it. Answered with
     /// [`Answer::Revision`] then.
     FindFailure {
-        /// To be given back.
-        ticket: Ticket,
         /// The reason code of the failure, if it is known.
         reason: Option<String>,
     },
     /// Store that the `onFailure` hooks have run.
     MarkFailure {
-        /// To be given back.
-        ticket: Ticket,
         /// The revision that has failed.
         revision: u32,
     },
     /// Look which objects of the release are missing.
-    CheckDrift {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    CheckDrift,
     /// Render again, and undo these edits if the result still equals the deployed revision.
     CorrectDrift {
-        /// To be given back.
-        ticket: Ticket,
         /// What the check before found.
         edits: Vec<ObjectEdit>,
     },
     /// Compare the cluster with the record of the deployed revision, while a change waits.
-    CheckDeployed {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    CheckDeployed,
     /// Recreate the missing objects from the record of the deployed revision, and undo these edits.
     RecreateMissing {
-        /// To be given back.
-        ticket: Ticket,
         /// What the check before found.
         edits: Vec<ObjectEdit>,
     },
     /// The same while a change waits. What that change needs to be absent stays so.
     RepairDeployed {
-        /// To be given back.
-        ticket: Ticket,
         /// What the check before found.
         edits: Vec<ObjectEdit>,
     },
     /// Remove the approval of a deletion or the confirmation of a plan from the object, unless it is another one by now.
     ClearApproval {
-        /// To be given back.
-        ticket: Ticket,
         /// The ID of the approval.
         id: String,
     },
     /// Store the edits of the release's Secrets in its newest record.
-    StoreSecretEdits {
-        /// To be given back.
-        ticket: Ticket,
-    },
-    /// Have the running apply recreate the missing Secrets, which its Helm hook or its Pods may wait for.
-    /// Not answered.
-    RepairDuringHook,
-    /// Log a warning and write an Event. Not answered.
-    Warn(Failure),
-    /// Add the annotations against Argo CD's pruning to the objects that lack them.
-    ProtectObjects(AdmittedProtection),
+    StoreSecretEdits,
     /// Delete the objects of the release and wait until they are observed gone.
     Uninstall {
-        /// To be given back.
-        ticket: Ticket,
         /// Run no pre-delete and post-delete hooks of the chart.
         skip_hooks: bool,
     },
     /// Wait until the objects are gone that the uninstall of a module has left terminating for its afterDeleteHelm hooks.
-    AwaitRemoval {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    AwaitRemoval,
     /// Delete orphan resources.
-    Purge {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    Purge,
     /// Forget the bundle and everything that is kept for the application.
-    Undeploy {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    Undeploy,
     /// Write down how far the deletion has come, so that another process goes on there.
     PersistDeletion {
-        /// To be given back.
-        ticket: Ticket,
         /// The step that is about to begin.
         step: DeletionStep,
     },
     /// Write down how far a suspension has come; its steps are the first three of a deletion. Answered with
-    /// [`crate::event::Answer::Persisted`]. The first step fails while the suspension needs [approval](crate::approval).
+    /// [`Answer::Persisted`]. The first step fails while the suspension needs [approval](crate::approval).
     PersistSuspension {
-        /// To be given back.
-        ticket: Ticket,
         /// The step that is about to begin; nothing after the last.
         step: Option<DeletionStep>,
     },
     /// Remove the finalizer: nothing of the application is left.
-    RemoveFinalizer {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    RemoveFinalizer,
     /// Ask the enabled components of a module. Answered with [`Answer::Requirements`]: why they say no.
     CheckEnabled {
-        /// To be given back.
-        ticket: Ticket,
         /// With the modules that were enabled before this one.
         platform: Arc<Platform>,
     },
     /// Create or update the custom resource definitions of a module.
-    EnsureCrds {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    EnsureCrds,
     /// Create the missing CRDs of `crds/` whose kinds the hooks of an application watch.
-    CreateCrds {
-        /// To be given back.
-        ticket: Ticket,
-    },
+    CreateCrds,
     /// Register the webhooks of a module, or take them away. Answered with [`Answer::Registered`].
     SetWebhooks {
-        /// To be given back.
-        ticket: Ticket,
         /// Which of the two.
         registered: bool,
     },
-    /// Tell the scheduler of modules. Not answered.
-    Signal(Signal),
-    /// Stop the effect with this ticket. It is still answered.
-    Cancel {
-        /// Ticket of the other effect.
-        ticket: Ticket,
-        /// Why.
-        cause: Cause,
-    },
-    /// Show this status. Not answered: the latest wins.
-    WriteStatus(Box<Status>),
+}
+
+/// The plan of one render. Only the performer knows its contents, and gets it back with the work that needs it.
+#[derive(Clone)]
+pub struct RenderedPlan(Arc<dyn Any + Send + Sync>);
+
+impl RenderedPlan {
+    /// Hides the type of a plan.
+    #[must_use]
+    pub fn new(plan: Arc<impl Any + Send + Sync>) -> Self {
+        Self(plan)
+    }
+
+    /// The plan, if it has this type.
+    #[must_use]
+    pub fn open<T: Any + Send + Sync>(self) -> Option<Arc<T>> {
+        self.0.downcast().ok()
+    }
+}
+
+/// For a performer that applies nothing.
+impl Default for RenderedPlan {
+    fn default() -> Self {
+        Self::new(Arc::new(()))
+    }
+}
+
+/// Omits the contents, which may be secret.
+impl std::fmt::Debug for RenderedPlan {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RenderedPlan").finish_non_exhaustive()
+    }
+}
+
+/// Two are equal if they come from the same render.
+impl PartialEq for RenderedPlan {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
 }
 
 /// What a module tells its scheduler.
@@ -292,57 +247,6 @@ pub enum Signal {
     TurnWanted(Cause),
     /// The turn with this ticket is over.
     TurnEnded(Ticket, Answer),
-}
-
-impl Effect {
-    /// The ticket that its answer must carry.
-    #[must_use]
-    pub fn ticket(&self) -> Option<Ticket> {
-        match self {
-            Self::Deploy { ticket, .. }
-            | Self::Load { ticket, .. }
-            | Self::Adopt { ticket }
-            | Self::CheckRequirements { ticket }
-            | Self::Configure { ticket, .. }
-            | Self::ConfigureAccepted { ticket }
-            | Self::StartBindings { ticket }
-            | Self::StopBindings { ticket }
-            | Self::RunHook { ticket, .. }
-            | Self::KeepFinalizers { ticket, .. }
-            | Self::Render { ticket, .. }
-            | Self::Apply { ticket, .. }
-            | Self::CheckDrift { ticket }
-            | Self::Admit { ticket, .. }
-            | Self::FindFailure { ticket, .. }
-            | Self::MarkFailure { ticket, .. }
-            | Self::CorrectDrift { ticket, .. }
-            | Self::CheckDeployed { ticket }
-            | Self::StoreSecretEdits { ticket }
-            | Self::RecreateMissing { ticket, .. }
-            | Self::RepairDeployed { ticket, .. }
-            | Self::ClearApproval { ticket, .. }
-            | Self::PinRollback { ticket }
-            | Self::Rollback { ticket, .. }
-            | Self::SettleRollback { ticket, .. }
-            | Self::Uninstall { ticket, .. }
-            | Self::AwaitRemoval { ticket }
-            | Self::Purge { ticket }
-            | Self::Undeploy { ticket }
-            | Self::PersistDeletion { ticket, .. }
-            | Self::PersistSuspension { ticket, .. }
-            | Self::CheckEnabled { ticket, .. }
-            | Self::EnsureCrds { ticket }
-            | Self::CreateCrds { ticket }
-            | Self::SetWebhooks { ticket, .. }
-            | Self::RemoveFinalizer { ticket } => Some(*ticket),
-            Self::Signal(_)
-            | Self::RepairDuringHook
-            | Self::Warn(_)
-            | Self::ProtectObjects(_)
-            | Self::Cancel { .. }
-            | Self::WriteStatus(_) => None,
-        }
-    }
 }
 
 /// Why a reconciliation begins, or a running one is stopped.

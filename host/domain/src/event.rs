@@ -14,6 +14,7 @@ use crate::attachment::owner;
 use crate::budget::HookUsage;
 use crate::controller::{ObjectKey, ObjectState};
 use crate::drift::{Correction, DriftReport};
+use crate::effect::RenderedPlan;
 use crate::health::ApplicationHealth;
 use crate::hook::{Change, HookDeclaration, Stage, Trigger};
 use crate::operation::AfterFailure;
@@ -75,7 +76,7 @@ pub enum Event {
     EarlierFailures(Box<crate::application::FailedAttempts>),
     /// The apply that is about to be answered lacks the newest values of hooks.
     HookValuesPending,
-    /// An effect came to its end. Each effect that carries a ticket is answered exactly once.
+    /// The work with this ticket has ended. All work is answered exactly once.
     Answered(Ticket, Answer),
     /// The requirements were evaluated again; one line for each that is not met. For a module: why it is disabled.
     Requirements(Vec<String>),
@@ -125,8 +126,6 @@ pub enum Event {
     HookTriggersItself(String),
     /// [`crate::effect::Effect::ProtectObjects`] has failed.
     ProtectionFailed(Failure),
-    /// The objects that differ from the release, one line each.
-    Edited(Vec<String>),
     /// How far the apply, the rollback or the removal is that is under way. The last of these comes before the answer.
     Tracking(Tracking),
     /// Modules are being installed or configured, or no longer: meanwhile an application begins nothing.
@@ -167,9 +166,7 @@ pub enum Answer {
     /// A rollback is done, or a load has found one, and its inputs take the place of those in the spec.
     Restored(std::sync::Arc<crate::application::hold::RestoredInputs>),
     /// The templates were rendered.
-    Rendered(Rendered),
-    /// The objects were looked up; how many are missing.
-    Missing(u32),
+    Rendered(Rendered, RenderedPlan),
     /// The objects were compared with the release.
     Drifted(DriftReport),
     /// The result of a drift correction.
@@ -191,7 +188,7 @@ pub enum Answer {
     FinalizersSwept(Vec<barbless_api::crd::ControllerFinalizer>),
     /// A used approval was removed, or will be by a later attempt.
     ApprovalCleared,
-    /// The revision that [`crate::effect::Effect::PinRollback`] found.
+    /// The revision that [`crate::effect::Work::PinRollback`] found.
     Revision(u32),
     /// This step of a suspension is written down. None in place of the first step means that the release has another owner,
     /// so that there is nothing to remove.

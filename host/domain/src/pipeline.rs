@@ -19,7 +19,7 @@ use crate::application::status::Publication;
 use crate::application::{ApplicationInput, Intent, ReconcileMode, Undertaking};
 use crate::approval::PendingSubject;
 use crate::controller::Duty;
-use crate::effect::{Cause, Effect};
+use crate::effect::{Cause, Effect, Work};
 use crate::event::{Answer, Event, Loaded};
 use crate::hook::{HookDeclaration, Stage, Trigger};
 use crate::identity::ApplicationId;
@@ -50,6 +50,7 @@ mod hooks;
 pub mod inspect;
 mod not_yet;
 mod operations;
+mod outbox;
 mod pause;
 mod postponed_hook;
 mod prune_protection;
@@ -80,6 +81,7 @@ use bindings::Bindings;
 use cleanup::Cleanup;
 use controllers::{Activity, Controllers, Situation};
 use hooks::HookRuns;
+use outbox::Outbox;
 use rejected::Rejection;
 use removal::{Extent, Removal};
 use requirements::{Modules, Requirements};
@@ -157,7 +159,7 @@ pub struct App {
     postponement: postponed_hook::Postponement,
     drift: drift::DriftChecks,
     protection: prune_protection::ProtectionTimes,
-    next_ticket: u64,
+    last_ticket: Ticket,
     facts: Tracked<Facts>,
     shown: ShownStatus,
     /// Only of a module.
@@ -167,9 +169,16 @@ pub struct App {
 /// Takes one event and says what to do about it.
 #[must_use]
 pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
-    let mut out = Vec::new();
+    let mut out = Outbox::after(app.last_ticket);
+    take(&mut app, event, now, &mut out);
+    app.last_ticket = out.last_ticket();
+    let effects = out.into_effects(|work| app.intent_for(work));
+    (app, effects)
+}
+
+fn take(app: &mut App, event: Event, now: Time, out: &mut Outbox) {
     match event {
-        Event::Input(input) => app.receive(*input, now, &mut out),
+        Event::Input(input) => app.receive(*input, now, out),
         Event::Attempt(progress) => app.attempt_progressed(*progress, now),
         Event::HelmHookRunning(hook) => _ = app.change.surviving_hooks.insert(*hook),
         Event::HelmHookEnded(hook) => _ = app.change.surviving_hooks.remove(&hook),
@@ -179,16 +188,16 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             if app.publication() != Some(&*publication) {
                 *app.shown.publication = Some(publication);
             }
-            return (app, out);
+            return;
         }
         Event::PackageConditions(conditions) => *app.shown.package_conditions = conditions,
         Event::SwitchedOff(is_off) => {
             app.is_switched_off = is_off;
-            return (app, out);
+            return;
         }
         Event::Spent(usage) => {
-            app.charge(usage, now, &mut out);
-            return (app, out);
+            app.charge(usage, now, out);
+            return;
         }
         Event::ActionPrepared(hook, call) => app.prepare_action(hook, call),
         Event::ActionStarted(id) => app.start_action(&id, now),
@@ -196,15 +205,15 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
         Event::ActionsFound(stored) => app.resume_actions(stored, now),
         Event::NamespaceTerminating => app.is_namespace_terminating = true,
         Event::UninstallWork(work) => app.removal.learn_work(work),
-        Event::Answered(ticket, answer) => app.answered(ticket, answer, now, &mut out),
+        Event::Answered(ticket, answer) => app.answered(ticket, answer, now, out),
         Event::Requirements(unmet) if app.id.is_module() => app.decided(unmet),
         Event::Requirements(unmet) if app.waits_for_modules() => {
             *app.requirements.modules = Modules::AtWork { unmet: Some(unmet) }
         }
-        Event::Requirements(unmet) => app.requirements_changed(unmet, now, &mut out),
-        Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, &mut out),
-        Event::HookValuesPending => app.reschedule(Cause::HookValuesChanged, now, &mut out),
-        Event::CatalogueChanged => app.catalogue_changed(now, &mut out),
+        Event::Requirements(unmet) => app.requirements_changed(unmet, now, out),
+        Event::PlatformChanged => app.reschedule(Cause::PlatformChanged, now, out),
+        Event::HookValuesPending => app.reschedule(Cause::HookValuesChanged, now, out),
+        Event::CatalogueChanged => app.catalogue_changed(now, out),
         Event::ScheduleFired { .. } | Event::ScheduleDue { .. } | Event::ObjectsChanged { .. }
             if app.mode == ReconcileMode::Once => {}
         Event::ScheduleFired { .. } | Event::ScheduleDue { .. } if app.id.is_module() && !app.turns.schedules => {}
@@ -226,41 +235,39 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
             app.facts.is_health_outdated = false;
         }
         Event::HealthOutdated => app.facts.is_health_outdated = true,
-        Event::ObjectsTouched => app.objects_touched(now, &mut out),
-        Event::HookTriggersItself(hook) => app.slow_down(hook, now, &mut out),
+        Event::ObjectsTouched => app.objects_touched(now, out),
+        Event::HookTriggersItself(hook) => app.slow_down(hook, now, out),
         Event::SecretChanged => app.secret_changed(),
-        Event::ProtectionFailed(failure) => app.protection_failed(&failure, now, &mut out),
-        Event::Edited(objects) => app.facts.edited = objects,
+        Event::ProtectionFailed(failure) => app.protection_failed(&failure, now, out),
         Event::Tracking(tracking) => app.tracked(tracking),
-        Event::Paused(paused) => app.set_paused(paused, now, &mut out),
+        Event::Paused(paused) => app.set_paused(paused, now, out),
         Event::HeldUp(by) => app.facts.held_up_by = by,
         Event::Found => app.release = true,
-        Event::Turn(turn) => app.take_turn(turn, now, &mut out),
+        Event::Turn(turn) => app.take_turn(turn, now, out),
         // Nothing may start before the requirements that follow.
         Event::Unsettled(why) if !app.id.is_module() => {
             app.requirements.unknown = why;
-            return (app, out);
+            return;
         }
         Event::Unsettled(why) if !app.id.is_global() => app.facts.frozen = why,
         Event::Unsettled(why) => app.facts.converged(Code::GlobalValuesUnsettled.as_str(), why.as_ref()),
         Event::Tick => {
-            app.store_edits_if_due(now, &mut out);
-            app.tick(now, &mut out);
+            app.store_edits_if_due(now, out);
+            app.tick(now, out);
             app.retry_postponed_hook(now);
         }
     }
-    app.store_refusal(now, &mut out);
+    app.store_refusal(now, out);
     app.queue_actions(now);
-    app.run_controllers(now, &mut out);
-    app.pump(now, &mut out);
-    app.count_running_hook_for_retry(&mut out);
+    app.run_controllers(now, out);
+    app.pump(now, out);
+    app.count_running_hook_for_retry(out);
     app.repair_while_waiting(now);
-    app.protect_if_due(now, &mut out);
+    app.protect_if_due(now, out);
 
     app.follow_availability(now);
     app.follow_change();
-    app.show(now, &mut out);
-    (app, out)
+    app.show(now, out);
 }
 
 impl App {
@@ -305,7 +312,7 @@ impl App {
             postponement: postponed_hook::Postponement::default(),
             drift: drift::DriftChecks::default(),
             protection: prune_protection::ProtectionTimes::default(),
-            next_ticket: 0,
+            last_ticket: Ticket(0),
             facts: Tracked::default(),
             shown: ShownStatus::default(),
             turns: Tracked::default(),
@@ -411,12 +418,11 @@ impl App {
         }
     }
 
-    /// The same with what only this effect needs.
-    #[must_use]
-    pub fn intent_for(&self, effect: &Effect) -> Intent {
-        match effect {
-            Effect::RunHook { hook, trigger, .. } => Intent { task: self.run_task(hook, trigger), ..self.intent() },
-            Effect::StartBindings { .. } => Intent { schedules: self.schedule_statuses(), ..self.intent() },
+    /// The same with what only this work needs.
+    fn intent_for(&self, work: &Work) -> Intent {
+        match work {
+            Work::RunHook { hook, trigger, .. } => Intent { task: self.run_task(hook, trigger), ..self.intent() },
+            Work::StartBindings => Intent { schedules: self.schedule_statuses(), ..self.intent() },
             _ => self.intent(),
         }
     }
@@ -479,7 +485,7 @@ impl App {
 
     // ---- events ----
 
-    fn catalogue_changed(&mut self, now: Time, out: &mut Vec<Effect>) {
+    fn catalogue_changed(&mut self, now: Time, out: &mut Outbox) {
         self.recheck_approval(now, out);
         let may_succeed = self.current_operation().is_some_and(|head| match head.task {
             Task::Deploy { .. } | Task::Load { .. } => true,
@@ -491,7 +497,7 @@ impl App {
         }
     }
 
-    fn observed(&mut self, new: &Arc<ApplicationInput>, now: Time, out: &mut Vec<Effect>) {
+    fn observed(&mut self, new: &Arc<ApplicationInput>, now: Time, out: &mut Outbox) {
         let old = self.input.replace(Arc::clone(new));
         if !new.detects_drift() {
             self.facts.edited.clear();
@@ -595,7 +601,7 @@ impl App {
         self.facts.tracking = Some(Arc::new(tracking.bounded()));
     }
 
-    fn answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+    fn answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Outbox) {
         let answer = match answer {
             Answer::NeedsApproval(pending) => {
                 // An action does not wait for an approval.
@@ -618,21 +624,20 @@ impl App {
         if let Some(name) = owner {
             self.hook_answered(&name, &answer, now, out);
         } else if self.controllers.is_sweep(ticket) {
-            out.extend(self.controllers.sweep_answered(&answer, now, self.intervals.hooks).map(Effect::Warn));
+            if let Some(failure) = self.controllers.sweep_answered(&answer, now, self.intervals.hooks) {
+                out.push(Effect::Warn(failure));
+            }
         } else {
             self.aside_answered(ticket, answer, now, out);
         }
     }
 
     /// Gives the next object of each controller to its hook's queue, and starts a sweep of finalizers that is due.
-    fn run_controllers(&mut self, now: Time, out: &mut Vec<Effect>) {
+    fn run_controllers(&mut self, now: Time, out: &mut Outbox) {
         let situation = self.situation();
         let hooks = self.loaded.as_ref().map_or(&[][..], |it| &it.hooks);
         let tasks = self.controllers.next_tasks(hooks, &situation, &mut self.hooks, now);
-        let ticket = Ticket(self.next_ticket + 1);
-        if let Some(work) = self.controllers.begin_sweep(hooks, &situation, ticket, now) {
-            out.push(Effect::KeepFinalizers { ticket: self.ticket(), work: Box::new(work) });
-        }
+        self.controllers.sweep_if_due(hooks, &situation, now, out);
         for (queue, task) in tasks {
             self.enqueue_hook(queue, task, now);
         }

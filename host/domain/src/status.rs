@@ -620,14 +620,14 @@ pub(crate) fn progress(app: &App) -> String {
         }
         Task::Run { at: RunAt::Before(_), .. } => hook(Stage::BeforeHelm),
         Task::Run { at: RunAt::Render, .. } => "rendering the templates".to_owned(),
-        Task::Run { at: RunAt::Admit, .. } | Task::Rollback(RollbackAt::Prepare(_) | RollbackAt::Admit(_)) => {
+        Task::Run { at: RunAt::Admit(_), .. } | Task::Rollback(RollbackAt::Prepare(_) | RollbackAt::Admit(_)) => {
             "checking the plan".to_owned()
         }
-        Task::Run { at: RunAt::BeforeApply(_), .. } | Task::Rollback(RollbackAt::BeforeApply(..)) => {
+        Task::Run { at: RunAt::BeforeApply(..), .. } | Task::Rollback(RollbackAt::BeforeApply(..)) => {
             hook(Stage::BeforeApply)
         }
         Task::ReportFailure(_) => hook(Stage::OnFailure),
-        Task::Run { at: RunAt::Apply, .. } => "applying the objects".to_owned(),
+        Task::Run { at: RunAt::Apply(_), .. } => "applying the objects".to_owned(),
         Task::Run { at: RunAt::After(_), .. } => hook(Stage::AfterHelm),
         Task::Disable(DisableAt::Bindings) => "waiting for the snapshots of the hooks".to_owned(),
         Task::Disable(DisableAt::Before(_)) => hook(Stage::BeforeDeleteHelm),

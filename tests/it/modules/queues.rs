@@ -2,6 +2,7 @@
 
 use barbless_cluster::crd::Maintenance;
 use barbless_domain::converge::{Graph, Input, Policy};
+use barbless_domain::effect::Effect;
 use barbless_domain::event::Event;
 use barbless_domain::hook::Stage::{AfterAll, AfterHelm, BeforeAll, BeforeHelm, OnStartup};
 use barbless_domain::hook::{Change, HookDeclaration, RateLimit, Trigger, WatchEventType};
@@ -497,9 +498,9 @@ fn applications_wait_while_a_module_is_configured_but_not_for_ever() {
 
     let (app, _) = pipeline::step(App::new(ApplicationId::new("demo", "shop").unwrap()), Event::Paused(true), Time(1));
     let (app, effects) = pipeline::step(app, Event::Input(Box::default()), Time(1));
-    assert!(effects.iter().all(|it| it.ticket().is_none()) && app.wake().is_none());
+    assert!(effects.iter().all(|it| !matches!(it, Effect::Perform { .. })) && app.wake().is_none());
     assert_eq!(app.status().summary.message, "waiting while modules are installed or configured");
-    assert!(pipeline::step(app, Event::Paused(false), Time(2)).1[0].ticket().is_some());
+    assert!(matches!(pipeline::step(app, Event::Paused(false), Time(2)).1[0], Effect::Perform { .. }));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::converge::{Graph, Input, ModuleId, ModuleInput, Output, Policy, Provided, Scheduler};
-use barbless_domain::effect::{Cause, Effect, Signal};
+use barbless_domain::effect::{Cause, Effect, Signal, Work};
 use barbless_domain::event::{Answer, Event, Failure, Loaded, Recorded, Rendered};
 use barbless_domain::hook::{Binding, HookDeclaration, Stage};
 use barbless_domain::identity::ApplicationId;
@@ -333,8 +333,10 @@ impl SchedulerSimulation {
             self.steps.extend(step_of(&effect).map(|step| format!("{} {step}", self.graph.name(*id))));
             match effect {
                 Effect::Signal(signal) => self.inputs.push_back(Input::Signal(*id, signal)),
-                Effect::Cancel { ticket, .. } => {
-                    let stopped = member.flying.extract_if(.., |it| it.ticket() == Some(ticket));
+                Effect::Cancel(ticket, _) => {
+                    let stopped = member
+                        .flying
+                        .extract_if(.., |it| matches!(it, Effect::Perform { ticket: own, .. } if *own == ticket));
                     member.inbox.extend(stopped.map(|_| Event::Answered(ticket, Answer::Cancelled)));
                 }
                 Effect::WriteStatus(status) => {
@@ -377,32 +379,34 @@ impl SchedulerSimulation {
             }
             return true;
         }
-        let answer = match (self.answer(index, step_of(&effect).unwrap_or("other")), &effect) {
+        let Effect::Perform { ticket, work, .. } = &effect else { panic!("{effect:?} is not answered") };
+        let answer = match (self.answer(index, step_of(&effect).unwrap_or("other")), work) {
             (failed @ Answer::Failed(_), _) => failed,
-            (_, Effect::CheckEnabled { platform, .. })
-                if platform.modules.contains_key(self.members[index].1.shuns) =>
-            {
+            (_, Work::CheckEnabled { platform }) if platform.modules.contains_key(self.members[index].1.shuns) => {
                 Answer::Requirements(vec!["not beside that".to_owned()])
             }
-            (_, Effect::Render { .. }) => {
-                Answer::Rendered(Rendered { digest: String::new(), released: None, missing: 0 })
+            (_, Work::Render { .. }) => {
+                Answer::Rendered(Rendered { digest: String::new(), released: None, missing: 0 }, Default::default())
             }
-            (_, Effect::PersistSuspension { step, .. }) => {
+            (_, Work::PersistSuspension { step }) => {
                 self.members[index].1.recorded.suspension_step = *step;
                 Answer::Persisted(*step)
             }
-            (_, Effect::SetWebhooks { registered, .. }) => {
+            (_, Work::SetWebhooks { registered }) => {
                 self.members[index].1.registered = *registered;
                 Answer::Registered(*registered)
             }
-            (_, Effect::CheckDrift { .. }) => Answer::Missing(self.members[index].1.released.is_none().into()),
-            (done, Effect::Configure { settings, .. }) => {
+            (_, Work::CheckDrift) => {
+                let missing = self.members[index].1.released.is_none().into();
+                Answer::Drifted(barbless_domain::drift::DriftReport { missing, ..Default::default() })
+            }
+            (done, Work::Configure { settings }) => {
                 self.members[index].1.configured = settings.clone();
                 done
             }
             (answer, _) => answer,
         };
-        self.members[index].1.inbox.push_back(Event::Answered(effect.ticket().unwrap(), answer));
+        self.members[index].1.inbox.push_back(Event::Answered(*ticket, answer));
         true
     }
 
@@ -442,17 +446,21 @@ impl SchedulerSimulation {
 }
 
 fn step_of(effect: &Effect) -> Option<&'static str> {
-    Some(match effect {
-        Effect::Load { .. } => "load",
-        Effect::CheckEnabled { .. } => "enabled",
-        Effect::EnsureCrds { .. } => "crds",
-        Effect::StartBindings { .. } => "watches",
-        Effect::SetWebhooks { .. } => "webhooks",
-        Effect::RunHook { trigger, .. } => trigger.as_str(),
-        Effect::Apply { .. } => "apply",
-        Effect::CheckDrift { .. } => "drift",
-        Effect::Uninstall { .. } => "uninstall",
-        Effect::Cancel { .. } => "cancel",
+    let work = match effect {
+        Effect::Perform { work, .. } => work,
+        Effect::Cancel(..) => return Some("cancel"),
+        _ => return None,
+    };
+    Some(match work {
+        Work::Load { .. } => "load",
+        Work::CheckEnabled { .. } => "enabled",
+        Work::EnsureCrds => "crds",
+        Work::StartBindings => "watches",
+        Work::SetWebhooks { .. } => "webhooks",
+        Work::RunHook { trigger, .. } => trigger.as_str(),
+        Work::Apply(_) => "apply",
+        Work::CheckDrift => "drift",
+        Work::Uninstall { .. } => "uninstall",
         _ => return None,
     })
 }

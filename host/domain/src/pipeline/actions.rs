@@ -8,6 +8,7 @@ use barbless_api::crd::ActionSummary;
 
 use self::requests::Request;
 use super::answers::failure_of;
+use super::outbox::Outbox;
 use super::{App, HookTask};
 use crate::action::{ActionCall, ActionState, StoredAction};
 use crate::effect::Effect;
@@ -159,7 +160,7 @@ impl App {
         self.idle_actions().filter_map(|it| self.action_deadline(it)).min()
     }
 
-    pub(super) fn action_answered(&mut self, id: &str, answer: &Answer, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn action_answered(&mut self, id: &str, answer: &Answer, now: Time, out: &mut Outbox) {
         let head = self.hooks.get_mut(QUEUE).and_then(|it| it.head_mut());
         let Some((head, request)) = head.zip(self.actions.all.iter_mut().find(|it| it.call.id == id)) else { return };
 

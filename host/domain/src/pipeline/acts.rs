@@ -3,17 +3,18 @@
 use super::App;
 use super::bindings::{Bindings, Phase};
 use super::hooks::{NOT_SYNCHRONISED, not_synchronised};
+use super::outbox::Outbox;
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 use crate::application::ApplicationInput;
-use crate::effect::{Cause, Effect};
+use crate::effect::{Cause, Effect, Work};
 use crate::event::Failure;
 use crate::hook::{Stage, Trigger};
 use crate::limits;
-use crate::queue::{Ticket, Time};
+use crate::queue::Time;
 
 /// What a task does next.
 pub(super) enum Act {
-    Do(Box<Effect>),
+    Do(Work),
     Become(Task),
     /// Becomes a task, and lets others go first.
     Defer(Task, Vec<Task>),
@@ -22,20 +23,9 @@ pub(super) enum Act {
     Finish,
 }
 
-impl Act {
-    pub(super) fn effect(effect: Effect) -> Self {
-        Self::Do(Box::new(effect))
-    }
-}
-
 impl App {
-    pub(super) fn ticket(&mut self) -> Ticket {
-        self.next_ticket += 1;
-        Ticket(self.next_ticket)
-    }
-
     /// Starts whatever may start now.
-    pub(super) fn pump(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn pump(&mut self, now: Time, out: &mut Outbox) {
         self.pump_postponed(now, out);
         // The lifecycle first: a hook that it waits for may have a run of its own waiting already, and would never be free.
         while self.pump_lifecycle(now, out) {}
@@ -49,7 +39,7 @@ impl App {
     }
 
     /// Looks at the head of the lifecycle queue; true if it moved on and the next look may do more.
-    fn pump_lifecycle(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
+    fn pump_lifecycle(&mut self, now: Time, out: &mut Outbox) -> bool {
         if self.id.is_module() && self.pump_turn(now, out) {
             return true;
         }
@@ -71,19 +61,24 @@ impl App {
         self.absorb_follow_up(&task);
         self.change.is_step_outdated = false;
         match self.next_act(&task, attempt) {
-            Act::Do(effect) => {
-                if matches!(*effect, Effect::Apply { .. } | Effect::Rollback { .. }) && !self.needs_package_for_action()
-                {
+            Act::Do(work) => {
+                if matches!(work, Work::Apply(_) | Work::Rollback { .. }) && !self.needs_package_for_action() {
                     self.begin_attempt(now);
                 }
                 self.note_counted_retry(&task);
-                if let Effect::RunHook { hook, .. } = effect.as_ref() {
+                if let Work::RunHook { hook, .. } = &work {
                     self.runs.in_lifecycle = Some(hook.clone());
                 }
-                if let (Some(head), Some(ticket)) = (self.lifecycle.head_mut(), effect.ticket()) {
-                    head.running = Some(ticket);
+                if matches!(work, Work::Uninstall { .. })
+                    && let Some(why) = self.deleted_without_package()
+                {
+                    let message =
+                        format!("delete hooks do not run and orphan resources stay: {}: {}", why.reason, why.message);
+                    out.push(Effect::Warn(crate::reason::Code::DeleteHooksNotRun.failure(message)));
                 }
-                out.push(*effect);
+                if let Some(head) = self.lifecycle.head_mut() {
+                    head.running = Some(out.start(work));
+                }
                 false
             }
             Act::Become(next) => {
@@ -127,44 +122,44 @@ impl App {
             return act;
         }
         match task {
-            Task::Deploy { version } => Act::effect(Effect::Deploy { ticket: self.ticket(), version: version.clone() }),
-            Task::Load { version } => Act::effect(Effect::Load { ticket: self.ticket(), version: version.clone() }),
+            Task::Deploy { version } => Act::Do(Work::Deploy { version: version.clone() }),
+            Task::Load { version } => Act::Do(Work::Load { version: version.clone() }),
             Task::Switch(at) => self.switch_act(*at),
-            Task::Requirements => Act::effect(Effect::CheckRequirements { ticket: self.ticket() }),
+            Task::Requirements => Act::Do(Work::CheckRequirements),
             Task::Configure => {
                 if let Some(failure) = self.input().and_then(ApplicationInput::without_settings) {
                     return Act::Fail(failure.clone());
                 }
                 let settings = self.input().map(|input| input.settings().clone()).unwrap_or_default();
-                Act::effect(Effect::Configure { ticket: self.ticket(), settings })
+                Act::Do(Work::Configure { settings })
             }
-            Task::ConfigureAccepted => Act::effect(Effect::ConfigureAccepted { ticket: self.ticket() }),
+            Task::ConfigureAccepted => Act::Do(Work::ConfigureAccepted),
             Task::Enable(at) => self.enable_act(*at, attempt),
-            Task::Run { at, applies, changed } => self.run_act(*at, *applies, *changed, attempt),
+            Task::Run { at, applies, changed } => self.run_act(at.clone(), *applies, *changed, attempt),
             Task::Disable(at) => self.disable_act(*at, attempt),
             Task::Rollback(at) => self.rollback_act(*at, attempt),
-            Task::StartBindings => Act::effect(Effect::StartBindings { ticket: self.ticket() }),
+            Task::StartBindings => Act::Do(Work::StartBindings),
             Task::ReportFailure(at) => self.report_act(at),
             Task::GlobalHook(stage, index) => self.stage_act(*stage, *index, attempt).unwrap_or(Act::Finish),
-            Task::CheckDrift => Act::effect(self.drift_effect()),
+            Task::CheckDrift => Act::Do(self.drift_effect()),
             Task::Remove { step, at } => self.remove_act(*step, *at, attempt),
         }
     }
 
     fn switch_act(&mut self, at: SwitchAt) -> Act {
         match at {
-            SwitchAt::Stop if self.is_listening() => Act::effect(Effect::StopBindings { ticket: self.ticket() }),
+            SwitchAt::Stop if self.is_listening() => Act::Do(Work::StopBindings),
             SwitchAt::Stop => Act::StopHookRuns(Task::Switch(SwitchAt::Idle)),
             SwitchAt::Idle => Act::Become(Task::Switch(SwitchAt::Adopt)),
             // Nothing was loaded: a removal goes on without the package.
             SwitchAt::Adopt if self.candidate.is_none() => Act::Finish,
-            SwitchAt::Adopt => Act::effect(Effect::Adopt { ticket: self.ticket() }),
+            SwitchAt::Adopt => Act::Do(Work::Adopt),
         }
     }
 
     fn enable_act(&mut self, at: EnableAt, attempt: u32) -> Act {
         match at {
-            EnableAt::Crds if self.may_lack_crds() => Act::effect(Effect::CreateCrds { ticket: self.ticket() }),
+            EnableAt::Crds if self.may_lack_crds() => Act::Do(Work::CreateCrds),
             EnableAt::Crds => Act::Become(Task::Enable(EnableAt::Bindings)),
             EnableAt::Bindings if matches!(self.bindings, Bindings::Running(_)) => {
                 // An earlier reconciliation may have been stopped between the two.
@@ -173,7 +168,7 @@ impl App {
                 }
                 Act::Become(Task::Enable(EnableAt::Synchronization))
             }
-            EnableAt::Bindings => Act::effect(Effect::StartBindings { ticket: self.ticket() }),
+            EnableAt::Bindings => Act::Do(Work::StartBindings),
             EnableAt::Synchronization if self.started => Act::Finish,
             EnableAt::Synchronization => Act::Become(Task::Enable(EnableAt::Startup(0))),
             EnableAt::Startup(index) => self.stage_act(Stage::OnStartup, index, attempt).unwrap_or(Act::Finish),
@@ -189,7 +184,7 @@ impl App {
     fn set_webhooks(&mut self, registered: bool) -> Option<Act> {
         (self.id.is_module() && self.turns.webhooks != Some(registered)).then(|| {
             self.turns.webhooks = None;
-            Act::effect(Effect::SetWebhooks { ticket: self.ticket(), registered })
+            Act::Do(Work::SetWebhooks { registered })
         })
     }
 
@@ -201,19 +196,19 @@ impl App {
                 .unwrap_or(Act::Become(Task::Run { at: RunAt::Render, applies, changed })),
             RunAt::Render => {
                 let take_over = self.input().is_some_and(|input| input.requests.take_over);
-                Act::effect(Effect::Render { ticket: self.ticket(), maintenance, take_over })
+                Act::Do(Work::Render { maintenance, take_over })
             }
-            RunAt::Admit => Act::effect(Effect::Admit { ticket: self.ticket(), rollback: None }),
-            RunAt::BeforeApply(index) => self.stage_act(Stage::BeforeApply, index, attempt).unwrap_or_else(|| {
-                self.facts.applying();
-                Act::Become(Task::Run { at: RunAt::Apply, applies, changed })
-            }),
-            RunAt::Apply => {
+            RunAt::Admit(plan) => Act::Do(Work::Admit(plan)),
+            RunAt::BeforeApply(plan, index) => {
+                self.stage_act(Stage::BeforeApply, index, attempt).unwrap_or_else(|| {
+                    self.facts.applying();
+                    Act::Become(Task::Run { at: RunAt::Apply(plan), applies, changed })
+                })
+            }
+            RunAt::Apply(plan) => {
                 self.release = true;
                 self.facts.tracking = None;
-                let take_over = self.input().is_some_and(|input| input.requests.take_over);
-                let field_conflicts = self.field_conflicts();
-                Act::effect(Effect::Apply { ticket: self.ticket(), maintenance, take_over, field_conflicts })
+                Act::Do(Work::Apply(plan))
             }
             RunAt::Restore(revision) => self.roll_back(revision),
             RunAt::After(index) => {
@@ -232,43 +227,33 @@ impl App {
     fn rollback_act(&mut self, at: RollbackAt, attempt: u32) -> Act {
         match at {
             RollbackAt::Prepare(revision) => self.prepare_rollback(revision),
-            RollbackAt::Admit(revision) => {
-                Act::effect(Effect::Admit { ticket: self.ticket(), rollback: Some(revision) })
-            }
+            RollbackAt::Admit(revision) => Act::Do(Work::AdmitRollback { revision }),
             RollbackAt::BeforeApply(revision, index) => self
                 .stage_act(Stage::BeforeApply, index, attempt)
                 .unwrap_or(Act::Become(Task::Rollback(RollbackAt::Apply(revision)))),
-            RollbackAt::Pin => Act::effect(Effect::PinRollback { ticket: self.ticket() }),
+            RollbackAt::Pin => Act::Do(Work::PinRollback),
             RollbackAt::Apply(revision) => {
                 self.facts.applying();
                 self.roll_back(revision)
             }
-            RollbackAt::Settle(revision) => Act::effect(Effect::SettleRollback { ticket: self.ticket(), revision }),
+            RollbackAt::Settle(revision) => Act::Do(Work::SettleRollback { revision }),
         }
     }
 
     fn roll_back(&mut self, revision: u32) -> Act {
         self.facts.tracking = None;
-        let field_conflicts = self.field_conflicts();
-        Act::effect(Effect::Rollback { ticket: self.ticket(), revision, field_conflicts })
-    }
-
-    fn field_conflicts(&self) -> String {
-        self.input().map(|input| input.requests.field_conflicts.clone()).unwrap_or_default()
+        Act::Do(Work::Rollback { revision })
     }
 
     fn uninstall(&mut self, skip_hooks: bool) -> Act {
         self.facts.tracking = None;
-        Act::effect(Effect::Uninstall { ticket: self.ticket(), skip_hooks })
+        Act::Do(Work::Uninstall { skip_hooks })
     }
 
     fn disable_act(&mut self, at: DisableAt, attempt: u32) -> Act {
         // Before anything else, because this is what waits for approval.
         if at == DisableAt::Bindings && !self.suspension.has_begun() {
-            return Act::effect(Effect::PersistSuspension {
-                ticket: self.ticket(),
-                step: Some(DeletionStep::BeforeHooks),
-            });
+            return Act::Do(Work::PersistSuspension { step: Some(DeletionStep::BeforeHooks) });
         }
         // From the first step on it is not ready, also if its requirements come back.
         self.facts.suspended = true;
@@ -286,14 +271,12 @@ impl App {
             // An earlier process came further.
             DisableAt::Before(_) if self.suspension.step() > step => Act::Become(Task::Disable(DisableAt::Uninstall)),
             DisableAt::Uninstall if self.suspension.step() > step => Act::Become(Task::Disable(DisableAt::After(0))),
-            _ if self.suspension.step() != step => {
-                Act::effect(Effect::PersistSuspension { ticket: self.ticket(), step })
-            }
+            _ if self.suspension.step() != step => Act::Do(Work::PersistSuspension { step }),
             // A process that begins with a suspension has none, and hooks need their snapshots.
             DisableAt::Bindings if self.is_listening() || !self.has_delete_hooks() => {
                 Act::Become(Task::Disable(DisableAt::Before(0)))
             }
-            DisableAt::Bindings => Act::effect(Effect::StartBindings { ticket: self.ticket() }),
+            DisableAt::Bindings => Act::Do(Work::StartBindings),
             DisableAt::Before(index) => self
                 .stage_act(Stage::BeforeDeleteHelm, index, attempt)
                 .unwrap_or(Act::Become(Task::Disable(DisableAt::Uninstall))),
@@ -302,13 +285,13 @@ impl App {
                 .stage_act(Stage::AfterDeleteHelm, index, attempt)
                 .unwrap_or(Act::Become(Task::Disable(DisableAt::Gone))),
             DisableAt::Gone if self.id.is_module() && !self.hooks_at(Stage::AfterDeleteHelm).is_empty() => {
-                Act::effect(Effect::AwaitRemoval { ticket: self.ticket() })
+                Act::Do(Work::AwaitRemoval)
             }
             DisableAt::Gone => Act::Become(Task::Disable(DisableAt::Stop)),
-            DisableAt::Stop if self.is_listening() => Act::effect(Effect::StopBindings { ticket: self.ticket() }),
+            DisableAt::Stop if self.is_listening() => Act::Do(Work::StopBindings),
             DisableAt::Stop => Act::StopHookRuns(Task::Disable(DisableAt::Idle)),
             DisableAt::Idle => Act::Become(Task::Disable(DisableAt::Purge)),
-            DisableAt::Purge if self.purges_module() => Act::effect(Effect::Purge { ticket: self.ticket() }),
+            DisableAt::Purge if self.purges_module() => Act::Do(Work::Purge),
             DisableAt::Purge | DisableAt::Purged => Act::Finish,
         }
     }
@@ -326,14 +309,14 @@ impl App {
         };
         let hooks = self.loaded.as_ref().map_or(&[][..], |it| &it.hooks);
         if let Some(work) = self.controllers.sweep_before(step, hooks).filter(|_| matches!(at, RemoveAt::Act(_))) {
-            return Act::effect(Effect::KeepFinalizers { ticket: self.ticket(), work: Box::new(work) });
+            return Act::Do(Work::KeepFinalizers { work: Box::new(work) });
         }
         match (at, step) {
-            (RemoveAt::Persist, _) => Act::effect(Effect::PersistDeletion { ticket: self.ticket(), step }),
+            (RemoveAt::Persist, _) => Act::Do(Work::PersistDeletion { step }),
             (RemoveAt::Bindings, _) if skip_hooks || self.is_listening() || !needs_bindings => {
                 Act::Become(Task::Remove { step, at: RemoveAt::Act(0) })
             }
-            (RemoveAt::Bindings, _) => Act::effect(Effect::StartBindings { ticket: self.ticket() }),
+            (RemoveAt::Bindings, _) => Act::Do(Work::StartBindings),
             (RemoveAt::Act(_), DeletionStep::BeforeHooks | DeletionStep::AfterHooks) if skip_hooks => next(step),
             (RemoveAt::Act(index), DeletionStep::BeforeHooks) => {
                 self.stage_act(Stage::BeforeDeleteHelm, index, attempt).unwrap_or_else(|| next(step))
@@ -342,17 +325,13 @@ impl App {
                 self.stage_act(Stage::AfterDeleteHelm, index, attempt).unwrap_or_else(|| next(step))
             }
             (RemoveAt::Act(_), DeletionStep::Uninstall) => self.uninstall(skipped),
-            (RemoveAt::Act(_), DeletionStep::StopHooks) if self.is_listening() => {
-                Act::effect(Effect::StopBindings { ticket: self.ticket() })
-            }
+            (RemoveAt::Act(_), DeletionStep::StopHooks) if self.is_listening() => Act::Do(Work::StopBindings),
             (RemoveAt::Act(_), DeletionStep::StopHooks) => Act::StopHookRuns(Task::Remove { step, at: RemoveAt::Idle }),
             // The list of orphans is in the package; without it nothing is purged.
             (RemoveAt::Act(_), DeletionStep::Purge) if self.loaded.is_none() => next(step),
-            (RemoveAt::Act(_), DeletionStep::Purge) => Act::effect(Effect::Purge { ticket: self.ticket() }),
-            (RemoveAt::Act(_), DeletionStep::Undeploy) => Act::effect(Effect::Undeploy { ticket: self.ticket() }),
-            (RemoveAt::Act(_), DeletionStep::Finalize) => {
-                Act::effect(Effect::RemoveFinalizer { ticket: self.ticket() })
-            }
+            (RemoveAt::Act(_), DeletionStep::Purge) => Act::Do(Work::Purge),
+            (RemoveAt::Act(_), DeletionStep::Undeploy) => Act::Do(Work::Undeploy),
+            (RemoveAt::Act(_), DeletionStep::Finalize) => Act::Do(Work::RemoveFinalizer),
             (RemoveAt::Idle, _) => next(step),
         }
     }
@@ -380,7 +359,6 @@ impl App {
             let hint = "the hook runs as soon as the snapshot is in sync again";
             return Some(Act::Fail(Failure::new(NOT_SYNCHRONISED, message).hint(hint)));
         }
-        let ticket = self.ticket();
-        Some(Act::effect(Effect::RunHook { ticket, hook, trigger: Trigger::Lifecycle(stage), attempt, object: None }))
+        Some(Act::Do(Work::RunHook { hook, trigger: Trigger::Lifecycle(stage), attempt, object: None }))
     }
 }

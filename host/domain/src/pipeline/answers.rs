@@ -1,9 +1,10 @@
 //! What an answer to an effect of the lifecycle leads to.
 
 use super::hooks::NOT_SYNCHRONISED;
+use super::outbox::Outbox;
 use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
 use super::{App, Rejection};
-use crate::effect::Effect;
+use crate::effect::RenderedPlan;
 use crate::event::{Answer, Failure, Released, Rendered};
 use crate::hook::Stage;
 use crate::limits;
@@ -13,7 +14,7 @@ use crate::request::{RETRY, SKIP_HOOKS};
 use crate::status::Condition;
 
 impl App {
-    pub(super) fn lifecycle_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn lifecycle_answered(&mut self, answer: Answer, now: Time, out: &mut Outbox) {
         let Some(head) = self.lifecycle.head_mut() else { return };
         head.running = None;
         let (task, is_cancelled) = (head.task.clone(), head.cancelled);
@@ -22,7 +23,7 @@ impl App {
         let answer = Some(answer).filter(|it| *it != Answer::ApprovalCleared);
         if let Some(answer) = &answer {
             self.learn(&task, answer);
-            if matches!(task, Task::Run { at: RunAt::Apply, .. } | Task::Rollback(RollbackAt::Apply(_))) {
+            if matches!(task, Task::Run { at: RunAt::Apply(_), .. } | Task::Rollback(RollbackAt::Apply(_))) {
                 self.protect_new_claims(now);
             }
             self.attempt_answered(&task, answer, is_cancelled);
@@ -45,7 +46,7 @@ impl App {
         }
     }
 
-    fn step_failed(&mut self, task: &Task, mut failure: Failure, now: Time, out: &mut Vec<Effect>) {
+    fn step_failed(&mut self, task: &Task, mut failure: Failure, now: Time, out: &mut Outbox) {
         if self.skip_hopeless_delete_hook(task, &failure, out) || self.wait_for_hook(&mut failure, now, out) {
             return;
         }
@@ -57,7 +58,7 @@ impl App {
         }
     }
 
-    fn step_succeeded(&mut self, task: Task, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+    fn step_succeeded(&mut self, task: Task, answer: Answer, now: Time, out: &mut Outbox) {
         if matches!(answer, Answer::HookRan { .. }) {
             self.end_wait_for_hook();
         }
@@ -111,8 +112,8 @@ impl App {
             (task @ (Task::Enable(EnableAt::Startup(_)) | Task::GlobalHook(..)), _) => {
                 self.become_task(task.past_hook())
             }
-            (Task::Run { applies, changed, .. }, Answer::Rendered(rendered)) => {
-                self.render_answered(&rendered, applies, changed, now, out)
+            (Task::Run { applies, changed, .. }, Answer::Rendered(rendered, plan)) => {
+                self.render_answered((&rendered, plan), applies, changed, now, out)
             }
             (Task::Run { at, applies, changed }, answer) => self.run_answered(at, applies, changed, &answer),
             (Task::Rollback(at), answer) => self.rollback_answered(at, answer, now, out),
@@ -130,7 +131,7 @@ impl App {
     /// Whether the operation that a deletion approval could be for has succeeded, or is no longer needed.
     fn ends_approval(&self, task: &Task, answer: &Answer) -> bool {
         match (task, answer) {
-            (Task::Run { .. }, Answer::Rendered(rendered)) => matches!(self.needed(rendered), Needed::Nothing),
+            (Task::Run { .. }, Answer::Rendered(rendered, _)) => matches!(self.needed(rendered), Needed::Nothing),
             (_, Answer::Done | Answer::RollbackHolds | Answer::Restored(_)) => {
                 task.makes_revision() || *task == Task::Disable(DisableAt::Uninstall)
             }
@@ -138,7 +139,14 @@ impl App {
         }
     }
 
-    fn render_answered(&mut self, rendered: &Rendered, applies: u32, changed: bool, now: Time, out: &mut Vec<Effect>) {
+    fn render_answered(
+        &mut self,
+        (rendered, plan): (&Rendered, RenderedPlan),
+        applies: u32,
+        changed: bool,
+        now: Time,
+        out: &mut Outbox,
+    ) {
         if self.detects_drift() {
             // The rules may have changed.
             self.objects_touched(now, out);
@@ -153,10 +161,10 @@ impl App {
                 self.facts.is_change_pending = true;
                 Task::Run { at: RunAt::Before(0), applies: 0, changed: false }
             }
-            Needed::Apply if self.runs_before_apply(rendered) => Task::Run { at: RunAt::Admit, applies, changed },
+            Needed::Apply if self.runs_before_apply(rendered) => Task::Run { at: RunAt::Admit(plan), applies, changed },
             Needed::Apply => {
                 self.facts.applying();
-                Task::Run { at: RunAt::Apply, applies, changed }
+                Task::Run { at: RunAt::Apply(plan), applies, changed }
             }
             Needed::Restore(revision) => {
                 self.facts.held = rendered.released.as_ref().map(|last| last.version.clone());
@@ -186,15 +194,17 @@ impl App {
     fn run_answered(&mut self, at: RunAt, applies: u32, changed: bool, answer: &Answer) {
         let next = match (at, answer) {
             (RunAt::Before(index), _) => Task::Run { at: RunAt::Before(index + 1), applies, changed },
-            (RunAt::Admit, Answer::Done) => {
+            (RunAt::Admit(plan), Answer::Done) => {
                 self.facts.applying();
-                Task::Run { at: RunAt::Apply, applies, changed }
+                Task::Run { at: RunAt::Apply(plan), applies, changed }
             }
-            (RunAt::Admit, _) => Task::Run { at: RunAt::BeforeApply(0), applies, changed },
-            (RunAt::BeforeApply(index), _) => Task::Run { at: RunAt::BeforeApply(index + 1), applies, changed },
+            (RunAt::Admit(plan), _) => Task::Run { at: RunAt::BeforeApply(plan, 0), applies, changed },
+            (RunAt::BeforeApply(plan, index), _) => {
+                Task::Run { at: RunAt::BeforeApply(plan, index + 1), applies, changed }
+            }
             (RunAt::Render | RunAt::Restore(_), _) => self.after_apply(applies, changed),
-            (RunAt::Apply, _) if self.rollback.restored.is_some() => self.after_apply(applies, changed),
-            (RunAt::Apply, _) => {
+            (RunAt::Apply(_), _) if self.rollback.restored.is_some() => self.after_apply(applies, changed),
+            (RunAt::Apply(_), _) => {
                 self.facts.held = None;
                 // In maintenance, too: what was applied with the label are these settings.
                 self.facts.configured = Condition::True;

@@ -8,14 +8,14 @@ use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 
 use super::answers::failure_of;
 use super::arrival::Arrival;
+use super::outbox::Outbox;
 use super::rollout::TRANSIENT;
 use super::{App, RollbackAt, RunAt, Task, Tracked};
 use crate::application::CommandRequest;
 use crate::application::change::Transition;
 use crate::application::{ApplicationInput, AttemptProgress, ChangeLog, FailedAttempts};
 use crate::approval::APPROVAL_REQUIRED;
-use crate::effect::Cause;
-use crate::effect::Effect;
+use crate::effect::{Cause, Effect};
 use crate::event::{Answer, Failure};
 use crate::identity::ObjectRef;
 use crate::limits::APPLY_DEADLINE;
@@ -77,7 +77,7 @@ impl App {
     }
 
     /// Takes a new input. The scheduler drives a module, which stores no change.
-    pub(super) fn receive(&mut self, mut input: ApplicationInput, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn receive(&mut self, mut input: ApplicationInput, now: Time, out: &mut Outbox) {
         self.plan_protection(&input, now);
         let stored = std::mem::take(&mut input.observed.changes);
         let actions = std::mem::take(&mut input.observed.actions);
@@ -121,7 +121,7 @@ impl App {
     }
 
     /// A command takes the first failure of its change for the result, so that must not be one from before it.
-    fn forget_earlier_failure(&mut self, now: Time, out: &mut Vec<Effect>) {
+    fn forget_earlier_failure(&mut self, now: Time, out: &mut Outbox) {
         if self.is_removing() {
             self.change.is_step_outdated = self.lifecycle.head().is_some_and(|it| it.running.is_some());
             self.lifecycle.hurry();
@@ -132,12 +132,12 @@ impl App {
     }
 
     /// Stops the running effect of such a task. The task stays, and starts again with the input of that time.
-    pub(super) fn stop_step(&mut self, applies: impl Fn(&Task) -> bool, cause: Cause, out: &mut Vec<Effect>) {
+    pub(super) fn stop_step(&mut self, applies: impl Fn(&Task) -> bool, cause: Cause, out: &mut Outbox) {
         let head =
             self.lifecycle.head().filter(|it| applies(&it.task) && !it.cancelled && !self.change.is_step_stopped);
         if let Some(ticket) = head.and_then(|it| it.running) {
             self.change.is_step_stopped = true;
-            out.push(Effect::Cancel { ticket, cause });
+            out.push(Effect::Cancel(ticket, cause));
         }
     }
 
@@ -208,7 +208,7 @@ impl App {
             self.change.log.end_revision(revision, failure_of(answer).as_ref().map(|it| it.reason.as_str()));
         }
         match (task, answer) {
-            (_, Answer::Rendered(rendered)) => {
+            (_, Answer::Rendered(rendered, _)) => {
                 let deployed = rendered.released.as_ref().filter(|it| it.deployed).map(|it| it.revision);
                 self.change.deployed_revision = deployed;
                 // An earlier process may have ended before it wrote the result.
@@ -217,7 +217,7 @@ impl App {
                 }
                 self.change.base_revision = deployed.or(self.change.base_revision);
             }
-            (Task::Run { at: RunAt::Apply | RunAt::Restore(_), .. }, _) if is_done => {
+            (Task::Run { at: RunAt::Apply(_) | RunAt::Restore(_), .. }, _) if is_done => {
                 self.controllers.admit(self.lifecycle.head());
                 self.change.deployed_revision = attempt.revision.or(self.change.deployed_revision);
                 self.change.log.update(|it| it.deadline = None);

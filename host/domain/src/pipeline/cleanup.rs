@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::App;
 use super::acts::Act;
 use crate::application::change::is_unchecked_rollback;
-use crate::effect::Effect;
+use crate::effect::Work;
 use crate::request::TAKE_OVER;
 
 /// Each is known by the ID of its request.
@@ -25,7 +25,7 @@ impl App {
         let may_resume = self.rollback_under_way() && self.changes().unfinished().is_some_and(is_unchecked_rollback);
         let expired = &mut self.cleanup.expired;
         let id = self.cleanup.used_approval.take().or_else(|| expired.pop_if(|_| !may_resume))?;
-        Some(Act::effect(Effect::ClearApproval { ticket: self.ticket(), id }))
+        Some(Act::Do(Work::ClearApproval { id }))
     }
 
     /// Removes the next single-use request at the end of a run. If that fails, the next run tries again.
@@ -34,6 +34,6 @@ impl App {
         let id =
             of_command.cloned().chain(self.input()?.single_use_ids()).find(|id| !self.cleanup.removed.contains(id))?;
         self.cleanup.removed.insert(id.clone());
-        Some(Act::effect(Effect::ClearApproval { ticket: self.ticket(), id }))
+        Some(Act::Do(Work::ClearApproval { id }))
     }
 }

@@ -6,10 +6,11 @@ use barbless_api::crd::{ChangeKind, ChangePhase, ChangeStatus, ControllerFinaliz
 
 use self::sweeps::Sweeps;
 use super::answers::failure_of;
+use super::outbox::Outbox;
 use super::task::{DeletionStep, HookTask, Task};
 use crate::application::ApplicationInput;
 use crate::controller::{Duty, FinalizerWork, ObjectKey, ObjectQueue, ObjectState, ObjectStep, Occasion, StepResult};
-use crate::effect::Effect;
+use crate::effect::Work;
 use crate::event::{Answer, Failure, Loaded};
 use crate::hook::{Change, HookDeclaration, Trigger};
 use crate::queue::{Backoff, Entry, Queue, Ticket, Time};
@@ -242,7 +243,7 @@ impl Controllers {
     }
 
     /// The effect of a task that begins. `None` unless it is the step for an object.
-    pub(super) fn effect_of(&self, task: &HookTask, hooks: &[HookDeclaration], ticket: Ticket) -> Option<Effect> {
+    pub(super) fn work_of(&self, task: &HookTask, hooks: &[HookDeclaration]) -> Option<Work> {
         let objects = self.queue_of(&task.hook, &task.trigger)?;
         let (taken, hook) = (objects.taken()?, hooks.iter().find(|it| it.name == task.hook)?);
         let controller = hook.controller()?;
@@ -250,13 +251,13 @@ impl Controllers {
         let work = match taken.step {
             ObjectStep::Reconcile | ObjectStep::CleanUp => {
                 let (hook, trigger, object) = (task.hook.clone(), task.trigger.clone(), objects.run().map(Box::new));
-                return Some(Effect::RunHook { ticket, hook, trigger, attempt: taken.attempt, object });
+                return Some(Work::RunHook { hook, trigger, attempt: taken.attempt, object });
             }
             ObjectStep::RecordFinalizer => FinalizerWork::Record(controller.record(hook)?),
             ObjectStep::AddFinalizer => FinalizerWork::Add(change()?),
             ObjectStep::RemoveFinalizer => FinalizerWork::Remove(change()?),
         };
-        Some(Effect::KeepFinalizers { ticket, work: Box::new(work) })
+        Some(Work::KeepFinalizers { work: Box::new(work) })
     }
 
     /// Takes the answer of a step that was not cancelled.
@@ -308,18 +309,18 @@ impl Controllers {
             && !self.runnable(situation).any(is_adding)
     }
 
-    pub(super) fn begin_sweep(
+    pub(super) fn sweep_if_due(
         &mut self,
         hooks: &[HookDeclaration],
         situation: &Situation,
-        ticket: Ticket,
         now: Time,
-    ) -> Option<FinalizerWork> {
-        let is_due = self.sweeps.wake().is_some_and(|at| at <= now) && self.may_sweep(situation);
-        is_due.then(|| self.sweeps.begin(hooks, ticket))
+        out: &mut Outbox,
+    ) {
+        if self.sweeps.wake().is_some_and(|at| at <= now) && self.may_sweep(situation) {
+            self.sweeps.begin(hooks, out);
+        }
     }
 
-    /// Like a run, a sweep has to end before other hooks replace the loaded ones.
     pub(super) fn is_sweeping(&self) -> bool {
         self.sweeps.running().is_some()
     }

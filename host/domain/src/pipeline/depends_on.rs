@@ -5,10 +5,10 @@
 //! rollback, the hooks of the installed version, or a run that only recreates missing objects.
 
 use super::App;
+use super::outbox::Outbox;
 use super::task::{EnableAt, RunAt, SwitchAt, Task};
 use crate::application::ApplicationInput;
 use crate::depends_on::{DependencyState, DependencyStatus};
-use crate::effect::Effect;
 use crate::event::Rendered;
 use crate::queue::{Entry, Time};
 use crate::reason::Code;
@@ -69,7 +69,7 @@ impl App {
         old: Option<&ApplicationInput>,
         new: &ApplicationInput,
         now: Time,
-        out: &mut Vec<Effect>,
+        out: &mut Outbox,
     ) {
         let has_new_settings = old.is_some_and(|old| {
             // Null stands for settings that cannot be read, which may come back unchanged.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::drift_correction::Corrections;
+use super::outbox::Outbox;
 use super::secret_edits::EditStorage;
 use super::{App, EnableAt, RollbackAt, Task};
 use crate::application::ReconcileMode;
@@ -41,7 +42,7 @@ impl DriftChecks {
 }
 
 impl App {
-    pub(super) fn objects_touched(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn objects_touched(&mut self, now: Time, out: &mut Outbox) {
         let DriftChecks { alert_due, refilled, .. } = &mut self.drift;
         let due = *alert_due.get_or_insert_with(|| {
             *refilled = now.max(*refilled).after(INTERVAL);
@@ -114,7 +115,7 @@ impl App {
         !self.is_paused() && (self.lifecycle.is_empty() || self.is_change_waiting() || self.awaits_helm_hook())
     }
 
-    pub(super) fn tick(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn tick(&mut self, now: Time, out: &mut Outbox) {
         if self.drift.next.is_none_or(|at| at > now) || !self.may_check_drift() {
             return;
         }

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::App;
+use super::outbox::Outbox;
 use crate::approval::APPROVAL_REQUIRED;
 use crate::drift::{self, Correction, DriftReport, EditState, OBJECTS_EDITED, ObjectEdit};
-use crate::effect::{Cause, Effect};
+use crate::effect::{Cause, Effect, Work};
 use crate::event::{Answer, Failure};
 use crate::identity::ObjectRef;
 use crate::queue::Time;
@@ -84,24 +85,23 @@ impl App {
     }
 
     /// The check, or the correction that follows it.
-    pub(super) fn drift_effect(&mut self) -> Effect {
-        let ticket = self.ticket();
+    pub(super) fn drift_effect(&self) -> Work {
         let corrections = &self.drift.corrections;
         let is_due = |edit: &&ObjectEdit| self.corrects_drift() && corrections.is_due(edit);
         let edits = Vec::from_iter(corrections.step.edits().iter().filter(is_due).cloned());
         match (&corrections.step, self.precedes_change()) {
-            (Step::StoreEdits, _) => Effect::StoreSecretEdits { ticket },
-            (Step::Recreate(_), true) => Effect::RepairDeployed { ticket, edits },
-            (Step::Recreate(_), false) => Effect::RecreateMissing { ticket, edits },
-            (_, true) if edits.is_empty() => Effect::CheckDeployed { ticket },
-            (_, true) => Effect::RepairDeployed { ticket, edits },
-            (_, false) if edits.is_empty() => Effect::CheckDrift { ticket },
-            (_, false) => Effect::CorrectDrift { ticket, edits },
+            (Step::StoreEdits, _) => Work::StoreSecretEdits,
+            (Step::Recreate(_), true) => Work::RepairDeployed { edits },
+            (Step::Recreate(_), false) => Work::RecreateMissing { edits },
+            (_, true) if edits.is_empty() => Work::CheckDeployed,
+            (_, true) => Work::RepairDeployed { edits },
+            (_, false) if edits.is_empty() => Work::CheckDrift,
+            (_, false) => Work::CorrectDrift { edits },
         }
     }
 
     /// Takes any answer to [`Self::drift_effect`]. A failed check is repeated at the next regular time.
-    pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Outbox) {
         let step = std::mem::take(&mut self.drift.corrections.step);
         if step == Step::StoreEdits {
             return self.edits_answered(&answer, now, out);
@@ -109,7 +109,6 @@ impl App {
         let pending = step.edits();
         let was_recreating = matches!(step, Step::Recreate(_));
         let reconciles = match answer {
-            Answer::Missing(count) => count > 0,
             Answer::Drifted(DriftReport { missing, is_repairable, is_prunable, edits }) => {
                 if is_prunable {
                     self.protection.requested.get_or_insert(now);
@@ -176,7 +175,7 @@ impl App {
     }
 
     /// Sets the condition `Drifted` from the edits that stay. `failure` is the reason why the correction failed.
-    fn report_edits(&mut self, edits: &[ObjectEdit], failure: Option<&str>, out: &mut Vec<Effect>) {
+    fn report_edits(&mut self, edits: &[ObjectEdit], failure: Option<&str>, out: &mut Outbox) {
         let line = |edit: &ObjectEdit| {
             let why = match &edit.state {
                 EditState::Rejected(reason) => {

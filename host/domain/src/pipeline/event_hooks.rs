@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::App;
 use super::hooks::{SYNCHRONIZATION_QUEUE, merge_changes};
+use super::outbox::Outbox;
 use super::task::HookTask;
 use crate::application::ReconcileMode;
-use crate::effect::Effect;
 use crate::event::Failure;
 use crate::hook::Trigger;
 use crate::limits::{RETRY_CAP_LIFECYCLE, SELF_TRIGGERED_INTERVAL};
@@ -111,7 +111,7 @@ impl App {
         }
     }
 
-    pub(super) fn slow_down(&mut self, hook: String, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn slow_down(&mut self, hook: String, now: Time, out: &mut Outbox) {
         let until = self.controllers.slow_down(&hook, now).unwrap_or_else(|| {
             let until = now.after(SELF_TRIGGERED_INTERVAL);
             self.runs.slowed_until.insert(hook.clone(), until);

@@ -2,8 +2,9 @@
 //!
 //! They never interrupt the lifecycle, which would cut off an apply and forget its failures. One of them is queued behind it.
 
+use super::outbox::Outbox;
 use super::{App, Rejection, RunAt, Task};
-use crate::effect::{Cause, Effect};
+use crate::effect::Cause;
 use crate::queue::Time;
 
 impl App {
@@ -29,7 +30,7 @@ impl App {
     }
 
     /// Starts the queued reconciliation once the lifecycle is idle. True if it did.
-    pub(super) fn start_follow_up(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn start_follow_up(&mut self, now: Time, out: &mut Outbox) -> bool {
         let Some(cause) = self.follow_up.take_if(|_| self.lifecycle.is_empty()) else { return false };
         self.reschedule(cause, now, out);
         true

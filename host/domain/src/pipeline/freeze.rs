@@ -2,8 +2,8 @@
 //! The missing objects of an application still come back.
 //! An application in maintenance is also frozen, and not suspended, while they are unmet.
 
+use super::outbox::Outbox;
 use super::{App, Modules, Task};
-use crate::effect::Effect;
 use crate::event::Failure;
 use crate::queue::Time;
 use crate::reason::Code;
@@ -48,7 +48,7 @@ impl App {
     }
 
     /// Evaluates unmet requirements again when maintenance begins or ends.
-    pub(super) fn follow_maintenance(&mut self, was_in_maintenance: bool, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn follow_maintenance(&mut self, was_in_maintenance: bool, now: Time, out: &mut Outbox) {
         if self.id.is_module() || self.maintenance() == was_in_maintenance {
             return;
         }

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::App;
 use super::answers::failure_of;
 use super::event_hooks::{ObjectRun, is_for_objects};
+use super::outbox::Outbox;
 use super::task::{HookTask, RunAt, Task};
-use crate::effect::{Cause, Effect};
+use crate::effect::{Cause, Effect, Work};
 use crate::event::{Answer, Failure};
 use crate::hook::{Change, FailurePolicy, HookDeclaration, RateLimit, Trigger};
 use crate::limits;
@@ -168,7 +169,7 @@ impl App {
         }
     }
 
-    pub(super) fn pump_hooks(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn pump_hooks(&mut self, now: Time, out: &mut Outbox) {
         let idle = self.hooks.iter().filter(|(_, queue)| queue.is_idle());
         let mut names: Vec<String> = idle.map(|(name, _)| name.clone()).collect();
         if names.is_empty() || self.are_hooks_held() {
@@ -210,7 +211,7 @@ impl App {
                     self.budget.runs.spend(&task.hook, 1, now);
                 }
                 busy.running.insert(task.hook.clone());
-                self.start_hook(&name, task, now, out);
+                self.start_hook(&name, &task, now, out);
                 break;
             }
         }
@@ -235,30 +236,23 @@ impl App {
         Busy { running: running.collect(), synchronising: synchronising.map(|entry| entry.task.hook.clone()).collect() }
     }
 
-    fn start_hook(&mut self, queue: &str, task: HookTask, now: Time, out: &mut Vec<Effect>) {
-        let ticket = self.ticket();
+    fn start_hook(&mut self, queue: &str, task: &HookTask, now: Time, out: &mut Outbox) {
         let Some(head) = self.hooks.get_mut(queue).and_then(Queue::head_mut) else { return };
-        head.running = Some(ticket);
         if let Trigger::Schedule(name) = &task.trigger {
             self.schedules.begin(&task.hook, name);
         }
-        let attempt = head.failures.saturating_add(1);
-        if is_for_objects(&task) {
+        let hooks = self.loaded.as_ref().map_or(&[][..], |it| &it.hooks);
+        let (hook, trigger, attempt) = (task.hook.clone(), task.trigger.clone(), head.failures.saturating_add(1));
+        let work =
+            self.controllers.work_of(task, hooks).unwrap_or(Work::RunHook { hook, trigger, attempt, object: None });
+        head.running = Some(out.start(work));
+        if is_for_objects(task) {
             self.runs.for_objects.remove(&task.hook);
         }
         let limit = self.declaration(&task.hook).and_then(|declaration| declaration.rate_limit);
         if let Some(limit) = limit {
             self.runs.paces.entry(task.hook.clone()).or_default().begun(limit, now);
         }
-        let hooks = self.loaded.as_ref().map_or(&[][..], |it| &it.hooks);
-        let step = self.controllers.effect_of(&task, hooks, ticket);
-        out.push(step.unwrap_or(Effect::RunHook {
-            ticket,
-            hook: task.hook,
-            trigger: task.trigger,
-            attempt,
-            object: None,
-        }));
     }
 
     /// The limit that a task waits for: synchronization runs are as many as there are bindings, whatever happens.
@@ -361,10 +355,10 @@ impl App {
         }
     }
 
-    pub(super) fn cancel_hook_runs(&mut self, cause: Cause, out: &mut Vec<Effect>) {
+    pub(super) fn cancel_hook_runs(&mut self, cause: Cause, out: &mut Outbox) {
         for queue in self.hooks.values_mut() {
             if let Some(ticket) = queue.cancel_all(cause.stops_operations()) {
-                out.push(Effect::Cancel { ticket, cause });
+                out.push(Effect::Cancel(ticket, cause));
             }
         }
         self.hooks.retain(|_, queue| !queue.is_empty());
@@ -410,7 +404,7 @@ impl App {
         }
     }
 
-    pub(super) fn hook_answered(&mut self, queue_name: &str, answer: &Answer, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn hook_answered(&mut self, queue_name: &str, answer: &Answer, now: Time, out: &mut Outbox) {
         let Some(queue) = self.hooks.get_mut(queue_name) else { return };
         let Some(head) = queue.head_mut() else { return };
         head.running = None;

@@ -3,8 +3,8 @@
 //! It delays only a change; see `postponed_hook`. Between its attempts, drift checks repair the deployed revision.
 
 use super::App;
+use super::outbox::Outbox;
 use super::task::Task;
-use crate::effect::Effect;
 use crate::event::Failure;
 use crate::queue::{Entry, Queue, Time};
 use crate::reason::Code;
@@ -19,7 +19,7 @@ pub(crate) struct WaitingHook {
 
 impl App {
     /// Delays the head of the lifecycle queue. False if the failure is a real one, or has become one.
-    pub(super) fn wait_for_hook(&mut self, failure: &mut Failure, now: Time, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn wait_for_hook(&mut self, failure: &mut Failure, now: Time, out: &mut Outbox) -> bool {
         let is_waiting = failure.reason == Code::HookNotYet && !self.id.is_module();
         let Some(hook) = self.next_lifecycle_hook().filter(|_| is_waiting) else { return false };
         if self.postpone_hook(failure, now, out) {

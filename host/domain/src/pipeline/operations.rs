@@ -1,6 +1,7 @@
 //! The operations of the lifecycle: what begins them, and what they stop.
 
 use super::App;
+use super::outbox::Outbox;
 use super::task::{EnableAt, RunAt, SwitchAt, Task};
 use crate::effect::{Cause, Effect};
 use crate::queue::Time;
@@ -8,7 +9,7 @@ use crate::reason::Code;
 use crate::status::Condition;
 
 impl App {
-    pub(super) fn begin_update(&mut self, cause: Cause, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn begin_update(&mut self, cause: Cause, now: Time, out: &mut Outbox) {
         self.interrupt(cause, out);
         self.push_update(now);
     }
@@ -32,7 +33,7 @@ impl App {
         }
     }
 
-    pub(super) fn reschedule(&mut self, cause: Cause, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn reschedule(&mut self, cause: Cause, now: Time, out: &mut Outbox) {
         if self.is_for_action() || (self.id.is_module() && self.defers(cause, out)) {
             return;
         }
@@ -69,7 +70,7 @@ impl App {
         self.push(Task::Run { at: RunAt::Before(0), applies: 0, changed: false }, start);
     }
 
-    pub(super) fn retry(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn retry(&mut self, now: Time, out: &mut Outbox) {
         self.end_backoff();
         // A check that is under way may be past the missing object, or look only for edits.
         let is_checking = self.lifecycle.head().is_some_and(|it| it.task == Task::CheckDrift);
@@ -92,7 +93,7 @@ impl App {
 
     /// Stops what the lifecycle queue is doing, apart from a suspension and a rollback: half a removal is no state to
     /// build on, and an operator who wants another revision wants it whatever else changes.
-    pub(super) fn interrupt(&mut self, cause: Cause, out: &mut Vec<Effect>) {
+    pub(super) fn interrupt(&mut self, cause: Cause, out: &mut Outbox) {
         self.stop_lifecycle(
             cause,
             |task| matches!(task, Task::Disable(_) | Task::Rollback(_) | Task::ReportFailure(_)),
@@ -100,7 +101,7 @@ impl App {
         );
     }
 
-    pub(super) fn stop_lifecycle(&mut self, cause: Cause, stays: fn(&Task) -> bool, out: &mut Vec<Effect>) {
+    pub(super) fn stop_lifecycle(&mut self, cause: Cause, stays: fn(&Task) -> bool, out: &mut Outbox) {
         self.cause = cause;
         self.drift.next = None;
         self.postponement.interrupt();
@@ -112,7 +113,7 @@ impl App {
                 self.lifecycle.hurry();
             }
         } else if let Some(ticket) = self.lifecycle.cancel_all(cause.stops_operations()) {
-            out.push(Effect::Cancel { ticket, cause });
+            out.push(Effect::Cancel(ticket, cause));
         }
     }
 

@@ -2,8 +2,9 @@
 
 use barbless_api::crd::{ChangeKind, ChangePhase};
 
+use super::outbox::Outbox;
 use super::{App, Task};
-use crate::effect::{Cause, Effect};
+use crate::effect::Cause;
 use crate::queue::Time;
 
 impl App {
@@ -23,7 +24,7 @@ impl App {
             && self.changes().follow_up.as_ref().is_none_or(|it| it.phase == ChangePhase::Succeeded)
     }
 
-    pub(super) fn follow_pause(&mut self, was_paused: bool, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn follow_pause(&mut self, was_paused: bool, now: Time, out: &mut Outbox) {
         match (was_paused, self.is_paused()) {
             (false, true) => self.begin_pause(out),
             (true, false) => self.end_pause(now, out),
@@ -32,12 +33,12 @@ impl App {
     }
 
     /// A hook run is short, and ends first. An apply leaves its Job running, and the next attempt takes the result.
-    fn begin_pause(&mut self, out: &mut Vec<Effect>) {
+    fn begin_pause(&mut self, out: &mut Outbox) {
         self.change.log.update(|it| it.deadline = None);
         self.stop_step(|task| task.makes_revision() || task.uninstalls(), Cause::Paused, out);
     }
 
-    fn end_pause(&mut self, now: Time, out: &mut Vec<Effect>) {
+    fn end_pause(&mut self, now: Time, out: &mut Outbox) {
         // The cluster may have changed since its render.
         if let Some(head) =
             self.lifecycle.head_mut().filter(|it| it.running.is_none() && matches!(it.task, Task::Run { .. }))

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::App;
+use super::outbox::Outbox;
 use super::task::{EnableAt, RunAt, Task};
 use crate::application::ApplicationInput;
 use crate::effect::Effect;
@@ -78,7 +79,7 @@ impl Postponement {
 
 impl App {
     /// Continues without the hook that has answered "not yet". False if there may be a change for it to delay.
-    pub(super) fn postpone_hook(&mut self, failure: &Failure, now: Time, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn postpone_hook(&mut self, failure: &Failure, now: Time, out: &mut Outbox) -> bool {
         let Some(task) = self.lifecycle.head().map(|head| head.task.clone()) else { return false };
         if !self.is_up_to_date() {
             return false;

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use super::App;
+use super::outbox::Outbox;
 use crate::application::{ApplicationInput, ReconcileMode};
 use crate::effect::Effect;
 use crate::event::Failure;
@@ -44,14 +45,14 @@ impl App {
         }
     }
 
-    pub(super) fn protect_if_due(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn protect_if_due(&mut self, now: Time, out: &mut Outbox) {
         if self.is_paused() {
             return;
         }
         let is_requested = self.protection.requested.take_if(|at| *at <= now).is_some();
         let is_regular = self.protection.regular.take_if(|at| *at <= now).is_some();
         if is_requested || is_regular {
-            out.extend(admit_protection(&self.intent()).map(Effect::ProtectObjects));
+            admit_protection(&self.intent()).into_iter().for_each(|it| out.push(Effect::ProtectObjects(it)));
         }
         let next = self.protection.regular.unwrap_or(now.after(self.intervals.restoration));
         self.protection.regular = self.needs_regular_protection().then_some(next);
@@ -70,7 +71,7 @@ impl App {
         self.input().is_some_and(|it| it.observed.tracking_label.is_some())
     }
 
-    pub(super) fn protection_failed(&mut self, failure: &Failure, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn protection_failed(&mut self, failure: &Failure, now: Time, out: &mut Outbox) {
         let message = format!("cannot protect objects from Argo CD's pruning: {}", failure.message);
         out.push(Effect::Warn(Code::ObjectsPrunable.failure(message)));
         self.protection.requested = Some(now.after(RETRY));

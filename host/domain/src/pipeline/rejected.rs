@@ -1,9 +1,10 @@
 //! Keeps the accepted settings running while those of the spec are rejected or fail.
 
 use super::SwitchAt;
+use super::outbox::Outbox;
 use super::{App, EnableAt, RunAt, Task};
 use crate::application::ReconcileMode;
-use crate::effect::{Cause, Effect};
+use crate::effect::Cause;
 use crate::queue::Time;
 use crate::reason::Code;
 
@@ -81,7 +82,7 @@ impl App {
     }
 
     /// Loads the version of the spec before its settings are tried again. True if it does.
-    pub(super) fn leave_accepted_version(&mut self, task: &Task, now: Time, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn leave_accepted_version(&mut self, task: &Task, now: Time, out: &mut Outbox) -> bool {
         let is_due =
             self.rejection == Rejection::InstalledVersionRuns && *task == Task::Configure && self.only_reconciles();
         if is_due {

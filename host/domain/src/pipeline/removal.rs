@@ -1,5 +1,6 @@
 //! The deletion of an Application. Once it has begun, nothing else does.
 
+use super::outbox::Outbox;
 use super::{App, DeletionStep, RemoveAt, SwitchAt, Task};
 use crate::application::{ApplicationInput, Retention};
 use crate::effect::{Cause, Effect};
@@ -49,7 +50,7 @@ impl Removal {
 }
 
 impl App {
-    pub(super) fn begin_removal(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn begin_removal(&mut self, now: Time, out: &mut Outbox) {
         let Some(input) = self.input.as_ref() else { return };
         // What is removed is what was installed: the version that is wanted may never have been there.
         let version = self.facts.version.clone().unwrap_or_else(|| input.version().to_owned());
@@ -67,7 +68,7 @@ impl App {
         self.cause = Cause::RemovalStarted;
         self.drift.next = None;
         if let Some(ticket) = self.lifecycle.cancel_all(true) {
-            out.push(Effect::Cancel { ticket, cause: Cause::RemovalStarted });
+            out.push(Effect::Cancel(ticket, Cause::RemovalStarted));
         }
         // Hooks and the list of orphans are in the package. A process that begins here has none, and an upgrade that has not
         // succeeded has left its own. The objects of a frozen rollback may be of a package that is gone.
@@ -124,7 +125,7 @@ impl App {
 
     /// Skips the delete hook that has just failed if it cannot succeed any more. In a terminating namespace, nothing can be
     /// created and RoleBindings vanish in any order. Returns whether it did.
-    pub(super) fn skip_hopeless_delete_hook(&mut self, task: &Task, failure: &Failure, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn skip_hopeless_delete_hook(&mut self, task: &Task, failure: &Failure, out: &mut Outbox) -> bool {
         let attempts = self.lifecycle.head().map_or(0, |head| head.failures).saturating_add(1);
         let is_final = failure.reason == Code::Forbidden || attempts >= TERMINATING_HOOK_ATTEMPTS;
         let applies =

@@ -1,7 +1,8 @@
 //! What is known of the requirements, and the wait of an application while modules are at work.
 
+use super::outbox::Outbox;
 use super::{App, DisableAt, Task, Tracked};
-use crate::effect::{Cause, Effect};
+use crate::effect::Cause;
 use crate::event::Failure;
 use crate::queue::Time;
 
@@ -27,7 +28,7 @@ impl App {
         *self.requirements.modules != Modules::Settled
     }
 
-    pub(super) fn set_paused(&mut self, is_paused: bool, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn set_paused(&mut self, is_paused: bool, now: Time, out: &mut Outbox) {
         match (std::mem::take(&mut *self.requirements.modules), is_paused) {
             (Modules::Settled, true) => *self.requirements.modules = Modules::AtWork { unmet: None },
             (at_work, true) => *self.requirements.modules = at_work,
@@ -36,7 +37,7 @@ impl App {
         }
     }
 
-    pub(super) fn requirements_changed(&mut self, unmet: Vec<String>, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn requirements_changed(&mut self, unmet: Vec<String>, now: Time, out: &mut Outbox) {
         let unmet = self.freeze_if_unknown(unmet);
         // An update asks by itself; its new version may be waiting for just this change.
         if self.loaded.is_none() || self.is_removing() || self.updating() {

@@ -1,8 +1,9 @@
 //! When a failed Helm hook runs again. The release records have its failures, so a restart resets neither count nor backoff.
 
+use super::outbox::Outbox;
 use super::{App, RunAt, Task};
 use crate::application::FailedAttempts;
-use crate::effect::{Cause, Effect};
+use crate::effect::Cause;
 use crate::queue::Time;
 use crate::reason::Code;
 
@@ -18,7 +19,7 @@ impl App {
             return false;
         }
         (head.task, head.not_before, head.failure) = (head.task.restarted(), due, Some(failure.clone()));
-        self.facts.failed(&Task::Run { at: RunAt::Apply, applies: 0, changed: false }, failure);
+        self.facts.apply_failed(failure);
         true
     }
 
@@ -35,7 +36,7 @@ impl App {
 
     /// A retry that arrives while a Helm hook runs must not be saved up for a failure that nobody has seen. The attempt starts
     /// again and waits for the same hook, so that its failure counts for the new request, as it would after a restart.
-    pub(super) fn count_running_hook_for_retry(&mut self, out: &mut Vec<Effect>) {
+    pub(super) fn count_running_hook_for_retry(&mut self, out: &mut Outbox) {
         let is_running = !self.change.attempt.running_hooks.is_empty();
         if is_running && !self.id.is_module() && self.change.counted_retry != self.requested_retry() {
             self.stop_step(Task::makes_revision, Cause::RetryRequested, out);
@@ -43,7 +44,7 @@ impl App {
     }
 
     /// Each attempt brings back missing objects first. Once none follows, a check does not wait for its regular time.
-    pub(super) fn repair_without_attempt(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn repair_without_attempt(&mut self, now: Time, out: &mut Outbox) {
         let failure = self.current_operation().and_then(|it| it.failure.as_ref());
         if failure.is_some_and(|it| it.reason == Code::RetriesExceeded) {
             self.objects_touched(now, out);

@@ -5,8 +5,9 @@
 use super::App;
 use super::acts::Act;
 use super::answers::failure_of;
+use super::outbox::Outbox;
 use super::task::{ReportAt, RollbackAt, SwitchAt, Task};
-use crate::effect::Effect;
+use crate::effect::{Effect, Work};
 use crate::event::{Answer, Failure, Rendered};
 use crate::hook::Stage;
 use crate::queue::{Position, Time};
@@ -110,17 +111,15 @@ impl App {
 
     pub(super) fn report_act(&mut self, at: &ReportAt) -> Act {
         match *at {
-            ReportAt::Find(ref reason) => {
-                Act::effect(Effect::FindFailure { ticket: self.ticket(), reason: reason.clone() })
-            }
+            ReportAt::Find(ref reason) => Act::Do(Work::FindFailure { reason: reason.clone() }),
             ReportAt::Hooks(revision, index) => self
                 .stage_act(Stage::OnFailure, index, 1)
                 .unwrap_or(Act::Become(Task::ReportFailure(ReportAt::Mark(revision)))),
-            ReportAt::Mark(revision) => Act::effect(Effect::MarkFailure { ticket: self.ticket(), revision }),
+            ReportAt::Mark(revision) => Act::Do(Work::MarkFailure { revision }),
         }
     }
 
-    pub(super) fn report_answered(&mut self, at: &ReportAt, answer: &Answer, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn report_answered(&mut self, at: &ReportAt, answer: &Answer, now: Time, out: &mut Outbox) {
         match (at, answer, failure_of(answer)) {
             (&ReportAt::Hooks(revision, index), _, failure) => {
                 // A hook that fails is not retried, because it would hold up the rollback or the correction.

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase, ChangeStatus};
 
+use super::outbox::Outbox;
 use super::{App, RollbackAt, Task};
 use crate::application::ReconcileMode;
 use crate::application::hold::RestoredInputs;
-use crate::effect::{Cause, Effect};
+use crate::effect::Cause;
 use crate::event::{Answer, Failure};
 use crate::queue::Time;
 use crate::reason::Code;
@@ -34,7 +35,7 @@ impl Rollback {
 impl App {
     /// Puts everything else aside for a rollback. What was under way begins anew after it; if nothing was, a
     /// reconciliation brings the hooks in line with what there is now.
-    pub(super) fn begin_rollback(&mut self, revision: u32, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn begin_rollback(&mut self, revision: u32, now: Time, out: &mut Outbox) {
         self.rollback.begun = Some(revision);
         self.facts.refused_rollback = self.no_rollback();
         if self.facts.refused_rollback.is_some() {
@@ -57,7 +58,7 @@ impl App {
 
     /// Stores the refusal of a requested rollback, and goes on with the change that it has interrupted. A command has no such
     /// change, and neither has a module.
-    pub(super) fn store_refusal(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn store_refusal(&mut self, now: Time, out: &mut Outbox) {
         let is_requested = |it: &ChangeStatus| it.kind == ChangeKind::Rollback && it.origin == ChangeOrigin::Request;
         let is_due = self.mode == ReconcileMode::Continuous
             && self.changes().unfinished().is_some_and(is_requested)
@@ -125,7 +126,7 @@ impl App {
     }
 
     /// The request for a rollback is gone before it was done: the release becomes again what the package renders.
-    pub(super) fn withdraw_rollback(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn withdraw_rollback(&mut self, now: Time, out: &mut Outbox) {
         let update = self.loaded.is_none() || self.updating();
         self.stop_lifecycle(Cause::RollbackWithdrawn, |task| matches!(task, Task::ReportFailure(_)), out);
         self.begin_again(update, now);
@@ -137,7 +138,7 @@ impl App {
         })
     }
 
-    pub(super) fn rollback_answered(&mut self, at: RollbackAt, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn rollback_answered(&mut self, at: RollbackAt, answer: Answer, now: Time, out: &mut Outbox) {
         let next = match (at, answer) {
             (RollbackAt::Pin, Answer::Revision(revision)) => {
                 self.rollback.begun = Some(revision);

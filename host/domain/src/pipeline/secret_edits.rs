@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use super::outbox::Outbox;
 use super::{App, Task};
 use crate::effect::Effect;
 use crate::event::{Answer, Failure};
@@ -53,7 +54,7 @@ impl App {
         (has_work && !self.is_paused() && !self.is_removing()).then_some(not_before)
     }
 
-    pub(super) fn store_edits_if_due(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn store_edits_if_due(&mut self, now: Time, out: &mut Outbox) {
         if self.edits_wake().is_none_or(|at| at > now) {
             return;
         }
@@ -78,7 +79,7 @@ impl App {
     }
 
     /// The next regular check keeps its time.
-    pub(super) fn edits_answered(&mut self, answer: &Answer, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn edits_answered(&mut self, answer: &Answer, now: Time, out: &mut Outbox) {
         let edits = &mut self.drift.edits;
         if let Some(Failure { message, .. }) = answer.failure() {
             edits.not_before = now.after(RETRY_AFTER);

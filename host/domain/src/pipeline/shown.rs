@@ -1,5 +1,6 @@
 //! Decides when the status is written.
 
+use super::outbox::Outbox;
 use super::{App, Tracked};
 use crate::application::status::Publication;
 use crate::effect::Effect;
@@ -28,7 +29,7 @@ pub(super) struct ShownStatus {
 impl App {
     /// Asks for the status to be written if it is another one. It is made anew only if something that it is made of was
     /// touched: most events are about hooks, and most runs of hooks change nothing that users see.
-    pub(super) fn show(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn show(&mut self, now: Time, out: &mut Outbox) {
         if self.shown.quiet_until.is_some_and(|until| now < until && self.is_catching_up()) {
             return;
         }

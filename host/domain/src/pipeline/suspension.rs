@@ -1,10 +1,11 @@
 //! A suspension, or the removal of a module: the release is uninstalled, and the object stays.
 //!
-//! Its first effect is [`Effect::PersistSuspension`], which fails if approval is missing. Nothing has been done by then, so
+//! Its first effect is [`Work::PersistSuspension`](crate::effect::Work::PersistSuspension), which fails if approval is missing. Nothing has been done by then, so
 //! the task leaves the queue: the application can be updated or resumed as if the suspension had never been due.
 
 use std::time::Duration;
 
+use super::outbox::Outbox;
 use super::{App, DeletionStep, DisableAt, Task};
 use crate::approval::{APPROVAL_REQUIRED, DELETION_CHECK_FAILED};
 use crate::effect::{Cause, Effect, Signal};
@@ -51,7 +52,7 @@ impl Suspension {
 }
 
 impl App {
-    pub(super) fn suspend(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn suspend(&mut self, now: Time, out: &mut Outbox) {
         if self.rollback_under_way() {
             self.facts.refused_rollback = self.no_rollback();
             self.lifecycle.retain_waiting(|task| !matches!(task, Task::Rollback(_)));
@@ -95,7 +96,7 @@ impl App {
     }
 
     /// Retries a postponed suspension when that is due, and forgets one whose reason is gone.
-    pub(super) fn pump_postponed(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn pump_postponed(&mut self, now: Time, out: &mut Outbox) {
         if self.facts.postponed_suspension.is_none() {
             self.suspension.cancel_recheck();
         } else if self.suspension.has_begun() || self.is_removing() || self.unmet().is_empty() {

@@ -1,5 +1,6 @@
 //! What an application does, as data: the tasks of its queues, with how far each has come.
 
+use crate::effect::RenderedPlan;
 use crate::hook::{Stage, Trigger};
 pub use crate::progress::DeletionStep;
 
@@ -61,7 +62,7 @@ impl Task {
     pub(super) fn stage(&self) -> Option<(Stage, usize)> {
         match *self {
             Self::GlobalHook(stage, index) => Some((stage, index)),
-            Self::Run { at: RunAt::BeforeApply(index), .. } | Self::Rollback(RollbackAt::BeforeApply(_, index)) => {
+            Self::Run { at: RunAt::BeforeApply(_, index), .. } | Self::Rollback(RollbackAt::BeforeApply(_, index)) => {
                 Some((Stage::BeforeApply, index))
             }
             Self::ReportFailure(ReportAt::Hooks(_, index)) => Some((Stage::OnFailure, index)),
@@ -82,7 +83,7 @@ impl Task {
 
     /// Whether its effect applies objects.
     pub(super) fn makes_revision(&self) -> bool {
-        matches!(self, Self::Run { at: RunAt::Apply | RunAt::Restore(_), .. } | Self::Rollback(RollbackAt::Apply(_)))
+        matches!(self, Self::Run { at: RunAt::Apply(_) | RunAt::Restore(_), .. } | Self::Rollback(RollbackAt::Apply(_)))
     }
 
     /// Whether its effect deletes the objects.
@@ -112,7 +113,7 @@ impl Task {
         let mut task = self.clone();
         match &mut task {
             Self::Enable(EnableAt::Startup(index))
-            | Self::Run { at: RunAt::Before(index) | RunAt::BeforeApply(index) | RunAt::After(index), .. }
+            | Self::Run { at: RunAt::Before(index) | RunAt::BeforeApply(_, index) | RunAt::After(index), .. }
             | Self::Rollback(RollbackAt::BeforeApply(_, index))
             | Self::ReportFailure(ReportAt::Hooks(_, index))
             | Self::Disable(DisableAt::Before(index) | DisableAt::After(index))
@@ -153,18 +154,18 @@ pub enum EnableAt {
 }
 
 /// How far [`Task::Run`] has come.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum RunAt {
     /// beforeHelm hooks, by index.
     Before(usize),
     /// Rendering.
     Render,
     /// The plan passes the gate before its hooks run.
-    Admit,
+    Admit(RenderedPlan),
     /// beforeApply hooks, by index.
-    BeforeApply(usize),
+    BeforeApply(RenderedPlan, usize),
     /// Applying.
-    Apply,
+    Apply(RenderedPlan),
     /// Making the objects of this revision again what they were, because a rollback to it holds.
     Restore(u32),
     /// afterHelm hooks, by index.

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::*;
 use crate::application::Retention;
+use crate::effect::RenderedPlan;
 use crate::event::{Failure, Released, Rendered};
 use crate::fixtures::input_builder::{InputBuilder as _, input_of};
 use crate::fixtures::{at, hook, objects, released, schedule};
@@ -58,8 +59,9 @@ fn hooks() -> Vec<HookDeclaration> {
 struct World {
     app: App,
     now: Time,
-    flying: BTreeMap<Ticket, Effect>,
+    flying: BTreeMap<Ticket, Work>,
     seen: BTreeSet<Ticket>,
+    last_intent: Intent,
     log: Vec<String>,
     protections: u32,
     released: Option<Released>,
@@ -75,6 +77,7 @@ impl World {
             now: Time(1_000_000),
             flying: BTreeMap::new(),
             seen: BTreeSet::new(),
+            last_intent: Intent::default(),
             log: vec![],
             protections: 0,
             released: None,
@@ -100,18 +103,19 @@ impl World {
             match &effect {
                 Effect::WriteStatus(status) => self.status = Some((**status).clone()),
                 Effect::Warn(warning) => self.log.push(format!("warn {}", warning.reason)),
-                Effect::RepairDuringHook => self.log.push(word(&effect)),
+                Effect::RepairDuringHook => self.log.push("RepairDuringHook".to_owned()),
                 Effect::ProtectObjects(_) => self.protections += 1,
-                Effect::Cancel { ticket, cause } => {
+                Effect::Cancel(ticket, cause) => {
                     assert!(self.flying.contains_key(ticket), "only what is under way can be cancelled");
                     self.log.push(format!("cancel {}", cause.as_str()));
                 }
-                other => {
-                    let ticket = other.ticket().expect("all other effects have a ticket");
-                    assert!(self.seen.insert(ticket), "a ticket is used once");
-                    self.log.push(word(other));
-                    self.flying.insert(ticket, effect);
+                Effect::Perform { ticket, work, intent } => {
+                    assert!(self.seen.insert(*ticket), "a ticket is used once");
+                    self.log.push(word(work));
+                    self.flying.insert(*ticket, work.clone());
+                    self.last_intent.clone_from(intent);
                 }
+                Effect::Signal(_) => panic!("only a module has a scheduler"),
             }
         }
         if !self.app.is_finished() {
@@ -127,30 +131,34 @@ impl World {
         assert_eq!(waiting, self.flying.len(), "each effect is waited for by one entry, and each entry has one effect");
     }
 
-    fn answer_of(&mut self, effect: &Effect) -> Answer {
+    fn answer_of(&mut self, effect: &Work) -> Answer {
         match effect {
-            Effect::Load { version, .. } => Answer::Loaded(Loaded {
+            Work::Load { version } => Answer::Loaded(Loaded {
                 version: version.clone(),
                 hooks: self.hooks.clone(),
                 foreign_hooks: Vec::new(),
                 release: self.released.is_some(),
                 installed: self.installed(),
             }),
-            Effect::CheckRequirements { .. } => Answer::Requirements(vec![]),
-            Effect::RunHook { .. } => Answer::HookRan { values_changed: false },
-            Effect::KeepFinalizers { work, .. } => work.success(),
-            Effect::Render { .. } => {
-                Answer::Rendered(Rendered { digest: self.digest.clone(), released: self.released.clone(), missing: 0 })
-            }
-            Effect::Apply { maintenance, .. } => {
+            Work::CheckRequirements => Answer::Requirements(vec![]),
+            Work::RunHook { .. } => Answer::HookRan { values_changed: false },
+            Work::KeepFinalizers { work } => work.success(),
+            Work::Render { maintenance, .. } => Answer::Rendered(
+                Rendered { digest: self.digest.clone(), released: self.released.clone(), missing: 0 },
+                RenderedPlan::new(std::sync::Arc::new(*maintenance)),
+            ),
+            Work::Apply(plan) => {
+                let maintenance = plan.clone().open::<bool>().unwrap_or_default();
                 self.released = Some(released(&self.digest, *maintenance));
                 Answer::Done
             }
-            Effect::PersistSuspension { step, .. } => Answer::Persisted(*step),
-            Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => Answer::Missing(0),
-            Effect::ClearApproval { .. } => Answer::ApprovalCleared,
-            Effect::PinRollback { .. } | Effect::Admit { .. } | Effect::FindFailure { .. } => Answer::Revision(1),
-            Effect::Rollback { revision, .. } => match self.released.take() {
+            Work::PersistSuspension { step } => Answer::Persisted(*step),
+            Work::CheckDrift | Work::CheckDeployed => Answer::Drifted(Default::default()),
+            Work::ClearApproval { .. } => Answer::ApprovalCleared,
+            Work::PinRollback | Work::Admit(_) | Work::AdmitRollback { .. } | Work::FindFailure { .. } => {
+                Answer::Revision(1)
+            }
+            Work::Rollback { revision } => match self.released.take() {
                 None => Answer::Refused(Failure::new("NoSuchRevision", "there is no release")),
                 Some(last) => {
                     self.released = Some(Released {
@@ -164,7 +172,7 @@ impl World {
                     Answer::RollbackHolds
                 }
             },
-            Effect::Uninstall { .. } => {
+            Work::Uninstall { .. } => {
                 self.released = None;
                 Answer::Done
             }
@@ -229,15 +237,16 @@ fn upgrading() -> World {
     world
 }
 
-fn word(effect: &Effect) -> String {
+fn word(effect: &Work) -> String {
     match effect {
-        Effect::RunHook { hook, trigger, .. } => format!("{} {hook}", trigger.as_str()),
-        Effect::KeepFinalizers { work, .. } => controllers::word_of(work),
-        Effect::PersistDeletion { step, .. } => format!("persist {}", step.as_str()),
-        Effect::PersistSuspension { step, .. } => format!("suspend {}", step.map_or("done", DeletionStep::as_str)),
+        Work::RunHook { hook, trigger, .. } => format!("{} {hook}", trigger.as_str()),
+        Work::PersistDeletion { step } => format!("persist {}", step.as_str()),
+        Work::PersistSuspension { step } => format!("suspend {}", step.map_or("done", DeletionStep::as_str)),
+        Work::KeepFinalizers { work } => controllers::word_of(work),
+        Work::AdmitRollback { .. } => "Admit".to_owned(),
         other => {
             let text = format!("{other:?}");
-            text.split([' ', '{']).next().unwrap_or_default().to_owned()
+            text.split([' ', '(']).next().unwrap_or_default().to_owned()
         }
     }
 }
@@ -384,7 +393,8 @@ fn an_unchanged_release_is_not_applied_again_and_a_missing_object_is() {
     world.send(Event::Tick);
     assert_eq!(world.take_log(), ["CheckDrift"]);
     let (ticket, _) = world.flying.pop_first().unwrap();
-    world.send(Event::Answered(ticket, Answer::Missing(1)));
+    world
+        .send(Event::Answered(ticket, Answer::Drifted(crate::drift::DriftReport { missing: 1, ..Default::default() })));
     assert_eq!(world.app.last_cause(), Cause::DriftDetected);
     world.settle();
 }
@@ -443,8 +453,11 @@ fn requests_reach_the_effects_and_their_change_is_a_retry() {
     let mut seen = (false, false);
     while let Some(effect) = world.flying.values().next().cloned() {
         match effect {
-            Effect::Render { take_over, .. } => seen.0 = take_over,
-            Effect::Apply { take_over, field_conflicts: given, .. } => seen.1 = take_over && given == field_conflicts,
+            Work::Render { take_over, .. } => seen.0 = take_over,
+            Work::Apply(_) => {
+                let requests = &world.last_intent.input.requests;
+                seen.1 = requests.take_over && requests.field_conflicts == field_conflicts;
+            }
             _ => {}
         }
         world.answer();
@@ -537,7 +550,7 @@ fn skipping_the_delete_hooks_skips_those_of_the_chart_too() {
         world.observe(input_of("1.0.0").deleted().skipping_delete_hooks(skip));
         let mut skipped = None;
         while let Some(effect) = world.flying.values().next().cloned() {
-            if let Effect::Uninstall { skip_hooks, .. } = effect {
+            if let Work::Uninstall { skip_hooks } = effect {
                 skipped = Some(skip_hooks);
             }
             world.answer();
@@ -639,7 +652,7 @@ fn play(world: &mut World, wanted: &mut ApplicationInput, play: Move) {
         let keys: Vec<Ticket> = world.flying.keys().copied().collect();
         (!keys.is_empty()).then(|| keys[index % keys.len()])
     };
-    let finish = |world: &mut World, index: usize, answer: fn(&mut World, &Effect) -> Answer| {
+    let finish = |world: &mut World, index: usize, answer: fn(&mut World, &Work) -> Answer| {
         if let Some(ticket) = pick(world, index) {
             let effect = world.flying.remove(&ticket).unwrap();
             let answer = answer(world, &effect);
@@ -651,7 +664,7 @@ fn play(world: &mut World, wanted: &mut ApplicationInput, play: Move) {
         Move::Fail(index) => finish(world, index, |_, _| Answer::Failed(Failure::new("Broken", "it broke"))),
         Move::Cancelled(index) => finish(world, index, |_, _| Answer::Cancelled),
         Move::ValuesChanged(index) => finish(world, index, |world, effect| match effect {
-            Effect::RunHook { .. } => Answer::HookRan { values_changed: true },
+            Work::RunHook { .. } => Answer::HookRan { values_changed: true },
             other => world.answer_of(other),
         }),
         Move::Settings(value) => wanted.spec.settings = Some(json!({ "value": value })),
@@ -686,7 +699,7 @@ fn play(world: &mut World, wanted: &mut ApplicationInput, play: Move) {
         }
         Move::Action(id) => actions::request(world, &id.to_string()),
         Move::Rebind(index) => finish(world, index, |world, effect| match effect {
-            Effect::Configure { .. } => {
+            Work::Configure { .. } => {
                 let mut hooks = world.hooks.clone();
                 hooks[0].bindings.extend([Binding::FromSettings, schedule(&world.seen.len().to_string(), "* * * * *")]);
                 Answer::Bound(hooks)

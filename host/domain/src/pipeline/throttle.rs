@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::App;
+use super::outbox::Outbox;
 use crate::budget::{Bucket, HookUsage, Resource};
 use crate::effect::{Cause, Effect};
 use crate::limits::LimitOverrides;
@@ -62,7 +63,7 @@ impl App {
         })
     }
 
-    pub(super) fn charge(&mut self, usage: BTreeMap<String, HookUsage>, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn charge(&mut self, usage: BTreeMap<String, HookUsage>, now: Time, out: &mut Outbox) {
         for (hook, HookUsage { operations, written_bytes, reads, cpu_us, floods_log }) in usage {
             let amounts = self.budget.costs.iter_mut().zip([operations, written_bytes, reads, cpu_us / 1000]);
             for (bucket, amount) in amounts.filter(|(_, amount)| *amount > 0) {
@@ -79,7 +80,7 @@ impl App {
     }
 
     /// Whether a run of a hook queue has to wait.
-    pub(super) fn delays_run(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn delays_run(&mut self, now: Time, out: &mut Outbox) -> bool {
         Resource::COSTS.into_iter().chain([Resource::Runs]).any(|it| self.is_exhausted(it, now, out))
     }
 
@@ -100,7 +101,7 @@ impl App {
     }
 
     /// Whether nothing is left of a resource. If so, that is reported.
-    pub(super) fn is_exhausted(&mut self, resource: Resource, now: Time, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn is_exhausted(&mut self, resource: Resource, now: Time, out: &mut Outbox) -> bool {
         let [operations, written_bytes, reads, cpu_time] = &*self.budget.costs;
         let bucket = match resource {
             Resource::Runs => &self.budget.runs,
@@ -120,7 +121,7 @@ impl App {
     }
 
     /// Reconciles the values that a hook has changed, now or when the budget allows it.
-    pub(super) fn reconcile_values(&mut self, hook: &str, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn reconcile_values(&mut self, hook: &str, now: Time, out: &mut Outbox) {
         if self.budget.delayed_values.is_some() || self.is_exhausted(Resource::Reconciliations, now, out) {
             self.budget.delayed_values.get_or_insert_with(|| (hook.to_owned(), now));
         } else {
@@ -135,7 +136,7 @@ impl App {
     }
 
     /// Starts the delayed reconciliation if it is due, and ends the reports of past delays. True if one has started.
-    pub(super) fn refill(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn refill(&mut self, now: Time, out: &mut Outbox) -> bool {
         if self.budget.delayed_values.is_some() {
             self.report_delay(Throttle::Budget(Resource::Reconciliations), Vec::new(), now, out);
         }
@@ -158,7 +159,7 @@ impl App {
 
     /// Puts a delay that lasts `until` into the status. The first one of a series that a hook is to blame for also
     /// causes an Event.
-    pub(super) fn report_delay(&mut self, throttle: Throttle, hooks: Vec<String>, until: Time, out: &mut Vec<Effect>) {
+    pub(super) fn report_delay(&mut self, throttle: Throttle, hooks: Vec<String>, until: Time, out: &mut Outbox) {
         let end = self.budget.reported_until.entry(throttle).or_default();
         *end = until.after(REPORTED_FOR).max(*end);
         let known = self.facts.throttled.get(&throttle);

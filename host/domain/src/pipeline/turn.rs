@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use super::App;
 use super::answers::failure_of;
+use super::outbox::Outbox;
 use super::task::{DisableAt, EnableAt, Task};
 use crate::application::ApplicationInput;
-use crate::effect::{Cause, Effect, Signal};
+use crate::effect::{Cause, Effect, Signal, Work};
 use crate::event::Answer;
 use crate::hook::Stage;
 use crate::queue::{Position, Ticket, Time};
@@ -32,9 +33,9 @@ pub struct Turn {
 pub enum Order {
     /// Answer with [`Answer::Loaded`].
     Load,
-    /// See [`Effect::CheckEnabled`].
+    /// See [`Work::CheckEnabled`].
     CheckEnabled(Arc<Platform>),
-    /// See [`Effect::EnsureCrds`].
+    /// See [`Work::EnsureCrds`].
     EnsureCrds,
     /// Reconcile. A reconciliation that was begun on the same platform goes on.
     Run(Arc<Platform>),
@@ -82,7 +83,7 @@ enum Progress {
 }
 
 impl App {
-    pub(super) fn take_turn(&mut self, turn: Option<Turn>, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn take_turn(&mut self, turn: Option<Turn>, now: Time, out: &mut Outbox) {
         self.leave_turn(now, out);
         let Some(turn) = turn else { return };
         if self.loaded.is_none() {
@@ -137,7 +138,7 @@ impl App {
     }
 
     /// Says whether a reconciliation for this cause does not begin now.
-    pub(super) fn defers(&mut self, cause: Cause, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn defers(&mut self, cause: Cause, out: &mut Outbox) -> bool {
         if self.id.is_global() {
             out.push(Effect::Signal(Signal::TurnWanted(cause)));
             return true;
@@ -149,7 +150,7 @@ impl App {
     }
 
     /// Begins or ends the turn, or asks for one; true if the lifecycle queue may have something new to do.
-    pub(super) fn pump_turn(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
+    pub(super) fn pump_turn(&mut self, now: Time, out: &mut Outbox) -> bool {
         self.withdraw_webhooks(now, out);
         let failed = self.lifecycle.head().filter(|head| head.running.is_none() && head.not_before > now);
         let failure = failed.and_then(|head| head.failure.clone());
@@ -182,7 +183,7 @@ impl App {
 
     /// A disabled module loses its webhooks without a turn and without its package: they may be what blocks the tasks that
     /// come before its deletion.
-    fn withdraw_webhooks(&mut self, now: Time, out: &mut Vec<Effect>) {
+    fn withdraw_webhooks(&mut self, now: Time, out: &mut Outbox) {
         if self.turns.withdraw_at.is_some_and(|at| at <= now) {
             self.turns.withdraw_at = None;
         }
@@ -195,13 +196,12 @@ impl App {
             || self.facts.held_up_by.is_some()
             || self.lifecycle.head().is_some_and(|head| head.failure.is_some());
         if urgent && !busy && !self.unmet().is_empty() && self.turns.webhooks != Some(false) && self.is_present() {
-            let ticket = self.ticket();
+            let ticket = out.start(Work::SetWebhooks { registered: false });
             (self.turns.withdrawing, self.turns.webhooks) = (Some(ticket), None);
-            out.push(Effect::SetWebhooks { ticket, registered: false });
         }
     }
 
-    fn begin_order(&mut self, turn: Turn, now: Time, out: &mut Vec<Effect>) {
+    fn begin_order(&mut self, turn: Turn, now: Time, out: &mut Outbox) {
         let mut progress = Progress::Working;
         match &turn.order {
             Order::Load => {
@@ -209,19 +209,15 @@ impl App {
                 return self.end_turn(turn.ticket, answer, now, out);
             }
             Order::CheckEnabled(platform) => {
-                let ticket = self.ticket();
-                progress = Progress::Prelude(ticket);
                 // The component would judge the defaults, and its no uninstalls.
                 if let Some(failure) = self.input().and_then(ApplicationInput::without_settings).cloned() {
                     self.facts.converged(Code::SettingsInvalid.as_str(), Some(&failure));
                     return self.end_turn(turn.ticket, Answer::Failed(failure), now, out);
                 }
-                out.push(Effect::CheckEnabled { ticket, platform: Arc::clone(platform) });
+                progress = Progress::Prelude(out.start(Work::CheckEnabled { platform: Arc::clone(platform) }));
             }
             Order::EnsureCrds => {
-                let ticket = self.ticket();
-                progress = Progress::Prelude(ticket);
-                out.push(Effect::EnsureCrds { ticket });
+                progress = Progress::Prelude(out.start(Work::EnsureCrds));
             }
             Order::Run(platform) => self.begin_run(platform, now, out),
             Order::Delete => self.suspend(now, out),
@@ -246,7 +242,7 @@ impl App {
         self.turns.current = Some((turn, progress));
     }
 
-    fn begin_run(&mut self, platform: &Arc<Platform>, now: Time, out: &mut Vec<Effect>) {
+    fn begin_run(&mut self, platform: &Arc<Platform>, now: Time, out: &mut Outbox) {
         let before = self.turns.platform.replace(Arc::clone(platform));
         let begun = self.lifecycle.iter().any(|entry| !entry.cancelled && matches!(entry.task, Task::Run { .. }));
         // The global hooks begin anew, for that is where they take their newest settings.
@@ -268,7 +264,7 @@ impl App {
     }
 
     /// Each task of the global hooks, and each attempt at it, has the newest settings.
-    fn begin_global(&mut self, task: Task, failures: u32, now: Time, out: &mut Vec<Effect>) {
+    fn begin_global(&mut self, task: Task, failures: u32, now: Time, out: &mut Outbox) {
         self.started = true;
         self.interrupt(Cause::Scheduled, out);
         self.push(Task::Configure, now);
@@ -279,7 +275,7 @@ impl App {
     }
 
     /// Takes the answer to an effect that is in no queue.
-    pub(super) fn aside_answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn aside_answered(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Outbox) {
         if self.turns.withdrawing.take_if(|it| *it == ticket).is_some() {
             match answer {
                 Answer::Registered(registered) => self.turns.webhooks = Some(registered),
@@ -300,7 +296,7 @@ impl App {
         self.end_turn(turn.ticket, failure.map_or(answer, Answer::Failed), now, out);
     }
 
-    fn end_turn(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Vec<Effect>) {
+    fn end_turn(&mut self, ticket: Ticket, answer: Answer, now: Time, out: &mut Outbox) {
         // What failed or declined asks for no turn until there is news: a wish, or a synchronization that has succeeded.
         let rests =
             matches!(answer, Answer::Failed(_)) || matches!(&answer, Answer::Requirements(no) if !no.is_empty());
@@ -314,7 +310,7 @@ impl App {
         }
     }
 
-    fn leave_turn(&mut self, now: Time, out: &mut Vec<Effect>) {
+    fn leave_turn(&mut self, now: Time, out: &mut Outbox) {
         (self.turns.current, self.turns.asked) = (None, false);
         if std::mem::take(&mut self.turns.again) {
             self.reschedule(Cause::HookValuesChanged, now, out);

@@ -4,9 +4,10 @@
 //! nothing: the settings of the object are meant for the new version.
 
 use super::App;
+use super::outbox::Outbox;
 use super::task::{EnableAt, RunAt, SwitchAt, Task};
 use crate::catalogue::signature::is_unverified;
-use crate::effect::{Cause, Effect};
+use crate::effect::Cause;
 use crate::event::Failure;
 use crate::grant::approval::AWAITING_APPROVAL;
 use crate::queue::Time;
@@ -72,7 +73,7 @@ impl App {
     }
 
     /// Checks the approval again, if the update waits behind the installed version's start: its hooks may never succeed.
-    pub(super) fn recheck_approval(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn recheck_approval(&mut self, now: Time, out: &mut Outbox) {
         if self.is_resuming()
             && self.current_operation().is_some_and(|it| it.task == Task::Enable(EnableAt::Synchronization))
         {

@@ -20,8 +20,7 @@ const NAMESPACE_TERMINATING: &str = Code::NamespaceTerminating.as_str();
 
 impl App {
     /// Why an installed application is deleted without its package, unless nothing is lost or the user asked for it.
-    #[must_use]
-    pub fn deleted_without_package(&self) -> Option<&Failure> {
+    pub(super) fn deleted_without_package(&self) -> Option<&Failure> {
         self.facts.removed_without_package.as_ref().filter(|_| self.facts.installed && !self.needs_no_package())
     }
 

@@ -299,9 +299,20 @@ impl Facts {
         self.held = None;
     }
 
-    pub(crate) fn failed(&mut self, task: &Task, failure: &Failure) {
+    pub(crate) fn apply_failed(&mut self, failure: &Failure) {
+        self.remember(failure);
+        // The status shows a hook's failure first, but this one is newer.
+        self.forget_hook_failure();
+        self.manifests = Condition::failed(Code::ManifestsApplyFailed.as_str(), failure);
+    }
+
+    fn remember(&mut self, failure: &Failure) {
         // Waiting for approval ends when the apply starts.
         self.last_failure = (failure.reason != APPROVAL_REQUIRED).then(|| failure.clone());
+    }
+
+    pub(crate) fn failed(&mut self, task: &Task, failure: &Failure) {
+        self.remember(failure);
         match task {
             Task::Deploy { .. } => {
                 self.filesystem = Condition::failed(reason_or(Code::DownloadFailed.as_str(), failure), failure)
@@ -313,17 +324,13 @@ impl Facts {
             Task::Enable(_) | Task::StartBindings => {
                 self.hooks = Condition::failed(Code::HookInitializationFailed.as_str(), failure)
             }
-            Task::Run { at: RunAt::Before(_) | RunAt::BeforeApply(_) | RunAt::After(_), .. }
+            Task::Run { at: RunAt::Before(_) | RunAt::BeforeApply(..) | RunAt::After(_), .. }
             | Task::GlobalHook(..)
             | Task::ReportFailure(_)
             | Task::Disable(DisableAt::Before(_) | DisableAt::After(_)) => {
                 self.hooks = Condition::failed(Code::HookFailed.as_str(), failure);
             }
-            Task::Run { .. } | Task::Rollback(_) => {
-                // The status shows a hook's failure first, but this one is newer.
-                self.forget_hook_failure();
-                self.manifests = Condition::failed(Code::ManifestsApplyFailed.as_str(), failure);
-            }
+            Task::Run { .. } | Task::Rollback(_) => self.apply_failed(failure),
             Task::ConfigureAccepted
             | Task::Requirements
             | Task::Disable(_)

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 use crate::application::ApplicationInput;
-use crate::effect::Effect;
+use crate::effect::{Effect, RenderedPlan, Work};
 use crate::event::{Answer, Event, Loaded, Recorded, Released, Rendered};
 use crate::fixtures::input_builder::{InputBuilder as _, input_of};
 use crate::fixtures::{at, hook, released};
@@ -29,7 +29,7 @@ fn hooks() -> Vec<HookDeclaration> {
 struct Scene {
     app: App,
     now: Time,
-    flying: Vec<(Ticket, Effect)>,
+    flying: Vec<(Ticket, Work)>,
     released: Option<Released>,
     shown: Option<Status>,
 }
@@ -55,15 +55,13 @@ impl Scene {
         for effect in effects {
             match effect {
                 Effect::WriteStatus(status) => self.shown = Some(*status),
-                Effect::Cancel { ticket, .. } => {
+                Effect::Cancel(ticket, _) => {
                     // What is stopped says so at once.
                     self.flying.retain(|(flying, _)| *flying != ticket);
                     self = self.then(Event::Answered(ticket, Answer::Cancelled));
                 }
-                other => {
-                    let ticket = other.ticket().unwrap();
-                    self.flying.push((ticket, other));
-                }
+                Effect::Perform { ticket, work, .. } => self.flying.push((ticket, work)),
+                _ => {}
             }
         }
         self
@@ -73,28 +71,30 @@ impl Scene {
         let (ticket, effect) = self.flying.remove(0);
         let digest = || "d".to_owned();
         let well = match &effect {
-            Effect::Load { version, .. } => Answer::Loaded(Loaded {
+            Work::Load { version } => Answer::Loaded(Loaded {
                 version: version.clone(),
                 hooks: hooks(),
                 foreign_hooks: Vec::new(),
                 release: self.released.is_some(),
                 installed: None,
             }),
-            Effect::CheckRequirements { .. } => Answer::Requirements(vec![]),
-            Effect::RunHook { .. } => Answer::HookRan { values_changed: false },
-            Effect::Render { .. } => {
-                Answer::Rendered(Rendered { digest: digest(), released: self.released.clone(), missing: 0 })
-            }
-            Effect::PersistSuspension { step, .. } => Answer::Persisted(*step),
-            Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => Answer::Missing(0),
+            Work::CheckRequirements => Answer::Requirements(vec![]),
+            Work::RunHook { .. } => Answer::HookRan { values_changed: false },
+            Work::Render { maintenance, .. } => Answer::Rendered(
+                Rendered { digest: digest(), released: self.released.clone(), missing: 0 },
+                RenderedPlan::new(std::sync::Arc::new(*maintenance)),
+            ),
+            Work::PersistSuspension { step } => Answer::Persisted(*step),
+            Work::CheckDrift | Work::CheckDeployed => Answer::Drifted(Default::default()),
             _ => Answer::Done,
         };
         if answer.is_none() {
             match &effect {
-                Effect::Apply { maintenance, .. } => {
+                Work::Apply(plan) => {
+                    let maintenance = plan.clone().open::<bool>().unwrap_or_default();
                     self.released = Some(released(&digest(), *maintenance));
                 }
-                Effect::Uninstall { .. } => self.released = None,
+                Work::Uninstall { .. } => self.released = None,
                 _ => {}
             }
         }
@@ -102,7 +102,7 @@ impl Scene {
     }
 
     /// Answers well until such an effect is under way.
-    fn until(mut self, wanted: fn(&Effect) -> bool) -> Self {
+    fn until(mut self, wanted: fn(&Work) -> bool) -> Self {
         for _ in 0..100 {
             let Some((_, effect)) = self.flying.first() else { break };
             if wanted(effect) {
@@ -151,29 +151,29 @@ impl Scene {
     }
 }
 
-fn is_apply(effect: &Effect) -> bool {
-    matches!(effect, Effect::Apply { .. })
+fn is_apply(effect: &Work) -> bool {
+    matches!(effect, Work::Apply(_))
 }
-fn is_hook(effect: &Effect) -> bool {
-    matches!(effect, Effect::RunHook { trigger, .. } if trigger.as_str() == "beforeHelm")
+fn is_hook(effect: &Work) -> bool {
+    matches!(effect, Work::RunHook { trigger, .. } if trigger.as_str() == "beforeHelm")
 }
-fn is_delete_hook(effect: &Effect) -> bool {
-    matches!(effect, Effect::RunHook { trigger, .. } if trigger.as_str() == "beforeDeleteHelm")
+fn is_delete_hook(effect: &Work) -> bool {
+    matches!(effect, Work::RunHook { trigger, .. } if trigger.as_str() == "beforeDeleteHelm")
 }
-fn is_startup(effect: &Effect) -> bool {
-    matches!(effect, Effect::RunHook { trigger, .. } if trigger.as_str() == "onStartup")
+fn is_startup(effect: &Work) -> bool {
+    matches!(effect, Work::RunHook { trigger, .. } if trigger.as_str() == "onStartup")
 }
-fn is_load(effect: &Effect) -> bool {
-    matches!(effect, Effect::Load { .. })
+fn is_load(effect: &Work) -> bool {
+    matches!(effect, Work::Load { .. })
 }
-fn is_configure(effect: &Effect) -> bool {
-    matches!(effect, Effect::Configure { .. })
+fn is_configure(effect: &Work) -> bool {
+    matches!(effect, Work::Configure { .. })
 }
-fn is_render(effect: &Effect) -> bool {
-    matches!(effect, Effect::Render { .. })
+fn is_render(effect: &Work) -> bool {
+    matches!(effect, Work::Render { .. })
 }
 fn rendered() -> Answer {
-    Answer::Rendered(Rendered { digest: "other".into(), released: None, missing: 0 })
+    Answer::Rendered(Rendered { digest: "other".into(), released: None, missing: 0 }, Default::default())
 }
 
 fn settings_changed() -> Event {
@@ -198,15 +198,15 @@ fn lost(what: &str) -> Event {
 
 /// A suspension that needed no approval and has begun.
 fn suspending(why: &str) -> Scene {
-    Scene::ready().then(lost(why)).until(|effect| matches!(effect, Effect::PersistSuspension { .. })).answer(None)
+    Scene::ready().then(lost(why)).until(|effect| matches!(effect, Work::PersistSuspension { .. })).answer(None)
 }
 
 fn schedule() -> Event {
     Event::ScheduleDue { hook: "prepare".into(), schedule: "s".into() }
 }
 
-fn is_requirements(effect: &Effect) -> bool {
-    matches!(effect, Effect::CheckRequirements { .. })
+fn is_requirements(effect: &Work) -> bool {
+    matches!(effect, Work::CheckRequirements)
 }
 
 fn table(cases: Vec<(&str, Scene, &[&str])>) {

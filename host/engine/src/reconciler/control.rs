@@ -35,6 +35,7 @@ mod live;
 mod pending_approval;
 pub(crate) mod post_render;
 pub(crate) mod prediction;
+mod profile;
 pub(crate) mod settings_from;
 mod spans;
 mod status;

@@ -67,6 +67,7 @@ pub(crate) struct Release {
 /// What the last render or apply found. A new process finds all of it again.
 #[derive(Default)]
 pub(crate) struct ReleaseCache {
+    /// What checks, repairs and `inspect` compare the cluster with. An apply gets its plan from the lifecycle.
     pub(crate) planned: Option<Arc<Planned>>,
     /// The objects of the last revision that have to be in the cluster.
     lasting: Option<Arc<[InventoryItem]>>,

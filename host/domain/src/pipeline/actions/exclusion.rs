@@ -21,7 +21,7 @@ fn has_plan(task: &Task) -> bool {
     task.makes_revision()
         || matches!(
             task,
-            Task::Run { at: RunAt::Admit | RunAt::BeforeApply(_), .. }
+            Task::Run { at: RunAt::Admit(_) | RunAt::BeforeApply(..), .. }
                 | Task::Rollback(RollbackAt::Admit(_) | RollbackAt::BeforeApply(..))
         )
 }

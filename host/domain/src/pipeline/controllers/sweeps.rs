@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use barbless_api::crd::ControllerFinalizer;
 
 use crate::controller::{FinalizerWork, Sweep, declaring};
+use crate::effect::Work;
 use crate::hook::HookDeclaration;
+use crate::pipeline::outbox::Outbox;
 use crate::queue::{Backoff, Ticket, Time};
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -56,9 +58,9 @@ impl Sweeps {
         })
     }
 
-    pub(super) fn begin(&mut self, hooks: &[HookDeclaration], ticket: Ticket) -> FinalizerWork {
-        (self.due, self.running) = (None, Some(ticket));
-        FinalizerWork::Sweep(self.sweeps(hooks).collect())
+    pub(super) fn begin(&mut self, hooks: &[HookDeclaration], out: &mut Outbox) {
+        let work = Box::new(FinalizerWork::Sweep(self.sweeps(hooks).collect()));
+        (self.due, self.running) = (None, Some(out.start(Work::KeepFinalizers { work })));
     }
 
     /// The sweep of the finalizers that none of these hooks declares. It needs no snapshot.

@@ -58,7 +58,7 @@ fn not_yet_is_repeated_until_the_deadline() {
     request(&mut world, "behind");
     while world.now < deadline {
         match world.flying.values().next() {
-            Some(Effect::RunHook { trigger: Trigger::Action(call), .. }) => {
+            Some(Work::RunHook { trigger: Trigger::Action(call), .. }) => {
                 assert_eq!(call.id, "1");
                 world.fail("HookNotYet");
             }

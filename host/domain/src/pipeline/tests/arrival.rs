@@ -44,5 +44,5 @@ fn an_edit_of_a_source_waits_for_the_rest_of_its_commit() {
     world.send(Event::Input(input.into()));
     assert!(world.take_log().is_empty());
     wait(&mut world);
-    assert!(matches!(world.flying.values().next(), Some(Effect::Deploy { version, .. }) if version == "2.0.0"));
+    assert!(matches!(world.flying.values().next(), Some(Work::Deploy { version }) if version == "2.0.0"));
 }

@@ -26,7 +26,7 @@ fn change_values_for(world: &mut World, duration: Duration) {
     loop {
         while let Some((ticket, effect)) = world.flying.pop_first() {
             let answer = match effect {
-                Effect::RunHook { .. } => Answer::HookRan { values_changed: true },
+                Work::RunHook { .. } => Answer::HookRan { values_changed: true },
                 other => world.answer_of(&other),
             };
             world.send(Event::Answered(ticket, answer));

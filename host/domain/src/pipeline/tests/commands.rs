@@ -35,5 +35,5 @@ fn skipping_the_delete_hooks_stops_an_uninstall_that_waits_for_one() {
     assert!(world.take_log().iter().any(|it| it.starts_with("cancel")));
     let (ticket, _) = world.flying.pop_first().unwrap();
     world.send(Event::Answered(ticket, Answer::Cancelled));
-    assert!(matches!(world.flying.values().next(), Some(Effect::Uninstall { skip_hooks: true, .. })));
+    assert!(matches!(world.flying.values().next(), Some(Work::Uninstall { skip_hooks: true })));
 }

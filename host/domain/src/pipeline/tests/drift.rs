@@ -30,7 +30,8 @@ fn a_change_during_a_reconciliation_is_checked_after_it_and_none_in_maintenance(
     world.send(Event::ObjectsTouched);
     world.settle();
     assert_eq!(world.app.wake(), Some(Time(world.now.0 + 1000)));
-    world.send(Event::Edited(vec!["ConfigMap demo/a: .data.b".into()]));
+    world.app.facts.edited = vec!["ConfigMap demo/a: .data.b".into()];
+    world.send(Event::HeldUp(None));
     assert_eq!(condition(&world, "Drifted"), Some("True ObjectsEdited".into()));
     world.observe(input_of("1.0.0").in_maintenance());
     world.settle();

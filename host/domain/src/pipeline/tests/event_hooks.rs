@@ -28,9 +28,7 @@ fn not_yet(seconds: u64) -> Answer {
 }
 
 fn changed_names(world: &World) -> Vec<&str> {
-    let Some(Effect::RunHook { trigger: Trigger::Events(changes), .. }) = world.flying.values().next() else {
-        panic!()
-    };
+    let Some(Work::RunHook { trigger: Trigger::Events(changes), .. }) = world.flying.values().next() else { panic!() };
     changes.iter().map(|it| it.name.as_str()).collect()
 }
 

@@ -108,7 +108,7 @@ fn what_changes_during_a_run_is_one_more_run_that_knows_all_of_it() {
     assert_eq!(world.take_log(), ["event a"]);
     world.answer();
     wait(&mut world);
-    let Some((_, Effect::RunHook { trigger: Trigger::Events(changes), .. })) = world.flying.first_key_value() else {
+    let Some((_, Work::RunHook { trigger: Trigger::Events(changes), .. })) = world.flying.first_key_value() else {
         panic!("a run: {:?}", world.flying)
     };
     let names: Vec<&str> = changes.iter().map(|change| change.name.as_str()).collect();
@@ -173,7 +173,7 @@ fn a_hook_that_fails_again_and_again_lets_the_others_pass_and_says_what_can_be_d
     // The check for missing objects comes in between, and is not what this is about.
     let again = |world: &mut World| {
         wait(world);
-        while !matches!(world.flying.first_key_value(), Some((_, Effect::RunHook { .. }))) {
+        while !matches!(world.flying.first_key_value(), Some((_, Work::RunHook { .. }))) {
             if !world.answer() {
                 wait(world);
             }
@@ -497,7 +497,7 @@ fn what_users_see_is_not_made_anew_for_events_that_change_nothing_of_it() {
 fn a_removal_is_told_to_a_run_that_was_cancelled_for_less() {
     let mut world = World::new();
     world.observe(input_of("1.0.0"));
-    let lifecycle = |effect: &Effect| matches!(effect, Effect::RunHook { trigger: Trigger::Lifecycle(_), .. });
+    let lifecycle = |effect: &Work| matches!(effect, Work::RunHook { trigger: Trigger::Lifecycle(_), .. });
     while !world.flying.values().any(lifecycle) {
         assert!(world.answer(), "a hook of the lifecycle runs");
     }
@@ -518,7 +518,7 @@ fn a_trigger_lists_the_newest_thousand_changes() {
     }
     world.answer();
     wait(&mut world);
-    let Some(Effect::RunHook { trigger: Trigger::Events(changes), .. }) = world.flying.values().next() else {
+    let Some(Work::RunHook { trigger: Trigger::Events(changes), .. }) = world.flying.values().next() else {
         panic!("{:?}", world.flying)
     };
     assert_eq!((changes.len(), changes[0].name.as_str()), (1_000, "2"));

@@ -157,7 +157,7 @@ fn a_pending_deletion_is_shown_until_it_is_approved_and_the_approval_is_then_rem
     world.digest = "d2".into();
     let changed = input_of("1.0.0").with_generation(2).with_settings(json!({"a": 1}));
     world.observe(changed.clone());
-    while !matches!(world.flying.first_key_value(), Some((_, Effect::Apply { .. }))) {
+    while !matches!(world.flying.first_key_value(), Some((_, Work::Apply(_)))) {
         assert!(world.answer());
     }
     let request = DeletionRequest::new("upgrade", 2, [(target("PersistentVolumeClaim"), "uid".to_owned())].into());
@@ -220,7 +220,7 @@ fn new_outputs_are_written_even_if_the_conditions_stay_the_same() {
     let writes = |app: App, event: Event| {
         let (app, before_the_answer) = step(app, event, Time(0));
         assert_eq!(before_the_answer, []);
-        let (app, effects) = step(app, Event::Edited(Vec::new()), Time(0));
+        let (app, effects) = step(app, Event::HeldUp(None), Time(0));
         (app, effects.iter().filter(|it| matches!(it, Effect::WriteStatus(_))).count())
     };
     let (app, first) = writes(installed().app, published("db"));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::application::ApplicationInput;
-use crate::effect::Effect;
+use crate::effect::{Effect, Work};
 use crate::event::{Answer, Event, Failure, Loaded, Rendered};
 use crate::hook::{Binding, Change, HookDeclaration, KubernetesBinding, Trigger, WatchEventType};
 use crate::identity::ApplicationId;
@@ -45,19 +45,20 @@ impl Line {
         let mut events = vec![Event::Input(Box::new(input))];
         while let Some(event) = events.pop() {
             for effect in line.take(event) {
-                let Some(ticket) = effect.ticket() else { continue };
-                let answer = match effect {
-                    Effect::Load { version, .. } => Answer::Loaded(Loaded {
+                let Effect::Perform { ticket, work, .. } = effect else { continue };
+                let answer = match work {
+                    Work::Load { version } => Answer::Loaded(Loaded {
                         version,
                         hooks: hooks.to_vec(),
                         foreign_hooks: Vec::new(),
                         release: false,
                         installed: None,
                     }),
-                    Effect::CheckRequirements { .. } => Answer::Requirements(vec![]),
-                    Effect::Render { .. } => {
-                        Answer::Rendered(Rendered { digest: "d".to_owned(), released: None, missing: 0 })
-                    }
+                    Work::CheckRequirements => Answer::Requirements(vec![]),
+                    Work::Render { .. } => Answer::Rendered(
+                        Rendered { digest: "d".to_owned(), released: None, missing: 0 },
+                        Default::default(),
+                    ),
                     _ => Answer::Done,
                 };
                 events.push(Event::Answered(ticket, answer));
@@ -70,7 +71,7 @@ impl Line {
         let (app, effects) = step(self.app.clone(), event, self.now);
         self.app = app;
         for effect in &effects {
-            if let Effect::RunHook { ticket, hook, trigger, .. } = effect {
+            if let Effect::Perform { ticket, work: Work::RunHook { hook, trigger, .. }, .. } = effect {
                 let many = if let Trigger::Events(changes) = trigger { changes.len() } else { 1 };
                 self.runs.push(format!("{hook} {} {many}", trigger.as_str()));
                 self.running.push((*ticket, hook.clone()));

@@ -57,14 +57,15 @@ fn what_is_missing_after_a_rollback_comes_back_as_it_was() {
     world.now = world.app.wake().unwrap();
     world.send(Event::Tick);
     let (ticket, _) = world.flying.pop_first().unwrap();
-    world.send(Event::Answered(ticket, Answer::Missing(1)));
+    world
+        .send(Event::Answered(ticket, Answer::Drifted(crate::drift::DriftReport { missing: 1, ..Default::default() })));
     while !world.log.iter().any(|word| word == "Render") {
         world.answer();
     }
     let (ticket, _) = world.flying.pop_first().unwrap();
     let rendered = Rendered { digest: world.digest.clone(), released: world.released.clone(), missing: 1 };
-    world.send(Event::Answered(ticket, Answer::Rendered(rendered)));
-    let restored = world.flying.values().any(|effect| matches!(effect, Effect::Rollback { revision: 2, .. }));
+    world.send(Event::Answered(ticket, Answer::Rendered(rendered, Default::default())));
+    let restored = world.flying.values().any(|effect| matches!(effect, Work::Rollback { revision: 2 }));
     assert!(restored, "the objects of the last revision: {:?}", world.flying);
     world.settle();
     let log = world.take_log();
@@ -106,7 +107,7 @@ fn a_rollback_that_is_asked_for_with_other_changes_loses_none_of_them() {
     world.observe(input_of("1.0.0").with_rollback(1).with_settings(settings.clone()));
     let mut configured = None;
     while let Some(effect) = world.flying.values().next().cloned() {
-        if let Effect::Configure { settings, .. } = effect {
+        if let Work::Configure { settings } = effect {
             configured = Some(settings);
         }
         world.answer();
@@ -279,10 +280,10 @@ fn a_new_process_carries_out_only_another_rollback_of_a_module_than_the_refused_
             let (app, effects) = step(world.app.clone(), event, world.now);
             world.app = app;
             for effect in effects {
-                let Some(ticket) = effect.ticket() else { continue };
+                let Effect::Perform { ticket, work: effect, .. } = effect else { continue };
                 has_rolled_back |= word(&effect) == "Rollback";
                 let answer = match effect {
-                    Effect::SetWebhooks { registered, .. } => Answer::Registered(registered),
+                    Work::SetWebhooks { registered } => Answer::Registered(registered),
                     effect => world.answer_of(&effect),
                 };
                 events.push_back(Event::Answered(ticket, answer));

@@ -18,7 +18,7 @@ fn starting() -> World {
 }
 
 fn refuse_update(world: &mut World) {
-    while !matches!(world.flying.values().next(), Some(Effect::Load { version, .. }) if version == "2.0.0") {
+    while !matches!(world.flying.values().next(), Some(Work::Load { version }) if version == "2.0.0") {
         assert!(world.answer(), "the update is not loaded: {:?}", world.log);
     }
     world.fail(AWAITING_APPROVAL);
@@ -49,7 +49,7 @@ fn an_installed_version_that_cannot_start_does_not_block_the_update() {
     assert_waits_and_then_updates(world);
 
     let mut world = restarted();
-    while !matches!(world.flying.values().next(), Some(Effect::RunHook { .. })) {
+    while !matches!(world.flying.values().next(), Some(Work::RunHook { .. })) {
         assert!(world.answer());
     }
     world.fail("HookError");
@@ -60,7 +60,7 @@ fn an_installed_version_that_cannot_start_does_not_block_the_update() {
 fn the_installed_version_listens_while_the_update_is_not_verified() {
     let mut world = starting();
     world.fail("SignatureMissing");
-    while !matches!(world.flying.values().next(), Some(Effect::Deploy { version, .. }) if version == "2.0.0") {
+    while !matches!(world.flying.values().next(), Some(Work::Deploy { version }) if version == "2.0.0") {
         assert!(world.answer(), "the update is not fetched: {:?}", world.log);
     }
     world.fail("SignatureMissing");
@@ -109,7 +109,7 @@ fn the_installed_version_listens_while_the_update_rejects_its_settings() {
     for _ in 0..2 {
         world.now = world.now.after(crate::limits::RETRY_CAP_LIFECYCLE);
         world.send(Event::Tick);
-        while !matches!(world.flying.values().next(), Some(Effect::Configure { .. })) {
+        while !matches!(world.flying.values().next(), Some(Work::Configure { .. })) {
             assert!(world.answer(), "{:?}", world.log);
         }
         world.fail("SettingsInvalid");

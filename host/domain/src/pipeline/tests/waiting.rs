@@ -9,13 +9,14 @@ fn run(world: &mut World, waiting: &str, missing: u32) -> Vec<String> {
     while let Some((ticket, effect)) = world.flying.pop_first() {
         let answer = match &effect {
             _ if word(&effect) == waiting => Answer::Failed(Code::HookNotYet.failure("later")),
-            Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => {
+            Work::CheckDrift | Work::CheckDeployed => {
                 Answer::Drifted(DriftReport { missing, ..DriftReport::default() })
             }
-            Effect::RepairDeployed { .. } => Answer::Corrected(Correction::Applied(Vec::new())),
-            Effect::Render { .. } => {
-                Answer::Rendered(Rendered { digest: world.digest.clone(), released: world.released.clone(), missing })
-            }
+            Work::RepairDeployed { .. } => Answer::Corrected(Correction::Applied(Vec::new())),
+            Work::Render { .. } => Answer::Rendered(
+                Rendered { digest: world.digest.clone(), released: world.released.clone(), missing },
+                Default::default(),
+            ),
             effect => world.answer_of(effect),
         };
         world.send(Event::Answered(ticket, answer));

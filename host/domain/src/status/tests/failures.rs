@@ -8,8 +8,8 @@ fn shown(scene: &Scene) -> String {
     format!("{} | {} | {:?}", status.summary.state, status.summary.message, status.activity)
 }
 
-fn is_rollback(effect: &Effect) -> bool {
-    matches!(effect, Effect::Rollback { .. })
+fn is_rollback(effect: &Work) -> bool {
+    matches!(effect, Work::Rollback { .. })
 }
 
 fn tracking() -> Event {
@@ -24,8 +24,8 @@ fn outdated() -> Scene {
 #[test]
 fn a_failure_stays_until_a_retry_succeeds() {
     let rollback = observed(input_of("1.0.0").with_rollback(1));
-    let apply: fn(&Effect) -> bool = is_apply;
-    let hook: fn(&Effect) -> bool = is_hook;
+    let apply: fn(&Work) -> bool = is_apply;
+    let hook: fn(&Work) -> bool = is_hook;
     for (scene, fails_at, retried_until, state, reason) in [
         (Scene::installing(), apply, apply, "Failed", "ManifestsApplyFailed"),
         (outdated().then(updated()), apply, apply, "Failed", "ManifestsApplyFailed"),
@@ -85,7 +85,7 @@ fn an_approved_apply_no_longer_waits_for_approval() {
 
 #[test]
 fn a_denied_package_has_the_reason_of_the_denial_and_the_installed_version_serves() {
-    let fetch: fn(&Effect) -> bool = |effect| matches!(effect, Effect::Deploy { .. });
+    let fetch: fn(&Work) -> bool = |effect| matches!(effect, Work::Deploy { .. });
     for (fails_at, code, reason) in [
         (fetch, "SignatureMissing", "SignatureMissing"),
         (fetch, "SignatureInvalid", "SignatureInvalid"),

@@ -7,10 +7,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use barbless_cluster::PredictedWrites;
-use barbless_domain::application::{ApplicationInput, ReconcileMode};
+use barbless_domain::application::{ApplicationInput, Intent, ReconcileMode};
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::attachment::Resolved;
-use barbless_domain::effect::Effect;
+use barbless_domain::effect::{Effect, RenderedPlan, Work};
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::grant::{Permission, needs};
@@ -28,7 +28,8 @@ use serde_json::Value;
 
 use self::late_hooks::PredictedApply;
 use self::uninstall::UninstallRun;
-use super::effects::{act, done, words};
+use super::effects::{act, done};
+use super::profile::Profile;
 use super::{Parts, Performer, run_loop};
 use crate::reconciler::bindings::listing;
 use crate::reconciler::environment::instance::Instance;
@@ -116,7 +117,7 @@ pub(super) struct DryRunPerformer {
     goal: Goal,
     moment: Time,
     events: VecDeque<Event>,
-    effects: VecDeque<Effect>,
+    effects: VecDeque<(Ticket, Work, Intent)>,
 }
 
 /// A loop that a command drives.
@@ -241,12 +242,11 @@ impl Performer for DryRunPerformer {
         if let Some(event) = self.events.pop_front() {
             return Some(event);
         }
-        let effect = self.effects.pop_front()?;
-        let ticket = effect.ticket()?;
+        let (ticket, effect, intent) = self.effects.pop_front()?;
         let answer = match self.goal {
-            Goal::Uninstall => Box::pin(self.answer_in_uninstall(effect, state)).await,
-            Goal::Hooks => Box::pin(self.answer_for_hooks(effect, state)).await,
-            Goal::Plan | Goal::Survey | Goal::Load => Box::pin(self.answer(effect, state)).await,
+            Goal::Uninstall => Box::pin(self.answer_in_uninstall(effect, intent, state)).await,
+            Goal::Hooks => Box::pin(self.answer_for_hooks(effect, intent, state)).await,
+            Goal::Plan | Goal::Survey | Goal::Load => Box::pin(self.answer(effect, intent, state)).await,
         };
         let answer = answer.unwrap_or_else(Some)?;
         self.result.failure = self.result.failure.take().or_else(|| answer.failure().cloned());
@@ -259,11 +259,12 @@ impl Performer for DryRunPerformer {
     }
 
     fn perform(&mut self, effects: Vec<Effect>, _: &Changes) {
-        for effect in effects.into_iter().filter(|effect| effect.ticket().is_some()) {
-            if controllers::is_step_of_controller(&effect) {
-                self.effects.push_front(effect);
+        for effect in effects {
+            let Effect::Perform { ticket, work, intent } = effect else { continue };
+            if controllers::is_step_of_controller(&work) {
+                self.effects.push_front((ticket, work, *intent));
             } else {
-                self.effects.push_back(effect);
+                self.effects.push_back((ticket, work, *intent));
             }
         }
     }
@@ -271,26 +272,26 @@ impl Performer for DryRunPerformer {
 
 impl DryRunPerformer {
     /// `None` ends the dry run.
-    async fn answer(&mut self, effect: Effect, state: &Changes) -> Result<Option<Answer>, Answer> {
-        let (parts, goal, intent) = (Arc::clone(&self.parts), self.goal, state.read(App::intent));
+    async fn answer(&mut self, effect: Work, intent: Intent, state: &Changes) -> Result<Option<Answer>, Answer> {
+        let (parts, goal) = (Arc::clone(&self.parts), self.goal);
         let Parts { env, packages, release, .. } = &*parts;
-        if matches!(effect, Effect::RunHook { trigger: Trigger::Lifecycle(Stage::AfterHelm), .. }) {
+        if matches!(effect, Work::RunHook { trigger: Trigger::Lifecycle(Stage::AfterHelm), .. }) {
             Box::pin(self.predicted_apply.add(env, &intent, &self.result)).await?;
         } else {
             self.predicted_apply.remove(env);
         }
-        if matches!(effect, Effect::StartBindings { .. }) {
+        if matches!(effect, Work::StartBindings) {
             packages.begin_synchronizations(&intent);
         }
         Ok(Some(match effect {
-            Effect::Deploy { .. }
-            | Effect::Load { .. }
-            | Effect::Adopt { .. }
-            | Effect::Configure { .. }
-            | Effect::Admit { rollback: Some(_), .. }
-            | Effect::FindFailure { .. }
-            | Effect::CheckEnabled { .. } => act(Arc::clone(&parts), intent, effect, Stop::default()).await,
-            Effect::CheckRequirements { .. } => match check_requirements(packages).0 {
+            Work::Deploy { .. }
+            | Work::Load { .. }
+            | Work::Adopt
+            | Work::Configure { .. }
+            | Work::AdmitRollback { .. }
+            | Work::FindFailure { .. }
+            | Work::CheckEnabled { .. } => act(Arc::clone(&parts), intent, effect, Stop::default()).await,
+            Work::CheckRequirements => match check_requirements(packages).0 {
                 _ if goal == Goal::Load => return Ok(None),
                 unmet if goal == Goal::Survey || unmet.is_empty() => Answer::Requirements(Vec::new()),
                 unmet => {
@@ -298,7 +299,7 @@ impl DryRunPerformer {
                     Code::RequirementsNotMet.failure(unmet.join("\n")).hint(hint).into()
                 }
             },
-            Effect::EnsureCrds { .. } if goal != Goal::Plan => {
+            Work::EnsureCrds if goal != Goal::Plan => {
                 // The scope of the module's own kinds is known only with its CRDs, so a survey checks its bindings again.
                 env.instance.auto_grant.iter().for_each(|it| it.findings().granted.clear());
                 Box::pin(crds::ensure(release, &intent, true)).await?;
@@ -308,14 +309,14 @@ impl DryRunPerformer {
                 }
                 Answer::Done
             }
-            Effect::StartBindings { .. } => match listing::snapshots(&parts.bindings).await {
+            Work::StartBindings => match listing::snapshots(&parts.bindings).await {
                 Err(failure) if goal == Goal::Survey => self.note_gap(failure.message),
                 Ok(()) if matches!(goal, Goal::Survey | Goal::Plan) && intent.mode == ReconcileMode::Continuous => {
                     done(self.report_objects(&intent))
                 }
                 listed => done(listed),
             },
-            Effect::SetWebhooks { registered, .. } => {
+            Work::SetWebhooks { registered } => {
                 if registered && goal == Goal::Survey {
                     for resource in webhooks::require_permissions(&parts.webhooks).await? {
                         self.note_gap(format!("the kind of {resource} is unknown"));
@@ -323,13 +324,13 @@ impl DryRunPerformer {
                 }
                 Answer::Registered(registered)
             }
-            Effect::KeepFinalizers { work, .. } => self.predict_finalizers(*work),
-            Effect::RunHook { hook, trigger, object: Some(run), .. } => {
+            Work::KeepFinalizers { work } => self.predict_finalizers(*work),
+            Work::RunHook { hook, trigger, object: Some(run), .. } => {
                 Box::pin(self.predict_run(&intent, &hook, trigger, &run)).await?
             }
             // A readiness probe would find nothing.
-            Effect::RunHook { trigger: Trigger::Schedule(_), .. } if goal == Goal::Survey => Answer::Done,
-            Effect::RunHook { hook, trigger, attempt, .. } => {
+            Work::RunHook { trigger: Trigger::Schedule(_), .. } if goal == Goal::Survey => Answer::Done,
+            Work::RunHook { hook, trigger, attempt, .. } => {
                 let rule = match goal {
                     Goal::Plan | Goal::Uninstall | Goal::Hooks => data_loss::rule(env, &intent, &trigger),
                     Goal::Survey | Goal::Load => DeletionRule::Allowed,
@@ -341,7 +342,7 @@ impl DryRunPerformer {
                 self.hook_refusal = self.hook_refusal.take().or(check.refusal);
                 self.keep(run)
             }
-            Effect::Render { maintenance, take_over, .. } => {
+            Work::Render { maintenance, take_over } => {
                 let planned = Box::pin(planned(release, &intent, maintenance, take_over)).await?;
                 let (facts, is_install) = (planned.facts(), planned.plan.action == ReleaseAction::Install);
                 (self.result.planned, self.result.applies, self.result.failure) = (Some(planned), is_install, None);
@@ -352,26 +353,27 @@ impl DryRunPerformer {
                         return Ok(None);
                     }
                 }
-                Answer::Rendered(facts)
+                // The plan is the result.
+                Answer::Rendered(facts, RenderedPlan::default())
             }
             // The gate has its turn when the dry run has ended.
-            Effect::Admit { rollback: None, .. } => {
+            Work::Admit(_) => {
                 let Some(planned) = &self.result.planned else { return Ok(None) };
                 self.result.applies = true;
                 Box::pin(revision_hooks::keep_rendered(release, &intent, planned)).await?
             }
-            Effect::MarkFailure { .. } => Answer::Done,
+            Work::MarkFailure { .. } => Answer::Done,
             // The plan shows them, and their snapshots are empty.
-            Effect::CreateCrds { .. } => Answer::Done,
+            Work::CreateCrds => Answer::Done,
             // The rejection of the settings is the result.
-            Effect::ConfigureAccepted { .. } => return Ok(None),
-            Effect::Apply { .. }
+            Work::ConfigureAccepted => return Ok(None),
+            Work::Apply(_)
                 if goal == Goal::Plan
                     && self.result.planned.as_ref().is_some_and(|it| it.plan.action == ReleaseAction::Install) =>
             {
                 return Ok(None);
             }
-            Effect::Apply { .. } => {
+            Work::Apply(_) => {
                 // An `afterHelm` hook can cause another render, which replaces this plan.
                 let writes = self.result.planned.iter().flat_map(|it| it.guarded_writes(&DataAtRisk::default()));
                 self.result.guarded_writes.extend(writes);
@@ -382,7 +384,7 @@ impl DryRunPerformer {
                 Answer::Done
             }
             // A rollback holds, and its objects have to be restored.
-            Effect::Rollback { revision, .. } => {
+            Work::Rollback { revision } => {
                 let Some(rendered) = self.result.planned.take() else { return Ok(None) };
                 let is_repair = goal == Goal::Plan && rendered.is_frozen_repair(&intent);
                 let planned = Box::pin(rollback::restoration(release, &intent, rendered, revision)).await?;
@@ -392,32 +394,26 @@ impl DryRunPerformer {
                 (self.result.planned, self.result.applies) = (Some(planned), true);
                 Answer::Done
             }
-            Effect::ClearApproval { .. } => Answer::ApprovalCleared,
-            Effect::PersistSuspension { step, .. } => Answer::Persisted(step),
+            Work::ClearApproval { .. } => Answer::ApprovalCleared,
+            Work::PersistSuspension { step } => Answer::Persisted(step),
             // A survey passes these on its way through the delete hooks.
-            Effect::PersistDeletion { .. }
-            | Effect::Uninstall { .. }
-            | Effect::StopBindings { .. }
-            | Effect::AwaitRemoval { .. }
-            | Effect::Purge { .. }
-            | Effect::Undeploy { .. }
-            | Effect::RemoveFinalizer { .. } => Answer::Done,
-            Effect::EnsureCrds { .. }
-            | Effect::CheckDrift { .. }
-            | Effect::CorrectDrift { .. }
-            | Effect::CheckDeployed { .. }
-            | Effect::StoreSecretEdits { .. }
-            | Effect::RecreateMissing { .. }
-            | Effect::RepairDeployed { .. }
-            | Effect::PinRollback { .. }
-            | Effect::SettleRollback { .. }
-            | Effect::Signal(_)
-            | Effect::RepairDuringHook
-            | Effect::Warn(_)
-            | Effect::ProtectObjects(_)
-            | Effect::Cancel { .. }
-            | Effect::WriteStatus(_) => {
-                Code::InternalError.failure(format!("a dry run cannot {}", words(&effect))).into()
+            Work::PersistDeletion { .. }
+            | Work::Uninstall { .. }
+            | Work::StopBindings
+            | Work::AwaitRemoval
+            | Work::Purge
+            | Work::Undeploy
+            | Work::RemoveFinalizer => Answer::Done,
+            Work::EnsureCrds
+            | Work::CheckDrift
+            | Work::CorrectDrift { .. }
+            | Work::CheckDeployed
+            | Work::StoreSecretEdits
+            | Work::RecreateMissing { .. }
+            | Work::RepairDeployed { .. }
+            | Work::PinRollback
+            | Work::SettleRollback { .. } => {
+                Code::InternalError.failure(format!("a dry run cannot {}", Profile::of(&effect).words)).into()
             }
         }))
     }

@@ -5,7 +5,7 @@ use std::future::ready;
 use std::sync::Arc;
 
 use barbless_domain::application::Intent;
-use barbless_domain::effect::Effect;
+use barbless_domain::effect::{RenderedPlan, Work};
 use barbless_domain::event::Answer;
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::pipeline::DeletionStep;
@@ -13,11 +13,12 @@ use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
 
 use super::Parts;
+use super::profile::Profile;
 use super::status::{persist_deletion, persist_suspension};
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::gate::clear_approval;
 use crate::reconciler::hooks::ValueStorage;
-use crate::reconciler::package::requirements::check_enabled;
+use crate::reconciler::package::requirements::{check_enabled, check_requirements};
 use crate::reconciler::package::values::{configure, configure_accepted};
 use crate::reconciler::package::{hold, load, settings_bindings, unrecorded};
 use crate::reconciler::release::repair::Occasion;
@@ -30,66 +31,54 @@ pub(super) fn done(result: Result<(), impl Into<Answer>>) -> Answer {
     result.map_or_else(Into::into, |()| Answer::Done)
 }
 
-/// Performs an effect that has a ticket.
-pub(super) async fn act(parts: Arc<Parts>, intent: Intent, effect: Effect, stop: Stop) -> Answer {
-    // These only read, or write with a precondition, so they can be dropped at any point: a registry that hangs does not hold
-    // up a newer request.
-    let is_droppable = matches!(
-        effect,
-        Effect::Deploy { .. }
-            | Effect::Load { .. }
-            | Effect::CheckDrift { .. }
-            | Effect::CorrectDrift { .. }
-            | Effect::CheckDeployed { .. }
-            | Effect::StoreSecretEdits { .. }
-            | Effect::RecreateMissing { .. }
-            | Effect::RepairDeployed { .. }
-    );
-    let needs_current_snapshots = matches!(
-        effect,
-        Effect::Render { .. } | Effect::RunHook { trigger: Trigger::Lifecycle(_) | Trigger::Action(_), .. }
-    );
-    if needs_current_snapshots {
+/// Does the work of an effect.
+pub(super) async fn act(parts: Arc<Parts>, intent: Intent, work: Work, stop: Stop) -> Answer {
+    let kind = Profile::of(&work).kind;
+    if kind.needs_current_snapshots() {
         tokio::select! {
             biased;
             () = parts.bindings.catch_up(intent.ended_actions) => {}
             () = stop.token.cancelled() => return Answer::Cancelled,
         }
     }
-    let work = work(&parts, &intent, effect, &stop);
-    if is_droppable { stop.token.run_until_cancelled(work).await.unwrap_or(Answer::Cancelled) } else { work.await }
+    let work = call(&parts, &intent, work, &stop);
+    if kind.is_droppable() {
+        stop.token.run_until_cancelled(work).await.unwrap_or(Answer::Cancelled)
+    } else {
+        work.await
+    }
 }
 
 /// Each effect is a future of its own on the heap: together they would be a very large one.
-fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop) -> BoxFuture<'a, Answer> {
+fn call<'a>(parts: &'a Parts, intent: &'a Intent, work: Work, stop: &'a Stop) -> BoxFuture<'a, Answer> {
     let (Parts { env, packages, bindings, runner, release, .. }, token) = (parts, &stop.token);
-    match effect {
-        Effect::Deploy { version, .. } => Box::pin(async move {
+    match work {
+        Work::Deploy { version } => Box::pin(async move {
             let answer = done(load::deploy(packages, &version).await);
             unavailable::report(env, intent, &version, hold::unless_restored(env, intent, answer).await).await
         }),
-        Effect::Load { version, .. } => Box::pin(async move {
+        Work::Load { version } => Box::pin(async move {
             let answer = load::load(packages, intent, &version).await.map_or_else(identity, Answer::Loaded);
             unavailable::report(env, intent, &version, hold::unless_restored(env, intent, answer).await).await
         }),
-        Effect::Adopt { .. } => {
+        Work::Adopt => {
             release.cache().planned = None;
             Box::pin(ready(done(load::adopt(packages, intent))))
         }
-        Effect::Configure { settings, .. } => Box::pin(
+        Work::Configure { settings } => Box::pin(
             configure(packages, intent, settings)
                 .map_ok_or_else(Answer::Failed, |()| settings_bindings::answer(packages)),
         ),
-        Effect::ConfigureAccepted { .. } => Box::pin(
+        Work::ConfigureAccepted => Box::pin(
             configure_accepted(packages, intent)
                 .map_ok_or_else(Answer::Failed, |()| settings_bindings::answer(packages)),
         ),
-        Effect::StartBindings { .. } => {
+        Work::StartBindings => {
             packages.begin_synchronizations(intent);
             Box::pin(bindings::start(bindings, &intent.schedules, token))
         }
-        Effect::StopBindings { .. } => Box::pin(bindings.stop().map(|()| Answer::Done)),
-        Effect::RunHook { hook, trigger, attempt, object, .. } => Box::pin(async move {
+        Work::StopBindings => Box::pin(bindings.stop().map(|()| Answer::Done)),
+        Work::RunHook { hook, trigger, attempt, object } => Box::pin(async move {
             let deletes = matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
             let options = hooks::RunOptions {
                 object: object.map(|it| *it),
@@ -113,71 +102,69 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             }
             answer
         }),
-        Effect::KeepFinalizers { work, .. } => {
+        Work::KeepFinalizers { work } => {
             Box::pin(hooks::controller::finalizers::perform(runner, intent, *work).unwrap_or_else(Answer::Failed))
         }
-        Effect::Render { maintenance, take_over, .. } => Box::pin(async move {
+        Work::Render { maintenance, take_over } => Box::pin(async move {
             comparison::render(release, intent, maintenance, take_over)
                 .await
-                .map_or_else(Answer::Failed, Answer::Rendered)
+                .map_or_else(Answer::Failed, |(rendered, planned)| {
+                    Answer::Rendered(rendered, RenderedPlan::new(planned))
+                })
         }),
-        Effect::Admit { rollback: None, .. } => Box::pin(apply::admit(release, intent, token).unwrap_or_else(identity)),
-        Effect::Admit { rollback: Some(revision), .. } => {
+        Work::Admit(plan) => Box::pin(apply::admit(release, intent, plan, token).unwrap_or_else(identity)),
+        Work::AdmitRollback { revision } => {
             Box::pin(rollback::admit(release, intent, revision, token).unwrap_or_else(identity))
         }
-        Effect::FindFailure { reason, .. } => {
+        Work::FindFailure { reason } => {
             Box::pin(revision_hooks::find_failure(release, intent, reason).unwrap_or_else(Answer::Failed))
         }
-        Effect::MarkFailure { revision, .. } => Box::pin(revision_hooks::mark_failure(env, revision).map(done)),
-        Effect::Apply { .. } => Box::pin(
-            apply::apply(release, intent, token).map_ok(|()| packages.data().written_by_hooks.clear()).map(done),
+        Work::MarkFailure { revision } => Box::pin(revision_hooks::mark_failure(env, revision).map(done)),
+        Work::Apply(plan) => Box::pin(
+            apply::apply(release, intent, plan, token).map_ok(|()| packages.data().written_by_hooks.clear()).map(done),
         ),
-        Effect::CheckDeployed { .. } => {
-            Box::pin(repair::check(release, intent).map_ok_or_else(identity, Answer::Drifted))
-        }
-        Effect::RecreateMissing { edits, .. } => Box::pin(
+        Work::CheckDeployed => Box::pin(repair::check(release, intent).map_ok_or_else(identity, Answer::Drifted)),
+        Work::RecreateMissing { edits } => Box::pin(
             repair::correct(release, intent, Occasion::Idle, edits).map_ok_or_else(identity, Answer::Corrected),
         ),
-        Effect::RepairDeployed { edits, .. } => Box::pin(
+        Work::RepairDeployed { edits } => Box::pin(
             repair::correct(release, intent, Occasion::Change, edits).map_ok_or_else(identity, Answer::Corrected),
         ),
-        Effect::CheckDrift { .. } => {
-            Box::pin(drift::check(release, intent).map_ok_or_else(Answer::Failed, Answer::Drifted))
-        }
-        Effect::StoreSecretEdits { .. } => Box::pin(drift::store_secret_edits(release, intent).map(done)),
-        Effect::CorrectDrift { edits, .. } => {
+        Work::CheckDrift => Box::pin(drift::check(release, intent).map_ok_or_else(Answer::Failed, Answer::Drifted)),
+        Work::StoreSecretEdits => Box::pin(drift::store_secret_edits(release, intent).map(done)),
+        Work::CorrectDrift { edits } => {
             Box::pin(
                 async move { drift::correct(release, intent, &edits).await.map_or_else(identity, Answer::Corrected) },
             )
         }
-        Effect::ClearApproval { id, .. } => Box::pin(async move {
+        Work::ClearApproval { id } => Box::pin(async move {
             clear_approval(env, intent, &id).await;
             Answer::ApprovalCleared
         }),
-        Effect::PinRollback { .. } => Box::pin(rollback::pin_rollback(env).unwrap_or_else(Answer::Failed)),
-        Effect::Rollback { revision, .. } => Box::pin(rollback::roll_back(release, intent, revision, token)),
-        Effect::SettleRollback { revision, .. } => {
+        Work::PinRollback => Box::pin(rollback::pin_rollback(env).unwrap_or_else(Answer::Failed)),
+        Work::Rollback { revision } => Box::pin(rollback::roll_back(release, intent, revision, token)),
+        Work::SettleRollback { revision } => {
             Box::pin(rollback::settle::remove_request(env, intent, revision).map(done))
         }
-        Effect::Uninstall { skip_hooks, .. } => {
+        Work::Uninstall { skip_hooks } => {
             let discard = move |()| unrecorded::discard(packages, intent).map_err(Answer::from);
             let released = Box::pin(hooks::controller::uninstall::release_skipped(runner, intent, stop));
             let uninstall = move |()| removal::uninstall(release, intent, skip_hooks, token);
             Box::pin(released.map_err(Answer::from).and_then(uninstall).and_then(discard).map(done))
         }
-        Effect::AwaitRemoval { .. } => Box::pin(remaining::wait(release, intent, token).map(done)),
-        Effect::Purge { .. } => {
+        Work::AwaitRemoval => Box::pin(remaining::wait(release, intent, token).map(done)),
+        Work::Purge => {
             let released = hooks::controller::uninstall::release_objects(runner, intent, stop);
             Box::pin(released.and_then(|()| removal::purge(release, intent)).map(done))
         }
-        Effect::Undeploy { .. } => Box::pin(async move {
+        Work::Undeploy => Box::pin(async move {
             bindings.stop().await;
             release.cache().planned = None;
             load::undeploy(packages);
             Answer::Done
         }),
-        Effect::PersistDeletion { step, .. } => Box::pin(persist_deletion(parts, step).map(done)),
-        Effect::PersistSuspension { step, .. } => Box::pin(async move {
+        Work::PersistDeletion { step } => Box::pin(persist_deletion(parts, step).map(done)),
+        Work::PersistSuspension { step } => Box::pin(async move {
             if step == Some(DeletionStep::BeforeHooks) {
                 match Box::pin(removal::has_other_owner(env, intent)).await {
                     Ok(false) => {}
@@ -193,72 +180,17 @@ fn work<'a>(parts: &'a Parts, intent: &'a Intent, effect: Effect, stop: &'a Stop
             }
             persist_suspension(parts, step).await
         }),
-        Effect::RemoveFinalizer { .. } => Box::pin(removal::remove_finalizer(env, intent).map(done)),
-        Effect::CheckEnabled { platform, .. } => Box::pin(async move {
+        Work::RemoveFinalizer => Box::pin(removal::remove_finalizer(env, intent).map(done)),
+        Work::CheckEnabled { platform } => Box::pin(async move {
             check_enabled(packages, intent, &platform).await.map_or_else(Answer::Failed, Answer::Requirements)
         }),
-        Effect::EnsureCrds { .. } => Box::pin(crds::ensure(release, intent, false).map(done)),
-        Effect::CreateCrds { .. } => Box::pin(crds::create_watched(release, intent).map(done)),
-        Effect::SetWebhooks { registered, .. } => Box::pin(async move {
+        Work::EnsureCrds => Box::pin(crds::ensure(release, intent, false).map(done)),
+        Work::CreateCrds => Box::pin(crds::create_watched(release, intent).map(done)),
+        Work::SetWebhooks { registered } => Box::pin(async move {
             let set =
                 if registered { webhooks::register(&parts.webhooks).await } else { webhooks::unregister(env).await };
             set.map_or_else(Answer::Failed, |()| Answer::Registered(registered))
         }),
-        // The performers do these themselves.
-        Effect::CheckRequirements { .. }
-        | Effect::RepairDuringHook
-        | Effect::Warn(_)
-        | Effect::ProtectObjects(_)
-        | Effect::Signal(_)
-        | Effect::Cancel { .. }
-        | Effect::WriteStatus(_) => Box::pin(ready(Answer::Done)),
-    }
-}
-
-/// An effect in words.
-pub(super) fn words(effect: &Effect) -> String {
-    match effect {
-        Effect::Deploy { version, .. } => format!("fetch package {version}"),
-        Effect::Load { version, .. } => format!("load package {version}"),
-        Effect::Adopt { .. } => "activate the loaded package".to_owned(),
-        Effect::CheckRequirements { .. } => "check requirements".to_owned(),
-        Effect::Configure { .. } => "check settings".to_owned(),
-        Effect::ConfigureAccepted { .. } => "keep the accepted settings".to_owned(),
-        Effect::StartBindings { .. } => "start schedules and watches".to_owned(),
-        Effect::StopBindings { .. } => "stop schedules and watches".to_owned(),
-        Effect::RunHook { hook, trigger, .. } => crate::progress::describe_hook_run(hook, trigger),
-        Effect::KeepFinalizers { .. } => "update the finalizers of controllers".to_owned(),
-        Effect::Render { .. } => "render templates".to_owned(),
-        Effect::Admit { .. } => "check the plan".to_owned(),
-        Effect::FindFailure { .. } => "look up the failed revision".to_owned(),
-        Effect::MarkFailure { .. } => "record that the onFailure hooks have run".to_owned(),
-        Effect::Apply { .. } => "apply objects".to_owned(),
-        Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => "check for missing objects".to_owned(),
-        Effect::CorrectDrift { .. } | Effect::RecreateMissing { .. } | Effect::RepairDeployed { .. } => {
-            "correct edited objects".to_owned()
-        }
-        Effect::StoreSecretEdits { .. } => "store the edits of Secrets".to_owned(),
-        Effect::ClearApproval { .. } => "clear the used approval".to_owned(),
-        Effect::ProtectObjects(_) => "protect objects from pruning".to_owned(),
-        Effect::RepairDuringHook => "recreate missing Secrets".to_owned(),
-        Effect::Warn(_) => "write a warning".to_owned(),
-        Effect::PinRollback { .. } => "look up the revision to roll back to".to_owned(),
-        Effect::Rollback { revision, .. } => format!("roll back to revision {revision}"),
-        Effect::SettleRollback { .. } => "clear the rollback request".to_owned(),
-        Effect::Uninstall { .. } => "remove objects".to_owned(),
-        Effect::AwaitRemoval { .. } => "wait until the objects are gone".to_owned(),
-        Effect::Purge { .. } => "delete orphans".to_owned(),
-        Effect::Undeploy { .. } => "unload package".to_owned(),
-        Effect::PersistDeletion { step, .. } => format!("record deletion step {}", step.as_str()),
-        Effect::PersistSuspension { .. } => "record suspension step".to_owned(),
-        Effect::RemoveFinalizer { .. } => "remove finalizer".to_owned(),
-        Effect::CheckEnabled { .. } => "check whether it is enabled".to_owned(),
-        Effect::EnsureCrds { .. } => "apply CRDs".to_owned(),
-        Effect::CreateCrds { .. } => "create watched CRDs".to_owned(),
-        Effect::SetWebhooks { registered: true, .. } => "register webhooks".to_owned(),
-        Effect::SetWebhooks { registered: false, .. } => "remove webhooks".to_owned(),
-        Effect::Signal(_) => "notify the scheduler".to_owned(),
-        Effect::Cancel { .. } => "cancel".to_owned(),
-        Effect::WriteStatus(_) => "write status".to_owned(),
+        Work::CheckRequirements => Box::pin(ready(Answer::Requirements(check_requirements(packages).0))),
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use barbless_domain::application::Intent;
-use barbless_domain::effect::Effect;
+use barbless_domain::effect::{Effect, Work};
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::gate::AdmittedProtection;
 use barbless_domain::hook::Trigger;
@@ -21,7 +21,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::Instrument as _;
 
 use super::actions::resume_actions;
-use super::effects::{act, words};
+use super::effects::act;
+use super::profile::{Kind, Profile};
 use super::spans::Spans;
 use super::status::{package_conditions, write_statuses};
 use super::{Parts, Performer, derived_request, run_loop};
@@ -102,10 +103,10 @@ impl LivePerformer {
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(work));
     }
 
-    fn start(&mut self, effect: Effect, state: &Changes) {
+    fn start(&mut self, effect: Effect) {
         let env = &self.parts.env;
         match effect {
-            Effect::Cancel { ticket, cause } => {
+            Effect::Cancel(ticket, cause) => {
                 tracing::debug!(application = %env.id, ticket = ticket.0, cause = cause.as_str(), "cancelling");
                 self.flying.get(&ticket).inspect(|stop| stop.now(Some(cause)));
             }
@@ -122,28 +123,19 @@ impl LivePerformer {
                 self.status.send_replace(Some(*status));
             }
             // Answered next, so that no change of the platform overtakes the answer.
-            Effect::CheckRequirements { ticket } => {
+            Effect::Perform { ticket, work: work @ Work::CheckRequirements, .. } => {
                 let (unmet, unknown) = check_requirements(&self.parts.packages);
                 let answer = Answer::Requirements(unmet);
-                env.notice(Notice::Ended { what: words(&effect), ms: 0, outcome: outcome(&answer) });
+                env.notice(Notice::Ended { what: Profile::of(&work).words, ms: 0, outcome: outcome(&answer) });
                 self.ready.push_front(Event::Answered(ticket, answer));
                 self.ready.push_front(Event::Unsettled(unknown));
             }
-            effect => {
-                let Some(ticket) = effect.ticket() else { return };
-                if matches!(effect, Effect::Uninstall { .. })
-                    && let Some(why) = state.read(|app| app.deleted_without_package().cloned())
-                {
-                    let message =
-                        format!("delete hooks do not run and orphan resources stay: {}: {}", why.reason, why.message);
-                    self.warn(Code::DeleteHooksNotRun.failure(message));
-                }
-                let (parts, intent, busy) =
-                    (Arc::clone(&self.parts), state.read(|app| app.intent_for(&effect)), Arc::clone(&self.busy));
-                let (stop, span) = (Stop::default(), self.spans.of(&effect));
+            Effect::Perform { ticket, work, intent } => {
+                let (parts, busy) = (Arc::clone(&self.parts), Arc::clone(&self.busy));
+                let (stop, span) = (Stop::default(), self.spans.of(ticket, &work));
                 self.flying.insert(ticket, stop.clone());
                 let work = async move {
-                    answer(parts, intent, effect, ticket, stop).await;
+                    answer(parts, *intent, work, ticket, stop).await;
                     drop(busy);
                 };
                 tokio::spawn(work.instrument(span));
@@ -204,52 +196,39 @@ impl Performer for LivePerformer {
 
     fn perform(&mut self, effects: Vec<Effect>, state: &Changes) {
         state.read(|app| self.spans.after(app));
-        effects.into_iter().for_each(|effect| self.start(effect, state));
+        effects.into_iter().for_each(|effect| self.start(effect));
     }
 }
 
-/// Performs an effect and sends its answer, whatever happens.
-async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticket, stop: Stop) {
-    let what = words(&effect);
-    let shown = !matches!(
-        effect,
-        Effect::RunHook { .. }
-            | Effect::KeepFinalizers { .. }
-            | Effect::PersistDeletion { .. }
-            | Effect::PersistSuspension { .. }
-            | Effect::CheckDrift { .. }
-            | Effect::CheckDeployed { .. }
-            | Effect::StoreSecretEdits { .. }
-            | Effect::CreateCrds { .. }
-            | Effect::ClearApproval { .. }
-            | Effect::FindFailure { .. }
-            | Effect::MarkFailure { .. }
-    );
-    let describes_package = matches!(effect, Effect::Deploy { .. } | Effect::Adopt { .. } | Effect::Load { .. });
+/// Does the work, and repeats it if what it lacked has been approved meanwhile.
+async fn act_with_approvals(parts: Arc<Parts>, intent: Intent, work: Work, stop: Stop) -> Answer {
+    loop {
+        let approved = approvals::of_application(&parts.env, &intent);
+        let answer = act(Arc::clone(&parts), intent.clone(), work.clone(), stop.clone()).await;
+        let answer = derived_request::complete(&parts, &intent, answer).await;
+        if answer.failure().is_none()
+            || approvals::of_application(&parts.env, &intent).iter().all(|it| approved.contains(it))
+        {
+            return answer;
+        }
+    }
+}
+
+/// Does the work and sends its answer, whatever happens.
+async fn answer(parts: Arc<Parts>, intent: Intent, work: Work, ticket: Ticket, stop: Stop) {
+    let Profile { words: what, kind, .. } = Profile::of(&work);
+    let shown = kind.is_shown();
     if shown {
         parts.env.notice(Notice::Began { what: what.clone() });
     }
-    let prepares = matches!(effect, Effect::Deploy { .. } | Effect::Load { .. } | Effect::Configure { .. });
     let token = stop.token.clone();
-    let starts_bindings = matches!(effect, Effect::StartBindings { .. });
-    let is_probe = is_readiness_probe(&parts.packages, &effect);
-    let is_gated = matches!(effect, Effect::Load { .. } | Effect::CreateCrds { .. } | Effect::Render { .. });
+    let is_probe = is_readiness_probe(&parts.packages, &work);
     let begun = Instant::now();
     let (acting, wanted) = (Arc::clone(&parts), intent.clone());
     let work = async move {
-        if !is_gated {
-            return act(acting, wanted, effect, stop).await;
-        }
-        loop {
-            let approved = approvals::of_application(&acting.env, &wanted);
-            let answer = act(Arc::clone(&acting), wanted.clone(), effect.clone(), stop.clone()).await;
-            let answer = derived_request::complete(&acting, &wanted, answer).await;
-            // What was denied may have been approved during the step.
-            if answer.failure().is_none()
-                || approvals::of_application(&acting.env, &wanted).iter().all(|it| approved.contains(it))
-            {
-                return answer;
-            }
+        match kind.needs_approval() {
+            true => act_with_approvals(acting, wanted, work, stop).await,
+            false => act(acting, wanted, work, stop).await,
         }
     };
     let answer = AssertUnwindSafe(Box::pin(work)).catch_unwind().await.unwrap_or_else(|panic| {
@@ -287,18 +266,19 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
         }
         _ => {}
     }
-    if describes_package {
+    if kind.describes_package() {
         let _ = parts.env.events.send(Event::PackageConditions(package_conditions(&parts))).await;
     }
     let answer = match answer {
         Answer::Loaded(_) => Box::pin(resume_actions(&parts)).await.map_or_else(Answer::Failed, |()| answer),
         _ => answer,
     };
-    if prepares && (answer.failure().is_some() || intent.input.spec.paused) && !intent.is_uninstalling() {
+    if kind.precedes_health() && (answer.failure().is_some() || intent.input.spec.paused) && !intent.is_uninstalling() {
         token.run_until_cancelled(Box::pin(health::watch_deployed(&parts.health, &intent))).await;
     }
     // Taken before the answer: after it, other bindings may have taken the place of these.
-    let barrier = if starts_bindings && answer == Answer::Done { parts.bindings.barrier().await } else { None };
+    let barrier =
+        if kind == Kind::BindingStart && answer == Answer::Done { parts.bindings.barrier().await } else { None };
     let _ = parts.env.events.send(Event::Answered(ticket, answer)).await;
     if let Some(barrier) = barrier {
         barrier.open();
@@ -306,8 +286,8 @@ async fn answer(parts: Arc<Parts>, intent: Intent, effect: Effect, ticket: Ticke
 }
 
 /// Whether an effect runs a readiness binding.
-fn is_readiness_probe(packages: &Packages, effect: &Effect) -> bool {
-    let Effect::RunHook { hook, trigger: Trigger::Schedule(name), .. } = effect else { return false };
+fn is_readiness_probe(packages: &Packages, work: &Work) -> bool {
+    let Work::RunHook { hook, trigger: Trigger::Schedule(name), .. } = work else { return false };
     let package = packages.current();
     package.is_ok_and(|package| package.owner_of(hook).declaration(hook).is_some_and(|it| it.readiness() == Some(name)))
 }
@@ -318,13 +298,12 @@ fn outcome(answer: &Answer) -> String {
         Answer::Loaded(loaded) => format!("{} hooks", loaded.hooks.len()),
         Answer::Requirements(unmet) if unmet.is_empty() => "all met".to_owned(),
         Answer::Requirements(unmet) => unmet.join("; "),
-        Answer::Rendered(rendered) => match &rendered.released {
+        Answer::Rendered(rendered, _) => match &rendered.released {
             Some(last) if last.digest == rendered.digest && rendered.missing == 0 => "unchanged".to_owned(),
             Some(last) if last.holds_against(&rendered.digest) => "superseded by a rollback".to_owned(),
             Some(_) => "changed".to_owned(),
             None => "new".to_owned(),
         },
-        Answer::Missing(count) => format!("{count} missing"),
         Answer::Revision(revision) => format!("revision {revision}"),
         _ => "done".to_owned(),
     }

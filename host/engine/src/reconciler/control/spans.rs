@@ -6,7 +6,7 @@
 
 use std::time::Instant;
 
-use barbless_domain::effect::Effect;
+use barbless_domain::effect::Work;
 use barbless_domain::event::{Answer, Event};
 use barbless_domain::hook::Trigger;
 use barbless_domain::identity::ApplicationId;
@@ -15,6 +15,7 @@ use barbless_domain::queue::Ticket;
 use tracing::Span;
 use tracing::field::Empty;
 
+use super::profile::Profile;
 use crate::metrics::{Metrics, Reconciling};
 use crate::reconciler::environment::clock::elapsed_ms;
 use crate::reconciler::environment::log::APPLICATION;
@@ -98,61 +99,17 @@ impl Spans {
     }
 
     /// The span in which an effect is performed.
-    pub(super) fn of(&self, effect: &Effect) -> Span {
-        let (hook, trigger) = match effect {
-            Effect::RunHook { hook, trigger, .. } => (Some(hook.as_str()), Some(trigger)),
+    pub(super) fn of(&self, ticket: Ticket, work: &Work) -> Span {
+        let (hook, trigger) = match work {
+            Work::RunHook { hook, trigger, .. } => (Some(hook.as_str()), Some(trigger)),
             _ => (None, None),
         };
         // These are in the queues of their hooks, but the reconciliation has asked for them.
         let synchronises = matches!(trigger, Some(Trigger::Synchronization { .. }));
-        let within = self.current.as_ref().filter(|current| synchronises || current.running == effect.ticket());
+        let within = self.current.as_ref().filter(|current| synchronises || current.running == Some(ticket));
         let parent = within.and_then(|current| current.span.id());
-        tracing::info_span!(target: SPANS, parent: parent, "effect", otel.name = name(effect), application = %self.application,
+        tracing::info_span!(target: SPANS, parent: parent, "effect", otel.name = Profile::of(work).span, application = %self.application,
             code.function.name = hook, binding = trigger.map(Trigger::as_str), faas.invocation_id = Empty,
             otel.status_code = Empty, "error.type" = Empty)
-    }
-}
-
-fn name(effect: &Effect) -> &'static str {
-    match effect {
-        Effect::Deploy { .. } => "package.fetch",
-        Effect::Load { .. } => "package.load",
-        Effect::Adopt { .. } => "package.adopt",
-        Effect::Undeploy { .. } => "package.forget",
-        Effect::CheckRequirements { .. } => "requirements.check",
-        Effect::CheckEnabled { .. } => "module.check_enabled",
-        Effect::EnsureCrds { .. } => "module.ensure_crds",
-        Effect::CreateCrds { .. } => "release.create_crds",
-        Effect::SetWebhooks { .. } => "module.webhooks",
-        Effect::Configure { .. } | Effect::ConfigureAccepted { .. } => "settings.check",
-        Effect::StartBindings { .. } => "bindings.start",
-        Effect::StopBindings { .. } => "bindings.stop",
-        Effect::RunHook { .. } => "hook.run",
-        Effect::KeepFinalizers { .. } => "hook.finalizers",
-        Effect::Render { .. } => "helm.render",
-        Effect::Admit { .. } => "release.plan",
-        Effect::Apply { .. } => "release.apply",
-        Effect::FindFailure { .. } | Effect::MarkFailure { .. } => "release.report_failure",
-        Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } | Effect::StoreSecretEdits { .. } => {
-            "release.check_drift"
-        }
-        Effect::CorrectDrift { .. } | Effect::RecreateMissing { .. } | Effect::RepairDeployed { .. } => {
-            "release.correct_drift"
-        }
-        Effect::Rollback { .. } => "release.rollback",
-        Effect::Uninstall { .. } | Effect::AwaitRemoval { .. } => "release.uninstall",
-        Effect::Purge { .. } => "orphans.purge",
-        Effect::PinRollback { .. }
-        | Effect::SettleRollback { .. }
-        | Effect::PersistDeletion { .. }
-        | Effect::PersistSuspension { .. }
-        | Effect::RemoveFinalizer { .. }
-        | Effect::ClearApproval { .. }
-        | Effect::RepairDuringHook
-        | Effect::Warn(_)
-        | Effect::ProtectObjects(_)
-        | Effect::Signal(_)
-        | Effect::Cancel { .. }
-        | Effect::WriteStatus(_) => "application.update",
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use barbless_cluster::{Applied, Change, DeployError, NewRevision};
 use barbless_domain::application::Intent;
+use barbless_domain::effect::RenderedPlan;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::AdmittedPlan;
 use barbless_domain::limits;
@@ -53,15 +54,14 @@ pub(super) struct RevisionContent<'a> {
     pub(super) rules: Vec<conflict::Rule>,
 }
 
-/// Passes the plan that was made last through the gate.
+/// Passes the plan of a render through the gate.
 async fn pass_gate(
     release: &Release,
     intent: &Intent,
+    plan: RenderedPlan,
     token: &CancellationToken,
 ) -> Result<(Arc<Planned>, ReleaseIdentity, AdmittedPlan), Answer> {
-    let Some(planned) = release.cache().planned.clone() else {
-        return Err(Code::InternalError.failure("nothing was rendered").into());
-    };
+    let planned = plan.open::<Planned>().ok_or_else(|| Code::InternalError.failure("the plan is that of a dry run"))?;
     if let Some(confirmed) = gate::confirmed_plan(&release.env, intent, planned.plan.action) {
         confirmed.allows_package(&planned.package_digest)?;
     }
@@ -75,8 +75,13 @@ async fn pass_gate(
 }
 
 /// Makes the checks of [`apply`] before the `beforeApply` hooks. It repeats them, because hooks can wait for long.
-pub(crate) async fn admit(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<Answer, Answer> {
-    let (planned, ..) = Box::pin(pass_gate(release, intent, token)).await?;
+pub(crate) async fn admit(
+    release: &Release,
+    intent: &Intent,
+    plan: RenderedPlan,
+    token: &CancellationToken,
+) -> Result<Answer, Answer> {
+    let (planned, ..) = Box::pin(pass_gate(release, intent, plan, token)).await?;
     let rules = planned.conflict_rules(intent)?;
     let preflight =
         Preflight { release, intent, plan: &planned.plan, rules: &rules, take_over: intent.input.requests.take_over };
@@ -84,10 +89,15 @@ pub(crate) async fn admit(release: &Release, intent: &Intent, token: &Cancellati
     Ok(Box::pin(revision_hooks::keep_rendered(release, intent, &planned)).await?)
 }
 
-/// Applies the plan that was made last.
-pub(crate) async fn apply(release: &Release, intent: &Intent, token: &CancellationToken) -> Result<(), Answer> {
+/// Applies the plan of a render.
+pub(crate) async fn apply(
+    release: &Release,
+    intent: &Intent,
+    plan: RenderedPlan,
+    token: &CancellationToken,
+) -> Result<(), Answer> {
     let package = release.packages.current()?;
-    let (planned, identity, admitted) = Box::pin(pass_gate(release, intent, token)).await?;
+    let (planned, identity, admitted) = Box::pin(pass_gate(release, intent, plan, token)).await?;
     if planned.is_repair()
         && Box::pin(repair::recreate_without_revision(release, intent, &admitted, &planned.missing)).await?
     {

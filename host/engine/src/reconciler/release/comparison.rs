@@ -16,13 +16,13 @@ use super::{Release, lasting, rollback, surviving_hooks};
 use crate::reconciler::health;
 use crate::reconciler::package::unrecorded;
 
-/// Renders with the current values, and keeps the plan for the apply.
+/// Renders with the current values, and returns the plan with what the lifecycle has to know of it.
 pub(crate) async fn render(
     release: &Release,
     intent: &Intent,
     maintenance: bool,
     take_over: bool,
-) -> Result<Rendered, Failure> {
+) -> Result<(Rendered, Arc<Planned>), Failure> {
     let mut planned = planned(release, intent, maintenance, take_over).await?;
     // The plan is kept, and the record is as large as it.
     // The records of a former Application are written only by the admitted plan.
@@ -94,8 +94,9 @@ pub(crate) async fn render(
     cache.lasting = last.map(|last| lasting(last.inventory()));
     cache.next_renewal = planned.next_renewal.filter(|_| !is_held && !maintenance);
     cache.has_unrendered_edit = false;
-    cache.planned = Some(Arc::new(planned));
-    Ok(rendered)
+    let planned = Arc::new(planned);
+    cache.planned = Some(Arc::clone(&planned));
+    Ok((rendered, planned))
 }
 
 /// These settings and values give exactly the objects that are in the cluster.

@@ -15,7 +15,7 @@ use crate::application::{AnnotationRequests, AttemptProgress, Intent};
 use crate::approval::APPROVE_DELETION;
 use crate::controller::FinalizerWork;
 use crate::drift::{Correction, DriftReport};
-use crate::effect::Effect;
+use crate::effect::{Effect, Work};
 use crate::event::{Answer, Event, Failure, Loaded};
 use crate::health::ApplicationHealth;
 use crate::hook::{Stage, Trigger};
@@ -65,8 +65,8 @@ impl Cluster {
     }
 }
 
-struct Work {
-    effect: Effect,
+struct Assignment {
+    effect: Work,
     intent: Intent,
     state: WorkState,
     due: Time,
@@ -84,7 +84,7 @@ enum WorkState {
 /// One process.
 pub(super) struct Operator {
     pub(super) app: App,
-    work: BTreeMap<Ticket, Work>,
+    work: BTreeMap<Ticket, Assignment>,
     inbox: VecDeque<Event>,
     plan: Option<Plan>,
     /// The setting that hooks get.
@@ -115,7 +115,7 @@ impl Operator {
                     let stored = cluster.application();
                     stored.status = merged(status, &stored.status, stored.is_deleting, now);
                 }
-                Effect::Cancel { ticket, .. } => {
+                Effect::Cancel(ticket, _) => {
                     if let Some(work) = self.work.remove(&ticket) {
                         if !matches!(work.state, WorkState::Queued) {
                             cluster.release.cancel();
@@ -123,11 +123,11 @@ impl Operator {
                         self.inbox.push_back(Event::Answered(ticket, Answer::Cancelled));
                     }
                 }
-                effect => {
-                    let Some(ticket) = effect.ticket() else { continue };
-                    let (intent, due) = (self.app.intent_for(&effect), cluster.now.after(EFFECT_DURATION));
-                    self.work.insert(ticket, Work { effect, intent, state: WorkState::Queued, due });
+                Effect::Perform { ticket, work: effect, intent } => {
+                    let due = cluster.now.after(EFFECT_DURATION);
+                    self.work.insert(ticket, Assignment { effect, intent: *intent, state: WorkState::Queued, due });
                 }
+                _ => {}
             }
         }
     }
@@ -164,11 +164,11 @@ impl Operator {
     pub(super) fn fail_next(&mut self, cluster: &mut Cluster) -> bool {
         // Their performer reports no failure.
         let can_fail =
-            |it: &Work| matches!(it.state, WorkState::Queued) && !matches!(it.effect, Effect::ClearApproval { .. });
+            |it: &Assignment| matches!(it.state, WorkState::Queued) && !matches!(it.effect, Work::ClearApproval { .. });
         let Some(ticket) = self.work.iter().find(|(_, it)| can_fail(it)).map(|(ticket, _)| *ticket) else {
             return false;
         };
-        let is_hook = matches!(self.work.remove(&ticket).unwrap().effect, Effect::RunHook { .. });
+        let is_hook = matches!(self.work.remove(&ticket).unwrap().effect, Work::RunHook { .. });
         let failure = Failure::new(if is_hook { "HookFailed" } else { "ApiUnreachable" }, "it broke");
         self.send(cluster, Event::Answered(ticket, Answer::Failed(failure)));
         true
@@ -192,7 +192,7 @@ impl Operator {
         let answer = match work.state {
             WorkState::Migrating(objects, end) => match cluster.release.end_migration(&work.intent) {
                 Ok(()) => {
-                    self.work.insert(ticket, Work { state: WorkState::Applying(objects), due: end, ..work });
+                    self.work.insert(ticket, Assignment { state: WorkState::Applying(objects), due: end, ..work });
                     let progress = AttemptProgress { has_passed_early_hooks: true, ..progress_of(cluster) };
                     return self.send(cluster, Event::Attempt(Box::new(progress)));
                 }
@@ -212,20 +212,24 @@ impl Operator {
     }
 
     /// The error is the answer of an effect that makes no revision.
-    fn begin_revision(&mut self, cluster: &mut Cluster, Work { effect, intent, .. }: &Work) -> Result<Objects, Answer> {
+    fn begin_revision(
+        &mut self,
+        cluster: &mut Cluster,
+        Assignment { effect, intent, .. }: &Assignment,
+    ) -> Result<Objects, Answer> {
         let approval = cluster.application().annotations.get(APPROVE_DELETION).cloned().unwrap_or_default();
         match effect {
-            Effect::Apply { .. } => cluster.release.begin_apply(intent, self.plan.clone().unwrap(), approval),
-            Effect::Rollback { revision, .. } => cluster.release.begin_rollback(intent, *revision, approval),
+            Work::Apply(_) => cluster.release.begin_apply(intent, self.plan.clone().unwrap(), approval),
+            Work::Rollback { revision } => cluster.release.begin_rollback(intent, *revision, approval),
             _ => Err(self.perform(cluster, effect, intent)),
         }
     }
 
-    fn await_revision(&mut self, cluster: &mut Cluster, ticket: Ticket, work: Work, objects: Objects) {
+    fn await_revision(&mut self, cluster: &mut Cluster, ticket: Ticket, work: Assignment, objects: Objects) {
         let timeout = work.intent.time_left.unwrap_or(Duration::from_secs(TIMEOUT_SECONDS));
         let end = cluster.now.after(if objects.word == BROKEN_WORD { timeout } else { REVISION_DURATION });
         let due = end.min(cluster.now.after(JOB_DURATION));
-        self.work.insert(ticket, Work { state: WorkState::Migrating(objects, end), due, ..work });
+        self.work.insert(ticket, Assignment { state: WorkState::Migrating(objects, end), due, ..work });
         let job =
             ObjectRef { gvk: Gvk::parse("batch/v1", "Job").unwrap(), namespace: "demo".into(), name: "migrate".into() };
         let running_hooks = Vec::from_iter(cluster.release.has_job().then_some(job));
@@ -233,14 +237,14 @@ impl Operator {
         self.send(cluster, Event::Attempt(Box::new(progress)));
     }
 
-    fn finish_revision(&mut self, cluster: &mut Cluster, work: &Work, objects: Objects) -> Answer {
+    fn finish_revision(&mut self, cluster: &mut Cluster, work: &Assignment, objects: Objects) -> Answer {
         if objects.word == BROKEN_WORD {
             cluster.release.end(ReleaseStatus::Failed);
             return Answer::Failed(Failure::new("ObjectNotReady", "the deadline has passed"));
         }
         cluster.release.end(ReleaseStatus::Deployed);
         self.report_health();
-        if matches!(work.effect, Effect::Rollback { .. }) {
+        if matches!(work.effect, Work::Rollback { .. }) {
             return cluster.release.rollback_answer(&work.intent);
         }
         if objects.tenant != cluster.release.tenant {
@@ -254,10 +258,10 @@ impl Operator {
         self.inbox.push_back(Event::Health(health.into()));
     }
 
-    fn perform(&mut self, cluster: &mut Cluster, effect: &Effect, intent: &Intent) -> Answer {
+    fn perform(&mut self, cluster: &mut Cluster, effect: &Work, intent: &Intent) -> Answer {
         let release = &mut cluster.release;
         match effect {
-            Effect::Load { version, .. } => {
+            Work::Load { version } => {
                 let loaded = Loaded {
                     version: version.clone(),
                     hooks: [hooks(), vec![orders::controller(version[..1].parse().unwrap())]].concat(),
@@ -267,16 +271,16 @@ impl Operator {
                 };
                 release.restored(intent).filter(|_| intent.looks_for_hold()).unwrap_or(Answer::Loaded(loaded))
             }
-            Effect::CheckRequirements { .. } => Answer::Requirements(cluster.unmet.clone()),
-            Effect::Configure { settings, .. } => {
+            Work::CheckRequirements => Answer::Requirements(cluster.unmet.clone()),
+            Work::Configure { settings } => {
                 self.word = serde_json::from_value(settings["word"].clone()).unwrap();
                 Answer::Done
             }
-            Effect::StartBindings { .. } => {
+            Work::StartBindings => {
                 cluster.orders.list();
                 Answer::Done
             }
-            Effect::RunHook { trigger, object: Some(run), .. } => {
+            Work::RunHook { trigger, object: Some(run), .. } => {
                 let inputs = self.inputs().unwrap();
                 if !run.state.is_terminating {
                     cluster.require_migration(inputs, "it runs for an object");
@@ -285,7 +289,7 @@ impl Operator {
                 let result = cluster.orders.run(&key, run, inputs);
                 cluster.answer_of_orders(result)
             }
-            Effect::KeepFinalizers { work, .. } => {
+            Work::KeepFinalizers { work } => {
                 if matches!(**work, FinalizerWork::Add(_) | FinalizerWork::Sweep(_))
                     && !intent.input.observed.is_deleting
                 {
@@ -295,30 +299,30 @@ impl Operator {
                 let result = cluster.orders.keep_finalizers(work, recorded);
                 cluster.answer_of_orders(result)
             }
-            Effect::RunHook { trigger: Trigger::Synchronization(_) | Trigger::Events(_), .. } => {
+            Work::RunHook { trigger: Trigger::Synchronization(_) | Trigger::Events(_), .. } => {
                 let before = std::mem::replace(&mut release.tenant, cluster.tenant);
                 Answer::HookRan { values_changed: before != cluster.tenant }
             }
-            Effect::RunHook { trigger: Trigger::Lifecycle(stage), .. } if cluster.failing_stage == Some(*stage) => {
+            Work::RunHook { trigger: Trigger::Lifecycle(stage), .. } if cluster.failing_stage == Some(*stage) => {
                 Answer::Failed(Failure::new("HookFailed", "it always fails"))
             }
-            Effect::RunHook { .. } => Answer::HookRan { values_changed: false },
-            Effect::Render { maintenance, .. } => {
+            Work::RunHook { .. } => Answer::HookRan { values_changed: false },
+            Work::Render { maintenance, .. } => {
                 let (plan, rendered) = release.render(intent, *maintenance);
                 self.plan = Some(plan);
                 if rendered.released.as_ref().is_some_and(|it| it.deployed) {
                     self.report_health();
                 }
-                Answer::Rendered(rendered)
+                Answer::Rendered(rendered, Default::default())
             }
-            Effect::CheckDrift { .. } | Effect::CheckDeployed { .. } => {
+            Work::CheckDrift | Work::CheckDeployed => {
                 Answer::Drifted(DriftReport { missing: release.lacks_object.into(), ..DriftReport::default() })
             }
-            Effect::RepairDeployed { .. } => {
+            Work::RepairDeployed { .. } => {
                 release.lacks_object = false;
                 Answer::Corrected(Correction::Applied(Vec::new()))
             }
-            Effect::Uninstall { .. } => {
+            Work::Uninstall { .. } => {
                 release.uninstall();
                 Answer::Done
             }
@@ -331,7 +335,7 @@ fn progress_of(cluster: &Cluster) -> AttemptProgress {
     AttemptProgress { revision: Some(cluster.release.last_revision()), ..AttemptProgress::default() }
 }
 
-fn write_application(cluster: &mut Cluster, effect: &Effect, intent: &Intent) -> Answer {
+fn write_application(cluster: &mut Cluster, effect: &Work, intent: &Intent) -> Answer {
     let application = cluster.application();
     let remove_rollback = |application: &mut StoredApplication, revision| {
         if let Some(patch) = intent.rollback_removal(&application.annotations, revision) {
@@ -339,8 +343,8 @@ fn write_application(cluster: &mut Cluster, effect: &Effect, intent: &Intent) ->
         }
     };
     match effect {
-        Effect::SettleRollback { revision, .. } => remove_rollback(application, *revision),
-        Effect::ClearApproval { id, .. } => {
+        Work::SettleRollback { revision } => remove_rollback(application, *revision),
+        Work::ClearApproval { id } => {
             let mut annotations = application.annotations.clone().into_iter();
             match annotations.find(|(name, value)| AnnotationRequests::has_id(name, value, id)) {
                 Some((name, value)) if name == ROLLBACK_TO => remove_rollback(application, value.parse().unwrap()),
@@ -349,12 +353,12 @@ fn write_application(cluster: &mut Cluster, effect: &Effect, intent: &Intent) ->
             }
             return Answer::ApprovalCleared;
         }
-        Effect::PersistDeletion { step, .. } => application.status.deletion_step = Some(step.as_str().to_owned()),
-        Effect::PersistSuspension { step, .. } => {
+        Work::PersistDeletion { step } => application.status.deletion_step = Some(step.as_str().to_owned()),
+        Work::PersistSuspension { step } => {
             application.status.suspension_step = step.map(|it| it.as_str().to_owned());
             return Answer::Persisted(*step);
         }
-        Effect::RemoveFinalizer { .. } => cluster.application = None,
+        Work::RemoveFinalizer => cluster.application = None,
         _ => {}
     }
     Answer::Done

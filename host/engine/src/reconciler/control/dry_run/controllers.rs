@@ -2,7 +2,7 @@
 
 use barbless_domain::application::Intent;
 use barbless_domain::controller::{FinalizerChange, FinalizerWork, ObjectRun, ObjectState};
-use barbless_domain::effect::Effect;
+use barbless_domain::effect::Work;
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::hook::Trigger;
 use barbless_domain::identity::ObjectRef;
@@ -28,8 +28,8 @@ fn first_failure(run: &DryRunHook) -> Option<String> {
 }
 
 /// These go before the effects of the lifecycle, any of which may end the dry run.
-pub(super) fn is_step_of_controller(effect: &Effect) -> bool {
-    matches!(effect, Effect::RunHook { object: Some(_), .. } | Effect::KeepFinalizers { .. })
+pub(super) fn is_step_of_controller(effect: &Work) -> bool {
+    matches!(effect, Work::RunHook { object: Some(_), .. } | Work::KeepFinalizers { .. })
 }
 
 impl DryRunPerformer {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use barbless_cluster::{PredictedWrites, Record};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::effect::Effect;
+use barbless_domain::application::{ApplicationInput, Intent};
+use barbless_domain::effect::Work;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::pipeline::App;
 use barbless_domain::reason::Code;
@@ -79,13 +79,17 @@ pub(crate) async fn of_rollback(
 }
 
 impl DryRunPerformer {
-    pub(super) async fn answer_for_hooks(&mut self, effect: Effect, state: &Changes) -> Result<Option<Answer>, Answer> {
-        if matches!(effect, Effect::Rollback { .. }) {
-            let load = |app: &App| {
-                app.loaded().is_none().then(|| Answer::NeedsPackage(app.intent().input.version().to_owned()))
-            };
+    pub(super) async fn answer_for_hooks(
+        &mut self,
+        effect: Work,
+        intent: Intent,
+        state: &Changes,
+    ) -> Result<Option<Answer>, Answer> {
+        if matches!(effect, Work::Rollback { .. }) {
+            let load =
+                |app: &App| app.loaded().is_none().then(|| Answer::NeedsPackage(intent.input.version().to_owned()));
             return Ok(state.read(load));
         }
-        Box::pin(self.answer(effect, state)).await
+        Box::pin(self.answer(effect, intent, state)).await
     }
 }

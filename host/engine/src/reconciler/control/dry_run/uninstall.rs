@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use barbless_cluster::PredictedWrites;
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::effect::Effect;
+use barbless_domain::application::{ApplicationInput, Intent};
+use barbless_domain::effect::Work;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::pipeline::App;
 use barbless_domain::reason::Code;
@@ -55,23 +55,24 @@ pub(crate) async fn dry_run_uninstall(
 impl DryRunPerformer {
     pub(super) async fn answer_in_uninstall(
         &mut self,
-        effect: Effect,
+        effect: Work,
+        intent: Intent,
         state: &Changes,
     ) -> Result<Option<Answer>, Answer> {
         let parts = Arc::clone(&self.parts);
-        let intent = state.read(App::intent);
         match &effect {
             // The deletion may have gone on without a package that failed to load.
-            Effect::PersistDeletion { .. } => self.result.failure = None,
-            Effect::StartBindings { .. } => {
+            Work::PersistDeletion { .. } => self.result.failure = None,
+            Work::StartBindings => {
                 self.uninstall.listing_failure = listing::snapshots(&parts.bindings).await.err();
             }
-            Effect::RunHook { hook, trigger, .. } => {
+            Work::RunHook { hook, trigger, .. } => {
                 let answer = match &self.uninstall.listing_failure {
                     Some(failure) => Answer::Failed(failure.clone()),
-                    None => {
-                        Box::pin(self.answer(effect.clone(), state)).await.unwrap_or_else(Some).unwrap_or(Answer::Done)
-                    }
+                    None => Box::pin(self.answer(effect.clone(), intent, state))
+                        .await
+                        .unwrap_or_else(Some)
+                        .unwrap_or(Answer::Done),
                 };
                 if let Some(failure) = answer.failure() {
                     self.result.runs.retain(|it| it.failure.is_none());
@@ -80,14 +81,14 @@ impl DryRunPerformer {
                 }
                 return Ok(Some(answer));
             }
-            Effect::Uninstall { skip_hooks, .. } => {
+            Work::Uninstall { skip_hooks } => {
                 Box::pin(self.uninstall.preview.add_uninstall(&parts.env, &intent, *skip_hooks)).await?;
             }
-            Effect::Purge { .. } => {
+            Work::Purge => {
                 self.uninstall.preview.notes.extend(Box::pin(controller::uninstall::notes(&parts.runner)).await);
                 Box::pin(self.uninstall.preview.add_purge(&parts.release, &intent)).await?;
             }
-            _ => return Box::pin(self.answer(effect, state)).await,
+            _ => return Box::pin(self.answer(effect, intent, state)).await,
         }
         Ok(Some(Answer::Done))
     }
