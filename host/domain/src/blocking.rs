@@ -21,8 +21,7 @@ pub fn blocking_failure(app: &App) -> Option<&Failure> {
     let hook_tasks = app.hook_queues().values().flat_map(Queue::iter).filter(|entry| !entry.cancelled);
     let hooks = hook_tasks.filter_map(|entry| entry.failure.as_ref()).filter(|it| !is_waiting(it));
     // These two can be without a task in a queue: an upgrade that lacks approval, and a module's CRDs or enabled check.
-    let facts = app.facts();
-    let others = facts.unapproved.iter().chain(&facts.converge_failure).filter(|it| !is_waiting(it));
+    let others = app.unapproved().into_iter().chain(app.facts().converge_failure()).filter(|it| !is_waiting(it));
     lifecycle.chain(hooks).chain(others).next()
 }
 

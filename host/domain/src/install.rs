@@ -225,7 +225,7 @@ pub fn outcome(app: &App) -> Option<Result<(), Failure>> {
     }
     let is_deleting = app.input()?.observed.is_deleting;
     let Some(head) = app.lifecycle().head() else {
-        if let Some(refusal) = &app.facts().refused_rollback {
+        if let Some(refusal) = app.refused_rollback() {
             return Some(Err(refusal.clone()));
         }
         return match app.unmet() {

@@ -31,6 +31,8 @@ mod depends_on;
 mod disabled;
 mod facts;
 mod frozen;
+mod health;
+pub(crate) mod internal;
 pub mod object;
 mod paused;
 #[cfg(test)]
@@ -38,8 +40,8 @@ mod tests;
 pub(crate) mod throttled;
 
 pub use activity::{Activity, Milestone};
-pub use facts::Facts;
-pub(crate) use facts::Probe;
+pub(crate) use facts::Facts;
+pub(crate) use health::Health;
 
 /// In the message of a module, before the name of the one that blocks it by failing or awaiting approval.
 pub const HELD_UP_BY: &str = "blocked by ";
@@ -214,7 +216,7 @@ impl Blocker {
 pub(crate) fn of(app: &App) -> Status {
     let mut status = of_lifecycle(app);
     // Before the installation, nothing exists that could be frozen.
-    if let Some(why) = app.frozen().filter(|_| app.facts().installed || !app.awaits_dependency_output()) {
+    if let Some(why) = app.frozen().filter(|_| app.facts().is_installed() || !app.awaits_dependency_output()) {
         frozen::mark(&mut status, why);
     }
     approval::mark(&mut status, app);
@@ -235,24 +237,22 @@ fn of_lifecycle(app: &App) -> Status {
         hint: Some("the application resumes automatically when the requirements are met".to_owned()),
         step: Step::Other,
     });
-    // The one that failed most often is told; with equal numbers the first by name.
-    let worst = facts.failing_hooks.iter().min_by_key(|(_, failing)| std::cmp::Reverse(failing.times));
-    let event_hook = worst.map(|(hook, failing)| {
-        let failure = again_and_again(failing.failure.clone(), hook, failing.times);
+    let event_hook = app.worst_hook_failure().map(|(hook, failure, times)| {
+        let failure = again_and_again(failure.clone(), hook, times);
         // The message of a failed run starts with the hook, and with the reason if the hook chose it.
         let prefixes = [format!("hook '{hook}': "), format!("{}: ", failure.reason)];
         let cause = prefixes.iter().fold(failure.message.as_str(), |rest, it| rest.strip_prefix(it).unwrap_or(rest));
         let message = prefixes.concat() + cause;
         Blocker { reason: Code::HookFailed.as_str().to_owned(), message, hint: failure.hint, step: Step::Other }
     });
-    let degraded = facts.degraded.iter().next().map(|((hook, binding), why)| Blocker {
+    let degraded = app.binding_problem().map(|(hook, binding, why)| Blocker {
         reason: NOT_SYNCHRONISED.to_owned(),
         message: not_synchronised(hook, binding, why),
         hint: Some("the hook does not run until its snapshot is in sync again".to_owned()),
         step: Step::Other,
     });
     let mut blockers: Vec<Blocker> = unmet.into_iter().collect();
-    blockers.extend(facts.unapproved.as_ref().map(|it| Blocker::new((&it.reason, &it.message, it.hint.as_deref()))));
+    blockers.extend(app.unapproved().map(|it| Blocker::new((&it.reason, &it.message, it.hint.as_deref()))));
     for (condition, step) in [(&facts.filesystem, Step::Fetch), (&facts.loaded, Step::Load)] {
         blockers.extend(condition.failure().map(|it| Blocker { step, ..Blocker::new(it) }));
     }
@@ -260,7 +260,7 @@ fn of_lifecycle(app: &App) -> Status {
     blockers.extend(known.into_iter().filter_map(Condition::failure).map(Blocker::new));
     blockers.extend(degraded);
     blockers.extend(event_hook);
-    blockers.extend(facts.dropped.as_ref().map(|what| Blocker {
+    blockers.extend(app.overflow().map(|what| Blocker {
         reason: Code::HookFailed.as_str().to_owned(),
         message: format!("a hook run was dropped: {what}"),
         hint: Some("spread the package's hooks over more queues".to_owned()),
@@ -271,19 +271,19 @@ fn of_lifecycle(app: &App) -> Status {
     conditions.extend(requests(app));
     conditions.extend(skipped(app));
     conditions.extend(drifted(app));
-    conditions.extend(throttled::condition(facts));
+    conditions.extend(throttled::condition(app.delays()));
     conditions.extend(app.controller_conditions());
     let mut summary = summary(app, deleting, &blockers);
     let messages = conditions.iter_mut().map(|condition| &mut condition.message);
     messages.chain([&mut summary.message, &mut summary.tip]).for_each(shorten);
     Status {
-        observed_generation: facts.generation,
+        observed_generation: facts.generation(),
         summary,
         conditions,
         activity: activity::of(app, &blockers),
-        health: facts.health.clone().filter(|_| !deleting),
-        current_version: facts.version.clone(),
-        deletion_step: facts.deletion,
+        health: app.health().objects().cloned().filter(|_| !deleting),
+        current_version: facts.version().map(str::to_owned),
+        deletion_step: app.deletion_step(),
         tracking: facts.tracking.clone(),
     }
 }
@@ -300,11 +300,11 @@ fn shorten(text: &mut String) {
 
 fn drifted(app: &App) -> Option<StatusCondition> {
     let facts = app.facts();
-    (!facts.edited.is_empty() && !facts.maintained && !app.is_removing()).then(|| StatusCondition {
+    (!app.edited_objects().is_empty() && !facts.is_maintained() && !app.is_removing()).then(|| StatusCondition {
         kind: "Drifted".to_owned(),
         status: "True".to_owned(),
         reason: crate::drift::OBJECTS_EDITED.to_owned(),
-        message: facts.edited.join("; "),
+        message: app.edited_objects().join("; "),
     })
 }
 
@@ -349,7 +349,7 @@ fn unknown_hooks(app: &App) -> Option<Failure> {
 fn requests(app: &App) -> Option<StatusCondition> {
     let input = app.input()?;
     let requester = if app.is_automatic_rollback_stopped() { AUTO_ROLLBACK } else { ROLLBACK_TO };
-    let rollback = app.facts().refused_rollback.as_ref().map(|failure| (requester, failure));
+    let rollback = app.refused_rollback().map(|failure| (requester, failure));
     let unreadable = input.refused.iter().map(|refused| (refused.place.as_str(), &refused.failure));
     let unknown = unknown_hooks(app);
     let unknown = unknown.as_ref().map(|failure| (SKIP_HOOKS, failure));
@@ -391,25 +391,25 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
         ("False", blocker.reason.clone(), blocker.message.clone())
     };
     if app.is_removing() {
-        let kinds: &[&str] = if facts.installed {
+        let kinds: &[&str] = if facts.is_installed() {
             &["Installed", "Ready", "Scaled", "Managed", Code::ConfigurationApplied.as_str()]
         } else {
             &["Installed"]
         };
-        let update = (facts.installed && facts.updated).then_some(Code::UpdateInstalled.as_str());
+        let update = (facts.is_installed() && facts.is_updated()).then_some(Code::UpdateInstalled.as_str());
         for kind in kinds.iter().copied().chain(update) {
             add(kind, Some(("False", "Deleting", "the application is being deleted")));
         }
         return list;
     }
     let requirements = blockers.iter().find(|blocker| blocker.reason == Code::RequirementsUnmet);
-    let scaled = match &facts.health {
+    let scaled = match app.health().objects() {
         None => Some(("Unknown", "Unknown".to_owned(), "nothing was observed yet".to_owned())),
-        Some(_) => facts.unscaled().map(|it| (it.status, it.reason.to_owned(), it.message)),
+        Some(_) => app.health().unscaled().map(|it| (it.status, it.reason.to_owned(), it.message)),
     };
     let installed = if let Some(blocker) = requirements {
         Some(no(blocker))
-    } else if facts.installed && !facts.suspended {
+    } else if facts.is_intact() {
         None
     } else if let Some(blocker) = blockers.first() {
         Some(no(blocker))
@@ -466,13 +466,13 @@ fn conditions(app: &App, blockers: &[Blocker]) -> Vec<StatusCondition> {
             }),
         );
     }
-    if facts.updated && !updating {
+    if facts.is_updated() && !updating {
         push(Code::UpdateInstalled.as_str(), None);
     }
     push("Scaled", scaled.clone());
-    let unready = facts.unready().map(|it| (it.status, it.reason.to_owned(), it.message));
+    let unready = app.health().unready().map(|it| (it.status, it.reason.to_owned(), it.message));
     push("Ready", blocking.clone().or_else(|| scaled.clone()).or(unready));
-    let maintained = facts.maintained.then(|| {
+    let maintained = facts.is_maintained().then(|| {
         (
             "False",
             Code::NoResourceReconciliation.as_str().to_owned(),
@@ -511,7 +511,7 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
         };
     }
     if let Some(blocker) = blockers.iter().find(|blocker| blocker.reason == Code::RequirementsUnmet) {
-        let state = if facts.installed || facts.suspended { "Suspended" } else { "Pending" };
+        let state = if facts.is_installed() || facts.is_suspended() { "Suspended" } else { "Pending" };
         if let Some(failure) = failure {
             let message =
                 format!("{}; {} failed: {}: {}", blocker.message, progress(app), failure.reason, failure.message);
@@ -521,14 +521,14 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
     }
     let updating = facts.updating();
     // What runs is judged before what was only written: invalid settings come last once it is installed.
-    let first = if facts.installed && !updating {
+    let first = if facts.is_installed() && !updating {
         blockers.iter().find(|blocker| blocker.reason != Code::SettingsInvalid).or(blockers.first())
     } else {
         blockers.first()
     };
     if let Some(blocker) = first {
         let served = updating && (blocker.step != Step::Other || blocker.reason == Code::SettingsInvalid);
-        let state = match (facts.installed, served) {
+        let state = match (facts.is_installed(), served) {
             _ if blocker.reason == AWAITING_APPROVAL => AWAITING_APPROVAL,
             (_, true) => "Updating",
             (true, false) if !updating => "Degraded",
@@ -541,16 +541,16 @@ fn summary(app: &App, deleting: bool, blockers: &[Blocker]) -> Summary {
     if updating {
         return make("Updating", progress(app), None);
     }
-    if !facts.installed || facts.suspended {
+    if !facts.is_intact() {
         return make("Pending", progress(app), None);
     }
-    match facts.unhealthy() {
-        _ if facts.manifests != Condition::True || app.waiting_hook().is_some() || app.waits_for_action() => {
+    match app.health().unhealthy() {
+        _ if facts.manifests != Condition::True || app.waiting_hook().is_some() || app.awaited_action().is_some() => {
             make("Updating", progress(app), None)
         }
-        Some(Unhealthy { reason: facts::WAIT_FOR_READINESS, message, .. }) => make("Updating", message, None),
+        Some(Unhealthy { reason: health::WAIT_FOR_READINESS, message, .. }) => make("Updating", message, None),
         Some(Unhealthy { message, tip, .. }) => make("Degraded", message, tip),
-        None => match &facts.held {
+        None => match facts.held_version() {
             Some(version) => make(
                 "Ready",
                 format!("rolled back to the objects of version {version}"),
@@ -574,7 +574,7 @@ pub(crate) fn progress(app: &App) -> String {
         return "paused".to_owned();
     }
     if app.frozen().is_some() && app.is_held() && !app.awaits_dependency_output() {
-        if !app.facts().unmet_in_maintenance.is_empty() {
+        if app.has_unmet_in_maintenance() {
             return "frozen until its requirements are met".to_owned();
         }
         let what = if app.missing_settings().is_some() { "settings" } else { "requirements" };
@@ -589,10 +589,12 @@ pub(crate) fn progress(app: &App) -> String {
     if let Some(message) = app.waiting_hook() {
         return message.to_owned();
     }
-    if let Some(message) = app.earlier_hook() {
-        return message;
+    if let Some(hook) = app.earlier_hook() {
+        return format!(
+            "waiting for the Helm hook {hook} of an earlier attempt; deleting it ends the wait, but kills a migration that it runs"
+        );
     }
-    if let Some(other) = &app.facts().held_up_by {
+    if let Some(other) = app.held_up_by() {
         return format!("{HELD_UP_BY}module/{other}");
     }
     if app.is_held() && app.lifecycle().head().is_none_or(|head| head.running.is_none() && head.failure.is_none()) {

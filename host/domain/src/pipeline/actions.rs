@@ -4,173 +4,184 @@
 
 use std::sync::Arc;
 
-use barbless_api::crd::ActionSummary;
-
-use self::requests::Request;
-use super::answers::failure_of;
-use super::outbox::Outbox;
-use super::{App, HookTask};
-use crate::action::{ActionCall, ActionState, StoredAction};
-use crate::effect::Effect;
+use super::bindings::Bindings;
+use super::hooks::HookQueues;
+use super::inputs::Inputs;
+use super::package::Package;
+use super::{HookTask, failure_of};
+use crate::action::{ActionCall, ActionState};
 use crate::event::{Answer, Failure};
 use crate::hook::Trigger;
-use crate::limits::APPLY_DEADLINE;
 use crate::queue::{Entry, Ticket, Time};
 use crate::reason::Code;
 
 mod exclusion;
 mod requests;
 
-pub(super) use requests::Requests;
-
 /// No hook can declare a queue of this name.
 const QUEUE: &str = "(actions)";
 /// Requests that can be queued or waiting.
 const ACTIVE_MAX: usize = 16;
 
-impl App {
-    /// The request with this ID, if it is still known.
-    #[must_use]
-    pub fn action(&self, id: &str) -> Option<(&ActionCall, &ActionState)> {
-        self.actions.get(id).map(|it| (&*it.call, &it.state))
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Requests {
+    /// In the order in which they have started.
+    all: Vec<Request>,
+    /// When the stored requests were read.
+    resumed_at: Option<Time>,
+    /// Whether they wait for an apply or a Helm hook.
+    is_held: bool,
+    /// When they last did.
+    held_until: Time,
+    /// When a request has ended, until the lifecycle has caught up with it.
+    unseen_end: Option<Time>,
+    /// How many have ended in this process.
+    ended: u64,
+    /// Whether a rollback goes ahead without the package that could finish them.
+    is_package_given_up: bool,
+    has_news: bool,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+struct Request {
+    /// Empty if only the status tells of the request.
+    hook: String,
+    call: Arc<ActionCall>,
+    state: ActionState,
+    start: Time,
+    cancelled_by: Option<String>,
+}
+
+/// The state of an application, as far as its actions depend on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Standing {
+    Removing,
+    Suspended,
+    Paused,
+    Frozen,
+    Active,
+}
+
+/// Says what keeps a request from running.
+pub(super) struct Obstacles<'a> {
+    standing: Standing,
+    package: &'a Package,
+    inputs: &'a Inputs,
+    bindings: &'a Bindings,
+}
+
+impl<'a> Obstacles<'a> {
+    pub(super) fn new(standing: Standing, package: &'a Package, inputs: &'a Inputs, bindings: &'a Bindings) -> Self {
+        Self { standing, package, inputs, bindings }
     }
 
-    /// The full name of the action of a request.
-    #[must_use]
-    pub fn action_name(&self, id: &str) -> Option<String> {
-        self.actions.get(id).map(Request::name)
+    fn lasting(&self, request: &Request) -> Option<&'static str> {
+        let declaration = self.package.declaration(&request.hook);
+        let is_declared = declaration.is_some_and(|it| it.actions().any(|action| action.name == request.call.name));
+        match self.standing {
+            Standing::Removing => Some("the application is being deleted"),
+            Standing::Suspended => Some("the application is suspended"),
+            _ if self.bindings.are_listening() && !is_declared => Some("the package has changed"),
+            _ => self.inputs.is_skipped(&request.hook).then_some("its hook is skipped"),
+        }
     }
 
-    /// The hook of a request that has not started.
-    #[must_use]
-    pub fn unstarted_action(&self, id: &str) -> Option<&str> {
-        self.actions.get(id).filter(|it| it.state == ActionState::Prepared).map(|it| it.hook.as_str())
+    fn passing(&self, request: &Request) -> Option<&'static str> {
+        let have_started = self.bindings.trigger_runs() || (self.bindings.are_listening() && request.is_active());
+        match self.standing {
+            Standing::Paused => Some("the application is paused"),
+            Standing::Frozen => Some("the application is frozen"),
+            _ if !have_started => Some("the hooks have not started"),
+            _ => self.bindings.problem_of(&request.hook).map(|_| "a snapshot of its hook is not synchronised"),
+        }
+    }
+}
+
+/// Whether this is the ticket of an action's run.
+pub(super) fn is_run(ticket: Ticket, hooks: &HookQueues) -> bool {
+    hooks.queue_of(ticket) == Some(QUEUE)
+}
+
+impl Request {
+    fn task<'a>(&self, hooks: &'a HookQueues) -> Option<&'a Entry<HookTask>> {
+        hooks.head(QUEUE).filter(|it| matches!(&it.task.trigger, Trigger::Action(call) if call.id == self.call.id))
     }
 
-    /// Whether the requests of earlier processes are known.
-    #[must_use]
-    pub fn are_actions_resumed(&self) -> bool {
-        self.actions.resumed_at.is_some()
+    fn is_running(&self, hooks: &HookQueues) -> bool {
+        self.task(hooks).is_some_and(|it| it.running.is_some())
     }
+}
 
-    pub(crate) fn action_summaries(&self) -> Vec<ActionSummary> {
-        self.actions.summaries()
-    }
-
-    pub(super) fn is_action(&self, ticket: Ticket) -> bool {
-        self.hooks.get(QUEUE).and_then(|it| it.head()).is_some_and(|head| head.running == Some(ticket))
-    }
-
-    pub(super) fn is_for_action(&self) -> bool {
-        self.input().is_some_and(|it| it.observed.is_for_action)
-    }
-
-    pub(super) fn prepare_action(&mut self, hook: String, call: Arc<ActionCall>) {
-        self.actions.add(Request::new(hook, call, ActionState::Prepared, Time::default()));
-    }
-
-    pub(super) fn resume_actions(&mut self, stored: Vec<StoredAction>, now: Time) {
-        self.actions.resume(stored, now);
+impl Requests {
+    pub(super) fn prepare(&mut self, hook: String, call: Arc<ActionCall>) {
+        self.add(Request::new(hook, call, ActionState::Prepared, Time::default()));
     }
 
     /// A request that cannot run now is refused. It would otherwise start at a time that its user has not chosen.
-    pub(super) fn start_action(&mut self, id: &str, now: Time) {
-        let Some(request) = self.actions.get(id).filter(|it| it.state == ActionState::Prepared) else { return };
-        let is_full = self.active_actions().count() >= ACTIVE_MAX;
-        let obstacle = self
-            .lasting_obstacle(request)
-            .or_else(|| self.passing_obstacle(request))
-            .or(self.waits_for_modules().then_some("modules are being installed or configured"))
-            .or(is_full.then_some("too many actions are under way"));
+    pub(super) fn start(&mut self, id: &str, obstacles: &Obstacles<'_>, waits_for_modules: bool, now: Time) {
+        let Some(request) = self.get(id).filter(|it| it.state == ActionState::Prepared) else { return };
+        let obstacle = obstacles
+            .lasting(request)
+            .or_else(|| obstacles.passing(request))
+            .or(waits_for_modules.then_some("modules are being installed or configured"))
+            .or((self.active().count() >= ACTIVE_MAX).then_some("too many actions are under way"));
         let state = obstacle.map_or(ActionState::Running, |why| {
             let failure = Code::ActionUnavailable.failure(format!("the action has not run: {why}"));
             ActionState::Ended(Err(failure.hint("`barbless why` shows the state of the application")))
         });
-        let overtakes = request.call.is_forced && self.actions.is_held;
-        self.actions.add(Request { state, start: now, ..request.clone() });
+        let overtakes = request.call.is_forced && self.is_held;
+        self.add(Request { state, start: now, ..request.clone() });
         if overtakes {
-            self.actions.put_last_first();
+            self.put_last_first();
         }
     }
 
     /// A run that has begun ends first.
-    pub(super) fn cancel_action(&mut self, id: &str, user: &str) {
-        for request in self.actions.all.iter_mut().filter(|it| it.call.id == id && it.is_active()) {
+    pub(super) fn cancel(&mut self, id: &str, user: &str) {
+        for request in self.all.iter_mut().filter(|it| it.call.id == id && it.is_active()) {
             request.cancelled_by = Some(user.to_owned());
         }
     }
 
-    fn active_actions(&self) -> impl Iterator<Item = &Request> {
-        self.actions.all.iter().filter(|it| it.is_active())
-    }
-
-    fn task_of(&self, request: &Request) -> Option<&Entry<HookTask>> {
-        self.hooks
-            .get(QUEUE)?
-            .head()
-            .filter(|it| matches!(&it.task.trigger, Trigger::Action(call) if call.id == request.call.id))
+    fn active(&self) -> impl Iterator<Item = &Request> {
+        self.all.iter().filter(|it| it.is_active())
     }
 
     /// The requests that are under way, except one whose hook is running.
-    fn idle_actions(&self) -> impl Iterator<Item = &Request> {
-        self.active_actions().filter(|it| self.task_of(it).is_none_or(|task| task.running.is_none()))
+    fn idle<'a>(&'a self, hooks: &'a HookQueues) -> impl Iterator<Item = &'a Request> {
+        self.active().filter(|it| !it.is_running(hooks))
     }
 
-    fn lasting_obstacle(&self, request: &Request) -> Option<&'static str> {
-        let is_declared = self
-            .declaration(&request.hook)
-            .is_some_and(|it| it.actions().any(|action| action.name == request.call.name));
-        let obstacles = [
-            (self.is_removing(), "the application is being deleted"),
-            (!self.unmet().is_empty() || self.is_suspending(), "the application is suspended"),
-            (self.is_listening() && !is_declared, "the package has changed"),
-            (self.is_skipped(&request.hook), "its hook is skipped"),
-        ];
-        obstacles.into_iter().find_map(|(holds, why)| holds.then_some(why))
-    }
-
-    fn passing_obstacle(&self, request: &Request) -> Option<&'static str> {
-        let obstacles = [
-            (self.is_paused(), "the application is paused"),
-            (self.frozen().is_some(), "the application is frozen"),
-            (
-                !(self.bindings.trigger_runs() || (self.is_listening() && request.is_active())),
-                "the hooks have not started",
-            ),
-            (self.degraded(&request.hook).is_some(), "a snapshot of its hook is not synchronised"),
-        ];
-        obstacles.into_iter().find_map(|(holds, why)| holds.then_some(why))
-    }
-
-    /// When a hook that has waited since `start` fails.
-    pub(super) fn wait_deadline(&self, start: Time) -> Time {
-        start.after(self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE))
-    }
-
-    fn action_deadline(&self, request: &Request) -> Option<Time> {
+    fn deadline(&self, request: &Request, inputs: &Inputs) -> Option<Time> {
         // The time without an operator, or behind an apply, does not count against it.
-        let start = request.start.max(self.actions.resumed_at.unwrap_or_default()).max(self.actions.held_until);
-        (!request.hook.is_empty() && !self.actions.is_held).then(|| self.wait_deadline(start))
+        let start = request.start.max(self.resumed_at.unwrap_or_default()).max(self.held_until);
+        (!request.hook.is_empty() && !self.is_held).then(|| inputs.wait_deadline(start))
     }
 
-    pub(super) fn actions_wake(&self) -> Option<Time> {
-        if self.actions.is_held && self.hold_of_first_action().is_none() {
-            return Some(self.actions.held_until);
+    /// `has_to_wait` says that they have a [`Self::hold`] now.
+    pub(super) fn wake(&self, has_to_wait: bool, hooks: &HookQueues, inputs: &Inputs) -> Option<Time> {
+        if self.is_held && !has_to_wait {
+            return Some(self.held_until);
         }
-        self.idle_actions().filter_map(|it| self.action_deadline(it)).min()
+        self.idle(hooks).filter_map(|it| self.deadline(it, inputs)).min()
     }
 
-    pub(super) fn action_answered(&mut self, id: &str, answer: &Answer, now: Time, out: &mut Outbox) {
-        let head = self.hooks.get_mut(QUEUE).and_then(|it| it.head_mut());
-        let Some((head, request)) = head.zip(self.actions.all.iter_mut().find(|it| it.call.id == id)) else { return };
-
-        let hook = request.hook.clone();
+    /// Takes the answer of a run. False if its request is not known.
+    pub(super) fn answered(
+        &mut self,
+        id: &str,
+        answer: &Answer,
+        is_cancelled: bool,
+        hooks: &mut HookQueues,
+        now: Time,
+    ) -> bool {
+        let Some(request) = self.get(id) else { return false };
         let state = match failure_of(answer) {
             None => ActionState::Ended(Ok(())),
-            Some(_) if head.cancelled && *answer == Answer::Cancelled => request.state.clone(),
+            Some(_) if is_cancelled && *answer == Answer::Cancelled => request.state.clone(),
             Some(failure) => match Code::parse(&failure.reason) {
                 Some(Code::HookNotYet) => {
-                    head.not_before = now.after(self.intervals.hooks.wait(1, failure.retry_after_ms));
+                    hooks.repeat_at(QUEUE, now.after(hooks.backoff().wait(1, failure.retry_after_ms)));
                     ActionState::Waiting(failure.message)
                 }
                 Some(Code::ApprovalRequired) => ActionState::Ended(Err(
@@ -179,30 +190,22 @@ impl App {
                 _ => ActionState::Ended(Err(failure)),
             },
         };
-        if head.cancelled || matches!(state, ActionState::Ended(_)) {
-            self.hooks.remove(QUEUE);
+        if is_cancelled || matches!(state, ActionState::Ended(_)) {
+            hooks.remove_queue(QUEUE);
         }
         if matches!(state, ActionState::Ended(_)) {
-            self.actions.note_end(now);
+            self.note_end(now);
         }
-        self.actions.set_state(id, &state);
-        if matches!(answer, Answer::HookRan { values_changed: true }) {
-            if self.facts.held.is_some() && self.rollback.restored.is_none() {
-                let message = format!(
-                    "the objects of this rollback are frozen, so the values of hook '{hook}' wait until it ends"
-                );
-                out.push(Effect::Warn(Code::RolledBack.failure(message)));
-            }
-            self.reconcile_values(&hook, now, out);
-        }
+        self.set_state(id, &state);
+        true
     }
 
     /// Why a request gets no further run.
-    fn end_of_action(&self, request: &Request, now: Time) -> Option<Failure> {
-        let failure = match (&request.cancelled_by, self.lasting_obstacle(request), &request.state) {
+    fn end_of(&self, request: &Request, obstacles: &Obstacles<'_>, now: Time) -> Option<Failure> {
+        let failure = match (&request.cancelled_by, obstacles.lasting(request), &request.state) {
             (Some(user), ..) => Code::HookCancelled.failure(format!("the action was cancelled by {user}")),
             (_, Some(why), _) => Code::HookCancelled.failure(format!("the action was cancelled: {why}")),
-            _ if now < self.action_deadline(request)? => return None,
+            _ if now < self.deadline(request, obstacles.inputs)? => return None,
             (.., ActionState::Waiting(message)) => Code::HookWaitTimedOut.failure(message),
             _ => Code::HookWaitTimedOut.failure("the action was still queued after spec.release.timeout"),
         };
@@ -210,27 +213,21 @@ impl App {
     }
 
     /// Ends the requests that get no further run, and gives the first of the others its task.
-    pub(super) fn queue_actions(&mut self, now: Time) {
-        self.hold_actions(now);
-        let ended = self.idle_actions().filter_map(|it| Some((it.call.id.clone(), self.end_of_action(it, now)?)));
+    pub(super) fn queue(&mut self, obstacles: &Obstacles<'_>, hooks: &mut HookQueues, now: Time) {
+        let ended = self.idle(hooks).filter_map(|it| Some((it.call.id.clone(), self.end_of(it, obstacles, now)?)));
         for (id, failure) in Vec::from_iter(ended) {
-            self.actions.set_state(&id, &ActionState::Ended(Err(failure)));
-            self.actions.note_end(now);
+            self.set_state(&id, &ActionState::Ended(Err(failure)));
+            self.note_end(now);
         }
-        let next =
-            self.active_actions().next().filter(|it| !self.actions.is_held && self.passing_obstacle(it).is_none());
-        let is_running = self.hooks.get(QUEUE).and_then(|it| it.head()).is_some_and(|it| it.running.is_some());
-        if is_running || next.is_some_and(|it| self.task_of(it).is_some()) {
+        let next = self.active().next().filter(|it| !self.is_held && obstacles.passing(it).is_none());
+        let is_running = hooks.head(QUEUE).is_some_and(|it| it.running.is_some());
+        if is_running || next.is_some_and(|it| it.task(hooks).is_some()) {
             return;
         }
-        let task = next.map(|it| HookTask {
-            hook: it.hook.clone(),
-            trigger: Trigger::Action(Arc::clone(&it.call)),
-            awaited: false,
-        });
-        self.hooks.remove(QUEUE);
-        if let Some(task) = task {
-            self.enqueue_hook(QUEUE.to_owned(), task, now);
+        hooks.remove_queue(QUEUE);
+        if let Some(Request { hook, call, .. }) = next {
+            let task = HookTask { hook: hook.clone(), trigger: Trigger::Action(Arc::clone(call)), awaited: false };
+            hooks.enqueue(QUEUE.to_owned(), task, now);
         }
     }
 }

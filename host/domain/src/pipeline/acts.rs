@@ -1,37 +1,25 @@
-//! What the head of the lifecycle queue does next: an effect, another state of its task, or nothing more.
+//! What the head of the lifecycle queue does next: some work, another state of its task, or nothing more.
 
-use super::App;
-use super::bindings::{Bindings, Phase};
-use super::hooks::{NOT_SYNCHRONISED, not_synchronised};
+use super::bindings::Phase;
 use super::outbox::Outbox;
-use super::task::{DeletionStep, DisableAt, EnableAt, RemoveAt, RollbackAt, RunAt, SwitchAt, Task};
-use crate::application::ApplicationInput;
+use super::revision_hooks::{report_act, rollback_act};
+use super::task::{Act, DeletionStep, DisableAt, EnableAt, RemoveAt, Task};
+use super::{App, removal, run};
 use crate::effect::{Cause, Effect, Work};
-use crate::event::Failure;
-use crate::hook::{Stage, Trigger};
-use crate::limits;
 use crate::queue::Time;
-
-/// What a task does next.
-pub(super) enum Act {
-    Do(Work),
-    Become(Task),
-    /// Becomes a task, and lets others go first.
-    Defer(Task, Vec<Task>),
-    StopHookRuns(Task),
-    Fail(Failure),
-    Finish,
-}
 
 impl App {
     /// Starts whatever may start now.
     pub(super) fn pump(&mut self, now: Time, out: &mut Outbox) {
-        self.pump_postponed(now, out);
+        self.recheck_suspension(now, out);
         // The lifecycle first: a hook that it waits for may have a run of its own waiting already, and would never be free.
         while self.pump_lifecycle(now, out) {}
-        if self.refill(now, out) {
-            while self.pump_lifecycle(now, out) {}
+        let delayed = self.budget.take_due_values(now, out);
+        if let Some(hook) = &delayed {
+            self.reconcile_values(hook, now, out);
         }
+        self.budget.end_past_reports(now);
+        while delayed.is_some() && self.pump_lifecycle(now, out) {}
         self.pump_hooks(now, out);
         while self.pump_lifecycle(now, out) {
             self.pump_hooks(now, out);
@@ -40,325 +28,226 @@ impl App {
 
     /// Looks at the head of the lifecycle queue; true if it moved on and the next look may do more.
     fn pump_lifecycle(&mut self, now: Time, out: &mut Outbox) -> bool {
-        if self.id.is_module() && self.pump_turn(now, out) {
+        if self.inputs.is_module() && self.pump_turn(now, out) {
             return true;
         }
-        if self.end_hold_without_release(now, out) || self.start_follow_up(now, out) {
+        // A suspension has removed the release that a rollback held.
+        if self.rollback.has_restored() && !self.has_release && !self.is_removing() && !self.lifecycle.is_suspending() {
+            self.set_restored(None, now, out);
             return true;
         }
-        if self.lifecycle_waits() || self.is_held() || now < self.change.arrival.quiet_until {
+        if let Some(cause) = self.lifecycle.take_due_follow_up() {
+            self.reschedule(cause, now, out);
+            return true;
+        }
+        if self.waits_for_hooks() || self.is_held() || now < self.arrival.quiet_until() {
             return false;
         }
-        let Some(head) = self.lifecycle.due(now) else { return false };
-        let attempt = head.failures.saturating_add(1);
-        let task = head.task.clone();
-        if self.next_lifecycle_run_at() > now && self.delays_run(now, out) {
+        let Some(task) = self.lifecycle.queue().due(now).map(|head| head.task.clone()) else { return false };
+        if self.next_lifecycle_run_at() > now && self.budget.delays_run(now, out) {
             return false;
         }
-        if self.leave_accepted_version(&task, now, out) || self.catch_up_with_action(&task, now) {
+        if self.rejection.leaves_accepted_version(&self.lifecycle) {
+            self.begin_update(Cause::RetryRequested, now, out);
             return true;
         }
-        self.absorb_follow_up(&task);
-        self.change.is_step_outdated = false;
-        match self.next_act(&task, attempt) {
+        if self.actions.delay_plan(&task, &mut self.lifecycle, now) {
+            return true;
+        }
+        if !self.postponement.is_retrying() {
+            self.lifecycle.absorb_follow_up();
+        }
+        self.lifecycle.begin_step();
+        match self.next_act(&task) {
             Act::Do(work) => {
-                if matches!(work, Work::Apply(_) | Work::Rollback { .. }) && !self.needs_package_for_action() {
-                    self.begin_attempt(now);
-                }
-                self.note_counted_retry(&task);
-                if let Work::RunHook { hook, .. } = &work {
-                    self.runs.in_lifecycle = Some(hook.clone());
-                }
-                if matches!(work, Work::Uninstall { .. })
-                    && let Some(why) = self.deleted_without_package()
-                {
-                    let message =
-                        format!("delete hooks do not run and orphan resources stay: {}: {}", why.reason, why.message);
-                    out.push(Effect::Warn(crate::reason::Code::DeleteHooksNotRun.failure(message)));
-                }
-                if let Some(head) = self.lifecycle.head_mut() {
-                    head.running = Some(out.start(work));
-                }
-                false
+                self.start_work(&task, work, now, out);
+                return false;
             }
-            Act::Become(next) => {
-                if let Some(head) = self.lifecycle.head_mut() {
-                    head.task = next;
-                }
-                true
-            }
+            Act::Become(next) => self.lifecycle.become_task(next),
             Act::Defer(next, first) => {
-                self.become_task(next);
-                self.put_first(first, now);
-                true
+                self.lifecycle.become_task(next);
+                self.lifecycle.put_first(first, now);
             }
             Act::StopHookRuns(next) => {
                 // What began the task, whatever has been wished for since.
                 let cause = match &next {
                     Task::Remove { .. } => Cause::RemovalStarted,
                     Task::Disable(_) => Cause::RequirementsLost,
-                    _ => self.cause,
+                    _ => self.lifecycle.cause(),
                 };
-                self.cancel_hook_runs(cause, out);
-                if let Some(head) = self.lifecycle.head_mut() {
-                    head.task = next;
-                }
-                true
+                self.hooks.cancel_all(cause, out);
+                self.lifecycle.become_task(next);
             }
-            Act::Fail(failure) => {
-                self.task_failed(&task, failure, now);
-                true
-            }
-            Act::Finish => {
-                self.finish_task(&task, now);
-                true
-            }
+            Act::Fail(failure) => self.task_failed(&task, failure, now),
+            Act::Finish => self.finish_task(&task, now),
         }
+        true
     }
 
-    /// What the head of the lifecycle queue has to do next.
-    fn next_act(&mut self, task: &Task, attempt: u32) -> Act {
-        if let Some(act) = self.remove_stale_request() {
-            return act;
+    fn start_work(&mut self, task: &Task, work: Work, now: Time, out: &mut Outbox) {
+        match work {
+            Work::Apply(_) | Work::Rollback { .. } => {
+                self.has_release |= matches!(work, Work::Apply(_));
+                if matches!(task, Task::Rollback(_)) {
+                    self.facts.applying();
+                }
+                self.facts.track(None);
+                if !self.actions.need_package(&self.change, &self.package) {
+                    self.change.begin_attempt(&self.inputs, now);
+                }
+            }
+            Work::Uninstall { .. } => {
+                self.facts.track(None);
+                if let Some(warning) = self.removal.warning(&self.inputs, &self.facts) {
+                    out.push(Effect::Warn(warning));
+                }
+            }
+            _ => {}
         }
+        self.change.count_retry(task, &self.inputs);
+        self.lifecycle.start_work(work, out);
+    }
+
+    fn next_act(&mut self, task: &Task) -> Act {
+        if let Some(work) = self.cleanup.remove_stale_request(self.change.log(), &self.lifecycle) {
+            return Act::Do(work);
+        }
+        let (package, inputs, bindings) = (&self.package, &self.inputs, &self.bindings);
+        let hook = package.hook_act(&self.lifecycle, inputs, bindings);
         match task {
             Task::Deploy { version } => Act::Do(Work::Deploy { version: version.clone() }),
             Task::Load { version } => Act::Do(Work::Load { version: version.clone() }),
-            Task::Switch(at) => self.switch_act(*at),
+            Task::Switch(at) => package.switch_act(*at, bindings),
             Task::Requirements => Act::Do(Work::CheckRequirements),
-            Task::Configure => {
-                if let Some(failure) = self.input().and_then(ApplicationInput::without_settings) {
-                    return Act::Fail(failure.clone());
-                }
-                let settings = self.input().map(|input| input.settings().clone()).unwrap_or_default();
-                Act::Do(Work::Configure { settings })
-            }
+            Task::Configure => match inputs.without_settings() {
+                Some(failure) => Act::Fail(failure.clone()),
+                None => Act::Do(Work::Configure {
+                    settings: self.input().map(|it| it.settings().clone()).unwrap_or_default(),
+                }),
+            },
             Task::ConfigureAccepted => Act::Do(Work::ConfigureAccepted),
-            Task::Enable(at) => self.enable_act(*at, attempt),
-            Task::Run { at, applies, changed } => self.run_act(at.clone(), *applies, *changed, attempt),
-            Task::Disable(at) => self.disable_act(*at, attempt),
-            Task::Rollback(at) => self.rollback_act(*at, attempt),
+            Task::Enable(at) => hook.unwrap_or_else(|| self.enable_act(*at)),
+            Task::Run { at, applies, changed } => {
+                run::next_act(at.clone(), *applies, *changed, hook, inputs, &mut self.facts)
+                    .or_else(|| self.cleanup.remove_used_request(self.change.log(), inputs).map(Act::Do))
+                    .unwrap_or(Act::Finish)
+            }
+            Task::Disable(at) => self.disable_act(*at, hook),
+            Task::Rollback(at) => {
+                rollback_act(*at, hook, package, inputs, bindings, self.actions.precede_rollback(&self.change))
+            }
             Task::StartBindings => Act::Do(Work::StartBindings),
-            Task::ReportFailure(at) => self.report_act(at),
-            Task::GlobalHook(stage, index) => self.stage_act(*stage, *index, attempt).unwrap_or(Act::Finish),
-            Task::CheckDrift => Act::Do(self.drift_effect()),
-            Task::Remove { step, at } => self.remove_act(*step, *at, attempt),
+            Task::ReportFailure(at) => report_act(at, hook),
+            Task::GlobalHook(..) => hook.unwrap_or(Act::Finish),
+            Task::CheckDrift => Act::Do(self.corrections.next_work(self.drift_latitude())),
+            Task::Remove { step, at } => {
+                let sweep = self.controllers.sweep_before(*step, package.hooks());
+                if let Some(work) = sweep.filter(|_| matches!(at, RemoveAt::Act(_))) {
+                    return Act::Do(Work::KeepFinalizers { work: Box::new(work) });
+                }
+                // The status of a deletion reads as that of a suspension, so after a restart only the records tell them apart.
+                let has_run = self.facts.is_installed() && (!self.facts.is_suspended() || self.has_release);
+                removal::next_act(*step, *at, hook, package, inputs, bindings, has_run)
+            }
         }
     }
 
-    fn switch_act(&mut self, at: SwitchAt) -> Act {
+    fn enable_act(&mut self, at: EnableAt) -> Act {
+        let phase = self.bindings.current_phase();
+        // The package itself may define a kind that it watches. The group of a CRD has a dot.
+        let watches_custom_kind = self.package.watches(&self.inputs).any(|it| it.api_version.contains('.'));
         match at {
-            SwitchAt::Stop if self.is_listening() => Act::Do(Work::StopBindings),
-            SwitchAt::Stop => Act::StopHookRuns(Task::Switch(SwitchAt::Idle)),
-            SwitchAt::Idle => Act::Become(Task::Switch(SwitchAt::Adopt)),
-            // Nothing was loaded: a removal goes on without the package.
-            SwitchAt::Adopt if self.candidate.is_none() => Act::Finish,
-            SwitchAt::Adopt => Act::Do(Work::Adopt),
-        }
-    }
-
-    fn enable_act(&mut self, at: EnableAt, attempt: u32) -> Act {
-        match at {
-            EnableAt::Crds if self.may_lack_crds() => Act::Do(Work::CreateCrds),
+            EnableAt::Crds if phase.is_none() && watches_custom_kind => Act::Do(Work::CreateCrds),
             EnableAt::Crds => Act::Become(Task::Enable(EnableAt::Bindings)),
-            EnableAt::Bindings if matches!(self.bindings, Bindings::Running(_)) => {
+            EnableAt::Bindings if phase.is_some() => {
                 // An earlier reconciliation may have been stopped between the two.
-                if self.bindings != Bindings::Running(Phase::Synchronised) {
-                    self.enqueue_synchronization(Time::default());
+                if phase != Some(Phase::Synchronised) {
+                    self.hooks.synchronise(&mut self.bindings, &self.package, &self.inputs, Time::default());
                 }
                 Act::Become(Task::Enable(EnableAt::Synchronization))
             }
             EnableAt::Bindings => Act::Do(Work::StartBindings),
-            EnableAt::Synchronization if self.started => Act::Finish,
-            EnableAt::Synchronization => Act::Become(Task::Enable(EnableAt::Startup(0))),
-            EnableAt::Startup(index) => self.stage_act(Stage::OnStartup, index, attempt).unwrap_or(Act::Finish),
+            EnableAt::Synchronization if !self.package.is_started() => Act::Become(Task::Enable(EnableAt::Startup(0))),
+            EnableAt::Synchronization | EnableAt::Startup(_) => Act::Finish,
             EnableAt::Schedules => {
-                self.turns.schedules = true;
+                self.turns.switch_schedules(true);
                 Act::Finish
             }
-            EnableAt::Webhooks => self.set_webhooks(true).unwrap_or(Act::Finish),
+            EnableAt::Webhooks => self.turns.set_webhooks(true).map_or(Act::Finish, Act::Do),
         }
     }
 
-    /// Nothing if they are known to be so.
-    fn set_webhooks(&mut self, registered: bool) -> Option<Act> {
-        (self.id.is_module() && self.turns.webhooks != Some(registered)).then(|| {
-            self.turns.webhooks = None;
-            Act::Do(Work::SetWebhooks { registered })
-        })
-    }
-
-    fn run_act(&mut self, at: RunAt, applies: u32, changed: bool, attempt: u32) -> Act {
-        let maintenance = self.maintenance();
-        match at {
-            RunAt::Before(index) => self
-                .stage_act(Stage::BeforeHelm, index, attempt)
-                .unwrap_or(Act::Become(Task::Run { at: RunAt::Render, applies, changed })),
-            RunAt::Render => {
-                let take_over = self.input().is_some_and(|input| input.requests.take_over);
-                Act::Do(Work::Render { maintenance, take_over })
-            }
-            RunAt::Admit(plan) => Act::Do(Work::Admit(plan)),
-            RunAt::BeforeApply(plan, index) => {
-                self.stage_act(Stage::BeforeApply, index, attempt).unwrap_or_else(|| {
-                    self.facts.applying();
-                    Act::Become(Task::Run { at: RunAt::Apply(plan), applies, changed })
-                })
-            }
-            RunAt::Apply(plan) => {
-                self.release = true;
-                self.facts.tracking = None;
-                Act::Do(Work::Apply(plan))
-            }
-            RunAt::Restore(revision) => self.roll_back(revision),
-            RunAt::After(index) => {
-                if let Some(act) = self.stage_act(Stage::AfterHelm, index, attempt) {
-                    act
-                } else if changed && applies < limits::APPLIES_PER_RUN {
-                    // afterHelm hooks are not run again: what they changed is applied once more, and that is all.
-                    Act::Become(Task::Run { at: RunAt::Render, applies, changed: false })
-                } else {
-                    self.remove_used_request().unwrap_or(Act::Finish)
-                }
-            }
-        }
-    }
-
-    fn rollback_act(&mut self, at: RollbackAt, attempt: u32) -> Act {
-        match at {
-            RollbackAt::Prepare(revision) => self.prepare_rollback(revision),
-            RollbackAt::Admit(revision) => Act::Do(Work::AdmitRollback { revision }),
-            RollbackAt::BeforeApply(revision, index) => self
-                .stage_act(Stage::BeforeApply, index, attempt)
-                .unwrap_or(Act::Become(Task::Rollback(RollbackAt::Apply(revision)))),
-            RollbackAt::Pin => Act::Do(Work::PinRollback),
-            RollbackAt::Apply(revision) => {
-                self.facts.applying();
-                self.roll_back(revision)
-            }
-            RollbackAt::Settle(revision) => Act::Do(Work::SettleRollback { revision }),
-        }
-    }
-
-    fn roll_back(&mut self, revision: u32) -> Act {
-        self.facts.tracking = None;
-        Act::Do(Work::Rollback { revision })
-    }
-
-    fn uninstall(&mut self, skip_hooks: bool) -> Act {
-        self.facts.tracking = None;
-        Act::Do(Work::Uninstall { skip_hooks })
-    }
-
-    fn disable_act(&mut self, at: DisableAt, attempt: u32) -> Act {
+    fn disable_act(&mut self, at: DisableAt, hook: Option<Act>) -> Act {
         // Before anything else, because this is what waits for approval.
         if at == DisableAt::Bindings && !self.suspension.has_begun() {
             return Act::Do(Work::PersistSuspension { step: Some(DeletionStep::BeforeHooks) });
         }
-        // From the first step on it is not ready, also if its requirements come back.
-        self.facts.suspended = true;
-        if let Some(act) = self.set_webhooks(false) {
-            return act;
+        self.facts.suspending();
+        let is_module = self.inputs.is_module();
+        if is_module && let Some(work) = self.turns.set_webhooks(false) {
+            return Act::Do(work);
         }
-        let step = match at {
-            DisableAt::Bindings => self.suspension.step(),
-            DisableAt::Before(_) => Some(DeletionStep::BeforeHooks),
-            DisableAt::Uninstall => Some(DeletionStep::Uninstall),
-            DisableAt::After(_) | DisableAt::Gone => Some(DeletionStep::AfterHooks),
-            DisableAt::Stop | DisableAt::Idle | DisableAt::Purge | DisableAt::Purged => None,
-        };
-        match at {
-            // An earlier process came further.
-            DisableAt::Before(_) if self.suspension.step() > step => Act::Become(Task::Disable(DisableAt::Uninstall)),
-            DisableAt::Uninstall if self.suspension.step() > step => Act::Become(Task::Disable(DisableAt::After(0))),
-            _ if self.suspension.step() != step => Act::Do(Work::PersistSuspension { step }),
-            // A process that begins with a suspension has none, and hooks need their snapshots.
-            DisableAt::Bindings if self.is_listening() || !self.has_delete_hooks() => {
-                Act::Become(Task::Disable(DisableAt::Before(0)))
+        // Any other removal of a module is like a suspension, which orphans survive.
+        let purges =
+            is_module && self.is_removal_explicit() && self.package.is_loaded() && !self.inputs.skips_delete_hooks();
+        self.suspension.next_act(at, hook, &self.package, &self.inputs, &self.bindings, purges)
+    }
+
+    fn finish_task(&mut self, task: &Task, now: Time) {
+        self.lifecycle.pop();
+        match task {
+            Task::Enable(_) => {
+                self.package.finish_start();
+                self.facts.enabled();
+                self.follow_schedules(now);
             }
-            DisableAt::Bindings => Act::Do(Work::StartBindings),
-            DisableAt::Before(index) => self
-                .stage_act(Stage::BeforeDeleteHelm, index, attempt)
-                .unwrap_or(Act::Become(Task::Disable(DisableAt::Uninstall))),
-            DisableAt::Uninstall => self.uninstall(self.disables_without_hooks()),
-            DisableAt::After(index) => self
-                .stage_act(Stage::AfterDeleteHelm, index, attempt)
-                .unwrap_or(Act::Become(Task::Disable(DisableAt::Gone))),
-            DisableAt::Gone if self.id.is_module() && !self.hooks_at(Stage::AfterDeleteHelm).is_empty() => {
-                Act::Do(Work::AwaitRemoval)
+            Task::Run { .. } => {
+                // A result for earlier settings says nothing about these.
+                if !self.facts.is_reconciled() {
+                    self.health.forget_probes();
+                }
+                let version = self.package.loaded().map(|it| it.version.clone()).unwrap_or_default();
+                self.facts.ran(version, self.inputs.is_in_maintenance());
+                self.dependencies.set_change_pending(false);
+                self.cleanup.end_run();
+                self.change_reconciled();
+                self.postponement.reconciled(&self.inputs, self.intervals.lifecycle, now);
+                self.hook_wait.end();
+                self.probe_readiness(now);
+                self.plan_drift_check(now);
             }
-            DisableAt::Gone => Act::Become(Task::Disable(DisableAt::Stop)),
-            DisableAt::Stop if self.is_listening() => Act::Do(Work::StopBindings),
-            DisableAt::Stop => Act::StopHookRuns(Task::Disable(DisableAt::Idle)),
-            DisableAt::Idle => Act::Become(Task::Disable(DisableAt::Purge)),
-            DisableAt::Purge if self.purges_module() => Act::Do(Work::Purge),
-            DisableAt::Purge | DisableAt::Purged => Act::Finish,
+            Task::Disable(_) => {
+                self.facts.suspended();
+                self.health.forget();
+                self.corrections.forget_edits();
+                // A module starts anew each time that it is enabled.
+                if self.inputs.is_module() {
+                    self.has_release = false;
+                    self.package.forget_start();
+                    self.turns.switch_schedules(false);
+                }
+            }
+            Task::GlobalHook(..) => self.facts.hooks_ran(),
+            _ => {}
         }
     }
 
-    fn remove_act(&mut self, step: DeletionStep, at: RemoveAt, attempt: u32) -> Act {
-        // Whatever is loaded has its say, whether it was ever configured or not: an earlier process may have run its hooks,
-        // and what they made they alone know. Before there are settings that are valid, hooks see the defaults.
-        let skipped = self.input().is_some_and(|input| input.requests.skip_delete_hooks);
-        let skip_hooks = self.loaded.is_none() || skipped;
-        let hook_step = matches!(step, DeletionStep::BeforeHooks | DeletionStep::AfterHooks);
-        let needs_bindings = (hook_step && self.has_delete_hooks()) || self.serves_uninstall(step);
-        let next = |step: DeletionStep| match step.next() {
-            Some(step) => Act::Become(Task::Remove { step, at: RemoveAt::Persist }),
-            None => Act::Finish,
-        };
-        let hooks = self.loaded.as_ref().map_or(&[][..], |it| &it.hooks);
-        if let Some(work) = self.controllers.sweep_before(step, hooks).filter(|_| matches!(at, RemoveAt::Act(_))) {
-            return Act::Do(Work::KeepFinalizers { work: Box::new(work) });
-        }
-        match (at, step) {
-            (RemoveAt::Persist, _) => Act::Do(Work::PersistDeletion { step }),
-            (RemoveAt::Bindings, _) if skip_hooks || self.is_listening() || !needs_bindings => {
-                Act::Become(Task::Remove { step, at: RemoveAt::Act(0) })
-            }
-            (RemoveAt::Bindings, _) => Act::Do(Work::StartBindings),
-            (RemoveAt::Act(_), DeletionStep::BeforeHooks | DeletionStep::AfterHooks) if skip_hooks => next(step),
-            (RemoveAt::Act(index), DeletionStep::BeforeHooks) => {
-                self.stage_act(Stage::BeforeDeleteHelm, index, attempt).unwrap_or_else(|| next(step))
-            }
-            (RemoveAt::Act(index), DeletionStep::AfterHooks) => {
-                self.stage_act(Stage::AfterDeleteHelm, index, attempt).unwrap_or_else(|| next(step))
-            }
-            (RemoveAt::Act(_), DeletionStep::Uninstall) => self.uninstall(skipped),
-            (RemoveAt::Act(_), DeletionStep::StopHooks) if self.is_listening() => Act::Do(Work::StopBindings),
-            (RemoveAt::Act(_), DeletionStep::StopHooks) => Act::StopHookRuns(Task::Remove { step, at: RemoveAt::Idle }),
-            // The list of orphans is in the package; without it nothing is purged.
-            (RemoveAt::Act(_), DeletionStep::Purge) if self.loaded.is_none() => next(step),
-            (RemoveAt::Act(_), DeletionStep::Purge) => Act::Do(Work::Purge),
-            (RemoveAt::Act(_), DeletionStep::Undeploy) => Act::Do(Work::Undeploy),
-            (RemoveAt::Act(_), DeletionStep::Finalize) => Act::Do(Work::RemoveFinalizer),
-            (RemoveAt::Idle, _) => next(step),
+    /// Nothing is left to do for the input. That is a success only if the input is what runs.
+    fn change_reconciled(&mut self) {
+        if self.facts.is_applied() && !self.is_removing() && !self.requirements.are_unmet() {
+            self.change.input_applied(&self.inputs);
         }
     }
 
-    /// Whether there are hooks that run when the release is removed.
-    fn has_delete_hooks(&self) -> bool {
-        let stages = [Stage::BeforeDeleteHelm, Stage::AfterDeleteHelm];
-        stages.into_iter().flat_map(|stage| self.hooks_at(stage)).any(|hook| !self.is_skipped(&hook))
-    }
-
-    pub(super) fn stage_act(&mut self, stage: Stage, index: usize, attempt: u32) -> Option<Act> {
-        let hook = self.hooks_at(stage).into_iter().nth(index)?;
-        let done = stage == Stage::OnStartup && self.runs.started.contains(&hook);
-        let is_detached = matches!(stage, Stage::BeforeApply | Stage::OnFailure) && self.is_detached(&hook);
-        if (done || is_detached || self.is_skipped(&hook))
-            && let Some(head) = self.lifecycle.head()
-        {
-            return Some(Act::Become(head.task.past_hook()));
+    /// Sets the phase of the change at the end of a step.
+    pub(super) fn follow_change(&mut self) {
+        if self.current_operation().is_none() {
+            self.change_reconciled();
         }
-        // What is to be removed does not wait for a snapshot: a delete hook is told that it cannot be had.
-        // Nor does the report of a failure.
-        let removes = matches!(stage, Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm | Stage::OnFailure);
-        if let Some((binding, why)) = self.degraded(&hook).filter(|_| !removes) {
-            let message = not_synchronised(&hook, binding, why);
-            let hint = "the hook runs as soon as the snapshot is in sync again";
-            return Some(Act::Fail(Failure::new(NOT_SYNCHRONISED, message).hint(hint)));
+        if self.changes().unfinished().is_some() {
+            let (awaited, failure) = (self.awaited_by_change(), self.failure_of_change());
+            let (phase, reason) = self.change.phase(&self.inputs, self.rollback.refusal(), awaited, failure);
+            self.change.set_phase(phase, reason);
         }
-        Some(Act::Do(Work::RunHook { hook, trigger: Trigger::Lifecycle(stage), attempt, object: None }))
     }
 }

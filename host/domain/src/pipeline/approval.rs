@@ -1,56 +1,88 @@
 //! The deletions and permissions that wait for approval.
+//!
+//! While the permissions of an update are not approved, or it is not verified, the installed version keeps running. A process
+//! that starts meanwhile has no package. It loads the installed version and starts its hooks, but applies nothing: the settings
+//! of the object are meant for the new version.
 
-use super::App;
-use super::removal::Extent;
+use super::Tracked;
+use super::hooks::HookQueues;
+use super::lifecycle::Lifecycle;
+use super::suspension::Suspension;
 use crate::approval::{APPROVAL_REQUIRED, PendingDeletion, PendingPermissions, PendingSubject, requested_id};
 use crate::event::Failure;
 use crate::grant::approval::AWAITING_APPROVAL;
-use crate::reason::Code;
 
-impl App {
-    /// Whether somebody asked for the removal by name: the `Application` is deleted, or the ModuleConfig disables the module.
-    #[must_use]
-    pub fn is_removal_explicit(&self) -> bool {
-        let mut refused = self.input.iter().flat_map(|it| &it.refused);
-        let unreadable = refused.any(|it| it.failure.reason == Code::BadModuleConfig);
-        matches!(self.removal.extent(), Some(Extent::Uninstall(_)))
-            || (self.is_switched_off && !self.unmet().is_empty() && !unreadable)
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Approvals {
+    /// What the last work that needed approval asked for.
+    pending: Option<Box<PendingSubject>>,
+    /// Why the wanted version waits for an approval of its permissions.
+    unapproved: Tracked<Option<Failure>>,
+    /// The installed version could not be started while another one waited.
+    has_resumption_failed: bool,
+}
+
+impl Approvals {
+    pub(super) fn ask(&mut self, subject: PendingSubject) {
+        self.pending = Some(Box::new(subject));
     }
 
-    /// The loss of data that waits for approval.
-    #[must_use]
-    pub fn pending_deletion(&self) -> Option<&PendingDeletion> {
-        let PendingSubject::Deletion(pending) = self.pending.as_deref()? else { return None };
-        self.awaited_approval().filter(|it| it.reason == APPROVAL_REQUIRED).map(|_| pending)
+    pub(super) fn unapproved(&self) -> Option<&Failure> {
+        self.unapproved.as_ref()
     }
 
-    /// The version whose permissions wait for approval.
-    #[must_use]
-    pub fn pending_permissions(&self) -> Option<&PendingPermissions> {
+    /// Takes the failure of a step that checks the permissions. True if they are what it lacks.
+    pub(super) fn await_permissions(&mut self, failure: &Failure) -> bool {
+        *self.unapproved = (failure.reason == AWAITING_APPROVAL).then(|| failure.clone());
+        self.unapproved.is_some()
+    }
+
+    pub(super) fn end_wait_for_permissions(&mut self) {
+        *self.unapproved = None;
+    }
+
+    /// The update may be the repair, so the installed version must not block it again.
+    pub(super) fn give_up_resumption(&mut self) {
+        self.has_resumption_failed = true;
+    }
+
+    pub(super) fn may_resume(&self) -> bool {
+        !self.has_resumption_failed
+    }
+
+    fn deletion(&self) -> Option<&PendingDeletion> {
+        if let PendingSubject::Deletion(pending) = self.pending.as_deref()? { Some(pending) } else { None }
+    }
+
+    /// The loss of data that [`Self::awaited`] is about.
+    pub(super) fn pending_deletion(&self, awaited: Option<&Failure>) -> Option<&PendingDeletion> {
+        self.deletion().filter(|_| awaited.is_some_and(|it| it.reason == APPROVAL_REQUIRED))
+    }
+
+    pub(super) fn pending_permissions(&self, lifecycle: &Lifecycle, is_removing: bool) -> Option<&PendingPermissions> {
         let PendingSubject::Permissions(pending) = self.pending.as_deref()? else { return None };
-        let failure = self.lifecycle.head().and_then(|head| head.failure.as_ref());
-        let blocks_deletion = self.is_removing() && failure.is_some_and(|it| it.reason == AWAITING_APPROVAL);
-        (self.facts.unapproved.is_some() || blocks_deletion).then_some(pending)
+        let blocks_deletion = is_removing && lifecycle.failure().is_some_and(|it| it.reason == AWAITING_APPROVAL);
+        (self.unapproved.is_some() || blocks_deletion).then_some(pending)
     }
 
     /// Why an operation waits before it deletes data.
-    pub(crate) fn awaited_approval(&self) -> Option<&Failure> {
-        let failure = self.current_operation().filter(|head| !head.cancelled).and_then(|head| head.failure.as_ref());
-        let of_lifecycle =
-            failure.filter(|it| it.reason == APPROVAL_REQUIRED).or(self.facts.postponed_suspension.as_ref());
-        let mut all = of_lifecycle.into_iter().chain(self.hooks_awaiting_approval());
+    pub(super) fn awaited<'a>(
+        &self,
+        lifecycle: &'a Lifecycle,
+        suspension: &'a Suspension,
+        hooks: &'a HookQueues,
+    ) -> Option<&'a Failure> {
+        let failure = lifecycle.current_operation().filter(|it| !it.cancelled).and_then(|it| it.failure.as_ref());
+        let of_lifecycle = failure.filter(|it| it.reason == APPROVAL_REQUIRED).or(suspension.postponement());
+        let mut all = of_lifecycle.into_iter().chain(hooks.awaiting_approval());
         // If several wait, the message has to describe the request that `status.pendingDeletion` has.
-        let is_pending = |failure: &&Failure| match self.pending.as_deref() {
-            Some(PendingSubject::Deletion(pending)) => requested_id(&failure.message) == Some(&pending.id),
-            _ => false,
-        };
+        let is_pending =
+            |failure: &&Failure| self.deletion().is_some_and(|it| requested_id(&failure.message) == Some(&it.id));
         let first = all.next();
         first.filter(is_pending).or_else(|| all.find(is_pending)).or(first)
     }
 
-    /// The failures of the runs in hook queues that wait before they delete data.
-    pub(super) fn hooks_awaiting_approval(&self) -> impl Iterator<Item = &Failure> {
-        let heads = self.hooks.values().filter_map(|queue| queue.head()).filter(|head| !head.cancelled);
-        heads.filter_map(|head| head.failure.as_ref()).filter(|it| it.reason == APPROVAL_REQUIRED)
+    pub(super) fn take_news(&mut self) -> bool {
+        self.unapproved.take_touched()
     }
 }

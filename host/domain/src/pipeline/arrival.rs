@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use barbless_api::crd::{ChangeKind, ChangeOrigin};
 
-use super::App;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
+use crate::application::ChangeLog;
 use crate::gitops::lacks_object;
 use crate::queue::Time;
 use crate::status::{Activity, Status};
@@ -17,7 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Arrival {
     /// The lifecycle starts no step before this.
-    pub(super) quiet_until: Time,
+    quiet_until: Time,
     wait: Wait,
 }
 
@@ -29,7 +31,37 @@ enum Wait {
     Over,
 }
 
+/// A command has written everything before its request.
+fn expects_objects(inputs: &Inputs, log: &ChangeLog) -> bool {
+    inputs.received().is_some_and(|it| it.observed.is_applied_with_others)
+        && log.unfinished().is_none_or(|it| it.command.is_none())
+}
+
+/// Whether an application is not ready only because an object of its commit is missing.
+pub(super) fn is_stalled_by_absence(status: &Status, inputs: &Inputs, log: &ChangeLog, lifecycle: &Lifecycle) -> bool {
+    let (Activity::Reconciling(reason) | Activity::Stalled(reason)) = &status.activity else { return false };
+    // The status has the reason of the step, such as a failed download.
+    let mut failures = lifecycle.queue().iter().filter_map(|it| it.failure.as_ref());
+    expects_objects(inputs, log) && (lacks_object(reason) || failures.any(|it| lacks_object(&it.reason)))
+}
+
 impl Arrival {
+    /// For a change that has just started.
+    pub(super) fn begin(inputs: &Inputs, log: &ChangeLog, now: Time) -> Self {
+        let has_sources = inputs
+            .received()
+            .is_some_and(|it| !it.spec.settings_from.is_empty() || !it.attachments().script_sources().is_empty());
+        let is_edit = log.unfinished().is_some_and(|it| {
+            matches!(it.origin, ChangeOrigin::Spec | ChangeOrigin::Source) && it.kind != ChangeKind::Uninstall
+        });
+        let waits = expects_objects(inputs, log) && has_sources && is_edit;
+        Self { quiet_until: if waits { now.after(QUIET) } else { Time::default() }, wait: Wait::NotBegun }
+    }
+
+    pub(super) fn quiet_until(&self) -> Time {
+        self.quiet_until
+    }
+
     pub(super) fn wake(&self) -> Option<Time> {
         if let Wait::Until(end) = self.wait { Some(end) } else { None }
     }
@@ -42,55 +74,22 @@ impl Arrival {
         }
         is_over
     }
-}
-
-impl App {
-    /// A command has written everything before its request.
-    fn expects_objects(&self) -> bool {
-        self.received_input().is_some_and(|it| it.observed.is_applied_with_others)
-            && self.changes().unfinished().is_none_or(|it| it.command.is_none())
-    }
-
-    /// A new change has started.
-    pub(super) fn begin_arrival(&mut self, now: Time) {
-        let has_sources = self
-            .received_input()
-            .is_some_and(|it| !it.spec.settings_from.is_empty() || !it.attachments().script_sources().is_empty());
-        let is_edit = self.changes().unfinished().is_some_and(|it| {
-            matches!(it.origin, ChangeOrigin::Spec | ChangeOrigin::Source) && it.kind != ChangeKind::Uninstall
-        });
-        self.change.arrival = Arrival::default();
-        if self.expects_objects() && has_sources && is_edit {
-            self.change.arrival.quiet_until = now.after(QUIET);
-        }
-    }
-
-    fn is_stalled_by_absence(&self, reason: &str) -> bool {
-        // The status has the reason of the step, such as a failed download.
-        let mut failures = self.lifecycle.iter().filter_map(|it| it.failure.as_ref());
-        self.expects_objects()
-            && !self.is_removing()
-            && (lacks_object(reason) || failures.any(|it| lacks_object(&it.reason)))
-    }
 
     /// Reports a missing object as a wait at first.
-    pub(super) fn await_objects(&self, status: &mut Status) {
-        if let Activity::Stalled(reason) = &status.activity
-            && self.change.arrival.wait != Wait::Over
-            && self.is_stalled_by_absence(reason)
+    pub(super) fn excuse(&self, activity: &mut Activity) {
+        if let Activity::Stalled(reason) = activity
+            && self.wait != Wait::Over
         {
-            status.activity = Activity::Reconciling(reason.clone());
+            *activity = Activity::Reconciling(reason.clone());
         }
     }
 
     /// Starts the time of that wait with the first status that shows it.
-    pub(super) fn follow_arrival(&mut self, status: &Status, now: Time) {
-        match &status.activity {
-            Activity::Current => self.change.arrival.wait = Wait::NotBegun,
-            Activity::Reconciling(reason)
-                if self.change.arrival.wait == Wait::NotBegun && self.is_stalled_by_absence(reason) =>
-            {
-                self.change.arrival.wait = Wait::Until(now.after(PATIENCE));
+    pub(super) fn follow(&mut self, activity: &Activity, lacks_object: bool, now: Time) {
+        match activity {
+            Activity::Current => self.wait = Wait::NotBegun,
+            Activity::Reconciling(_) if self.wait == Wait::NotBegun && lacks_object => {
+                self.wait = Wait::Until(now.after(PATIENCE));
             }
             Activity::Reconciling(_) | Activity::Stalled(_) => {}
         }

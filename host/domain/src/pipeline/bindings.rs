@@ -3,14 +3,22 @@
 //! Bindings that depend on the settings are replaced: the hook queues pause, all bindings start again, and the synchronization
 //! runs follow. Queued runs stay, unless their binding is gone.
 
-use super::App;
-use super::task::{DeletionStep, EnableAt, Task};
-use crate::application::ReconcileMode;
-use crate::event::Answer;
-use crate::hook::{HookDeclaration, KubernetesBinding, Trigger};
+use std::collections::BTreeMap;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Bindings {
+use super::Tracked;
+use super::lifecycle::Lifecycle;
+use super::task::{EnableAt, Task};
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Bindings {
+    state: State,
+    /// Why a snapshot cannot be trusted, by hook and binding.
+    problems: Tracked<BTreeMap<(String, String), String>>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum State {
+    #[default]
     Stopped,
     Running(Phase),
     /// The settings have changed the declarations. The old bindings go on as they were.
@@ -27,101 +35,84 @@ pub(super) enum Phase {
 }
 
 impl Bindings {
-    pub(super) fn phase(self) -> Option<Phase> {
-        match self {
-            Self::Stopped => None,
-            Self::Running(phase) => Some(phase),
-            Self::Outdated(phase) => phase,
+    fn phase(&self) -> Option<Phase> {
+        match self.state {
+            State::Stopped => None,
+            State::Running(phase) => Some(phase),
+            State::Outdated(phase) => phase,
         }
     }
 
-    pub(super) fn are_outdated(self) -> bool {
-        matches!(self, Self::Outdated(_))
+    /// The phase of those that the current settings declare.
+    pub(super) fn current_phase(&self) -> Option<Phase> {
+        self.phase().filter(|_| !self.are_outdated())
     }
 
-    pub(super) fn trigger_runs(self) -> bool {
-        matches!(self.phase(), Some(Phase::Started | Phase::Synchronised))
+    pub(super) fn are_listening(&self) -> bool {
+        self.phase().is_some()
     }
 
-    pub(super) fn synchronise(&mut self) {
-        if let Self::Running(phase) | Self::Outdated(Some(phase)) = self {
-            *phase = Phase::Synchronised;
-        }
-    }
-}
-
-impl App {
-    /// Takes the declarations that the answer to new settings has.
-    pub(super) fn rebind(&mut self, answer: Answer) {
-        let Answer::Bound(hooks) = answer else { return };
-        if let Some(loaded) = self.loaded.as_mut().filter(|it| it.hooks != hooks) {
-            loaded.hooks = hooks;
-            self.bindings = Bindings::Outdated(self.bindings.phase());
-        }
+    pub(super) fn are_outdated(&self) -> bool {
+        matches!(self.state, State::Outdated(_))
     }
 
     /// Whether the snapshots are about to be replaced, so that no hook may read them.
-    pub(super) fn is_rebinding(&self) -> bool {
-        self.bindings.are_outdated()
-            && self.lifecycle.head().is_some_and(|it| it.task == Task::Enable(EnableAt::Bindings))
+    pub(super) fn are_being_replaced(&self, lifecycle: &Lifecycle) -> bool {
+        self.are_outdated() && lifecycle.task() == Some(&Task::Enable(EnableAt::Bindings))
     }
 
-    fn watches(&self) -> impl Iterator<Item = &KubernetesBinding> {
-        let hooks = self.loaded.iter().flat_map(|it| &it.hooks);
-        hooks.filter(|it| !self.is_skipped(&it.name)).flat_map(HookDeclaration::kubernetes)
+    pub(super) fn trigger_runs(&self) -> bool {
+        matches!(self.phase(), Some(Phase::Started | Phase::Synchronised))
     }
 
-    /// Whether bindings are about to start for a kind that the package itself may define. The group of a CRD has a dot.
-    pub(super) fn may_lack_crds(&self) -> bool {
-        !matches!(self.bindings, Bindings::Running(_)) && self.watches().any(|it| it.api_version.contains('.'))
+    pub(super) fn start(&mut self, phase: Phase) {
+        self.state = State::Running(phase);
     }
 
-    /// Whether watches have to run at this step of a deletion. A hook may keep a finalizer on the objects that are uninstalled.
-    pub(super) fn serves_uninstall(&self, step: DeletionStep) -> bool {
-        // The status of a deletion reads as that of a suspension, so after a restart only the records tell them apart.
-        let has_run = self.facts.installed && (!self.facts.suspended || self.release);
-        has_run && step <= DeletionStep::Uninstall && self.watches().next().is_some()
-    }
-
-    pub(super) fn bindings_started(&mut self, task: &Task) {
-        if self.bindings.are_outdated() {
-            self.bindings_stopped();
-            self.drop_outdated_runs();
+    pub(super) fn synchronise(&mut self) {
+        if let State::Running(phase) | State::Outdated(Some(phase)) = &mut self.state {
+            *phase = Phase::Synchronised;
         }
-        let is_for_rollback = *task == Task::StartBindings && !self.is_for_action();
-        self.bindings = Bindings::Running(if is_for_rollback { Phase::ForRollback } else { Phase::Started });
-        if let Some(loaded) = self.loaded.as_ref().filter(|_| self.mode == ReconcileMode::Continuous) {
-            self.controllers.start(&loaded.hooks);
-        }
+    }
+
+    pub(super) fn outdate(&mut self) {
+        self.state = State::Outdated(self.phase());
     }
 
     /// What was known of their snapshots does not apply to the next ones.
-    pub(super) fn bindings_stopped(&mut self) {
-        self.bindings = if self.bindings.are_outdated() { Bindings::Outdated(None) } else { Bindings::Stopped };
-        self.facts.degraded.clear();
-        self.controllers.stop();
+    pub(super) fn stop(&mut self) {
+        self.state = if self.are_outdated() { State::Outdated(None) } else { State::Stopped };
+        self.problems.clear();
     }
 
-    fn drop_outdated_runs(&mut self) {
-        for hook in self.loaded.iter().flat_map(|it| &it.hooks).filter(|it| it.depends_on_settings()) {
-            for queue in self.hooks.values_mut() {
-                for entry in queue.iter_mut().filter(|it| it.task.hook == hook.name) {
-                    if let Trigger::Events(changes) = &mut entry.task.trigger {
-                        changes.retain(|change| hook.kubernetes().any(|it| it.name == change.binding));
-                    }
+    /// Takes the state of a snapshot. A reconciliation that has failed for the lack of it need not wait any longer.
+    pub(super) fn set_problem(&mut self, key: (String, String), problem: Option<String>, lifecycle: &mut Lifecycle) {
+        match problem {
+            Some(why) => _ = self.problems.insert(key, why),
+            None => {
+                let is_solved = self.problems.remove(&key).is_some();
+                if is_solved && lifecycle.failure().is_some_and(|it| it.reason == super::NOT_SYNCHRONISED) {
+                    lifecycle.hurry();
                 }
-                queue.retain_waiting(|task| match &task.trigger {
-                    _ if task.hook != hook.name => true,
-                    Trigger::Schedule(name) => hook.schedules().any(|it| it.name == *name),
-                    Trigger::Events(changes) => !changes.is_empty(),
-                    Trigger::Synchronization(_) => false,
-                    Trigger::Lifecycle(_) | Trigger::Review(_) | Trigger::Action(_) => true,
-                });
-            }
-            if !self.hooks.values().flat_map(|it| it.iter()).any(|it| it.task.hook == hook.name && it.failures > 0) {
-                self.facts.failing_hooks.remove(&hook.name);
             }
         }
-        self.hooks.retain(|_, queue| !queue.is_empty());
+    }
+
+    /// The hook and the binding of each snapshot that cannot be trusted, with the reason.
+    pub(super) fn problems(&self) -> impl Iterator<Item = (&str, &str, &str)> {
+        self.problems.iter().map(|((hook, binding), why)| (hook.as_str(), binding.as_str(), why.as_str()))
+    }
+
+    /// A binding of a hook whose snapshot cannot be trusted, with the reason.
+    pub(super) fn problem_of(&self, hook: &str) -> Option<(&str, &str)> {
+        if self.problems.is_empty() {
+            return None;
+        }
+        let ((known, binding), why) = self.problems.range((hook.to_owned(), String::new())..).next()?;
+        (known == hook).then_some((binding.as_str(), why.as_str()))
+    }
+
+    pub(super) fn take_news(&mut self) -> bool {
+        self.problems.take_touched()
     }
 }

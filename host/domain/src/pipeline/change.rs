@@ -1,56 +1,45 @@
 //! Keeps the stored change in step with the lifecycle: its attempts, what it waits for, and its result.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_api::crd::{ChangeKind, ChangeOrigin, ChangePhase};
 
-use super::answers::failure_of;
-use super::arrival::Arrival;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
 use super::outbox::Outbox;
 use super::rollout::TRANSIENT;
-use super::{App, RollbackAt, RunAt, Task, Tracked};
-use crate::application::CommandRequest;
+use super::{RollbackAt, RunAt, Task, Tracked, failure_of};
 use crate::application::change::Transition;
-use crate::application::{ApplicationInput, AttemptProgress, ChangeLog, FailedAttempts};
+use crate::application::{ApplicationInput, AttemptProgress, ChangeLog, CommandRequest, FailedAttempts};
 use crate::approval::APPROVAL_REQUIRED;
-use crate::effect::{Cause, Effect};
+use crate::effect::Cause;
 use crate::event::{Answer, Failure};
 use crate::identity::ObjectRef;
-use crate::limits::APPLY_DEADLINE;
 use crate::queue::Time;
 use crate::reason::Code;
-use crate::status::Condition;
 
 /// The changes of an application, and what only this process knows of them.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct ChangeState {
-    pub(super) log: ChangeLog,
+    log: ChangeLog,
     /// The log as the last status has it.
     shown: ChangeLog,
     /// Whether a wait for a Helm hook has begun or ended since the last status. A follow-up has no change that would tell.
     is_wait_new: bool,
-    /// The newest input, before anything is removed from it or replaced.
-    pub(super) received: Option<Arc<ApplicationInput>>,
-    pub(super) arrival: Arrival,
     /// See [`crate::application::Intent::time_left`].
-    pub(super) time_left: Option<Duration>,
+    time_left: Option<Duration>,
     /// The last revision that is known to have succeeded.
-    pub(super) deployed_revision: Option<u32>,
+    deployed_revision: Option<u32>,
     /// The revision that a render last found deployed. Failed attempts do not change it.
-    pub(super) base_revision: Option<u32>,
-    /// Whether the running step began before the command that now waits for a result.
-    pub(super) is_step_outdated: bool,
-    /// Whether the running step was stopped in order to start again.
-    pub(super) is_step_stopped: bool,
-    pub(super) attempt: AttemptProgress,
+    base_revision: Option<u32>,
+    attempt: AttemptProgress,
     /// The request of `barbless retry` that the running attempt counts its retries for.
-    pub(super) counted_retry: String,
+    counted_retry: String,
     /// The Helm hooks that have outlived their attempt, and still run.
-    pub(super) surviving_hooks: Tracked<BTreeSet<ObjectRef>>,
+    surviving_hooks: Tracked<BTreeSet<ObjectRef>>,
     /// What the running render has found in the records.
-    pub(super) earlier_failures: Option<Box<FailedAttempts>>,
+    earlier_failures: Option<Box<FailedAttempts>>,
 }
 
 impl ChangeState {
@@ -63,265 +52,272 @@ impl ChangeState {
         }
         has_news
     }
-}
 
-impl App {
-    pub(crate) fn changes(&self) -> &ChangeLog {
-        &self.change.log
+    pub(super) fn log(&self) -> &ChangeLog {
+        &self.log
     }
 
-    /// The newest input as it was sent.
-    #[must_use]
-    pub fn received_input(&self) -> Option<&ApplicationInput> {
-        self.change.received.as_deref()
+    pub(super) fn time_left(&self) -> Option<Duration> {
+        self.time_left
     }
 
-    /// Takes a new input. The scheduler drives a module, which stores no change.
-    pub(super) fn receive(&mut self, mut input: ApplicationInput, now: Time, out: &mut Outbox) {
-        self.plan_protection(&input, now);
-        let stored = std::mem::take(&mut input.observed.changes);
-        let actions = std::mem::take(&mut input.observed.actions);
-        let schedules = std::mem::take(&mut input.observed.schedules);
-        if self.change.received.is_none() {
-            self.actions.read_status(actions);
-            self.schedules.read_status(schedules, now);
-        }
-        let refusal = stored.inherited_refusal(&input).filter(|_| self.change.received.is_none()).cloned();
-        let mut transition = Transition::None;
-        if !self.id.is_module() {
-            let log = &mut self.change.log;
-            match &self.change.received {
-                None => *log = stored,
-                Some(old) if old.release().timeout != input.release().timeout => log.update(|it| it.deadline = None),
-                Some(_) => {}
-            }
-            transition = log.receive(&input, self.facts.installed || input.observed.recorded.version.is_some(), now);
-            self.cleanup.expired = log.expired(&input);
-        }
-        // A rollback that is a new change has been requested again.
-        if refusal.is_some() && self.changes().unfinished().is_none_or(|it| it.kind != ChangeKind::Rollback) {
-            self.rollback.begun = input.rollback_to();
-            self.facts.refused_rollback = refusal;
-        }
-        let begun = self.rollback.begun;
-        self.change.received = Some(Arc::new(input));
-        if transition != Transition::None {
-            self.begin_arrival(now);
-        }
-        self.select_input(now, out);
-
-        // The annotation of a repeated request is the same.
-        match (transition, begun.filter(|_| !self.is_removing() && self.rollback.begun == begun)) {
-            (Transition::RepeatedRollback | Transition::RollbackCommand, Some(revision)) => {
-                self.begin_rollback(revision, now, out);
-            }
-            (Transition::Command | Transition::RollbackCommand, _) => self.forget_earlier_failure(now, out),
-            (Transition::None | Transition::Change | Transition::RepeatedRollback, _) => {}
-        }
+    pub(super) fn deployed_revision(&self) -> Option<u32> {
+        self.deployed_revision
     }
 
-    /// A command takes the first failure of its change for the result, so that must not be one from before it.
-    fn forget_earlier_failure(&mut self, now: Time, out: &mut Outbox) {
-        if self.is_removing() {
-            self.change.is_step_outdated = self.lifecycle.head().is_some_and(|it| it.running.is_some());
-            self.lifecycle.hurry();
-        } else if !self.rollback_under_way() && (self.facts.unapproved.is_some() || self.blocking_failure().is_some()) {
-            self.facts.unapproved = None;
-            self.begin_update(Cause::RetryRequested, now, out);
-        }
+    pub(super) fn base_revision(&self) -> Option<u32> {
+        self.base_revision
     }
 
-    /// Stops the running effect of such a task. The task stays, and starts again with the input of that time.
-    pub(super) fn stop_step(&mut self, applies: impl Fn(&Task) -> bool, cause: Cause, out: &mut Outbox) {
-        let head =
-            self.lifecycle.head().filter(|it| applies(&it.task) && !it.cancelled && !self.change.is_step_stopped);
-        if let Some(ticket) = head.and_then(|it| it.running) {
-            self.change.is_step_stopped = true;
-            out.push(Effect::Cancel(ticket, cause));
+    // ---- requests ----
+
+    /// Takes the input that follows those of `inputs`. `stored` counts only for the first one.
+    pub(super) fn receive(
+        &mut self,
+        input: &ApplicationInput,
+        stored: ChangeLog,
+        inputs: &Inputs,
+        is_installed: bool,
+        now: Time,
+    ) -> Transition {
+        match inputs.received() {
+            None => self.log = stored,
+            Some(old) if old.release().timeout != input.release().timeout => self.drop_deadline(),
+            Some(_) => {}
         }
+        self.log.receive(input, is_installed || input.observed.recorded.version.is_some(), now)
     }
 
-    /// The failure of the lifecycle, or of a hook that it is waiting for.
-    fn blocking_failure(&self) -> Option<&Failure> {
-        let own = self.lifecycle.iter().filter(|it| !it.cancelled).find_map(|it| it.failure.as_ref());
-        let is_counted = self.changes().unfinished().is_some_and(|it| it.failures > 0);
-        if self.is_removing() {
-            return own.filter(|_| is_counted);
-        }
-        let runs = self.hooks.values().flat_map(|queue| queue.iter());
-        let awaits_hooks = !self.updating() && !self.rollback_under_way();
-        own.or_else(|| {
-            runs.filter(|it| awaits_hooks && it.task.awaited && !it.cancelled).find_map(|it| it.failure.as_ref())
+    /// Stores the refusal of a requested rollback, and goes on with the change that it has interrupted. False if there is no
+    /// such request: a command has no change to go on with, and neither has a module.
+    pub(super) fn refuse_rollback(
+        &mut self,
+        refusal: &Failure,
+        inputs: &Inputs,
+        is_installed: bool,
+        now: Time,
+    ) -> bool {
+        let is_due = inputs.is_continuous()
+            && self
+                .log
+                .unfinished()
+                .is_some_and(|it| it.kind == ChangeKind::Rollback && it.origin == ChangeOrigin::Request)
+            && inputs.selected().is_some_and(|it| it.requests.rollback_to.is_some());
+        let Some(input) = inputs.received().filter(|_| is_due) else { return false };
+        self.log.refuse(refusal.clone(), input, is_installed || input.observed.recorded.version.is_some(), now);
+        true
+    }
+
+    /// Whether the current change is an automatic rollback that would have put back a password. Only a user can go on from there.
+    pub(super) fn is_automatic_rollback_stopped(&self) -> bool {
+        self.log.current.as_deref().is_some_and(|it| {
+            it.origin == ChangeOrigin::AutoRollback
+                && it.phase == ChangePhase::Refused
+                && it.reason.as_deref() == Some(Code::RollbackUndoesRotation.as_str())
         })
     }
 
     /// The request of the unfinished change.
-    fn command(&self) -> Option<&CommandRequest> {
-        self.input()?.requests.command.as_ref()?.starter_of(self.changes().unfinished()?)
+    fn command<'a>(&self, inputs: &'a Inputs) -> Option<&'a CommandRequest> {
+        inputs.selected()?.requests.command.as_ref()?.starter_of(self.log.unfinished()?)
     }
 
     /// How long an apply or a hook may wait.
-    pub(super) fn change_timeout(&self) -> Duration {
-        let of_spec = self.input().and_then(|it| it.release().timeout).unwrap_or(APPLY_DEADLINE);
-        self.command().and_then(|it| it.timeout_seconds).map_or(of_spec, |it| Duration::from_secs(it).min(of_spec))
+    pub(super) fn timeout(&self, inputs: &Inputs) -> Duration {
+        let of_spec = inputs.timeout();
+        self.command(inputs)
+            .and_then(|it| it.timeout_seconds)
+            .map_or(of_spec, |it| Duration::from_secs(it).min(of_spec))
     }
 
-    /// Whether an upgrade with `--rollback-on-failure` has failed, and nobody has requested the rollback yet.
-    #[must_use]
-    pub fn awaits_undo(&self) -> bool {
-        self.command().is_some_and(|it| it.on_failure.is_some())
-            && self.changes().unfinished().is_some_and(|it| it.phase == ChangePhase::Retrying)
+    pub(super) fn awaits_undo(&self, inputs: &Inputs) -> bool {
+        self.command(inputs).is_some_and(|it| it.on_failure.is_some())
+            && self.log.unfinished().is_some_and(|it| it.phase == ChangePhase::Retrying)
     }
+
+    /// Whether the lifecycle works on what a user has asked for. The budget does not delay that.
+    pub(super) fn is_serving_user(&self, lifecycle: &Lifecycle) -> bool {
+        if self.log.current.is_some() { self.log.unfinished().is_some() } else { lifecycle.cause().is_wish() }
+    }
+
+    /// Whether the objects are known to be those of the spec. A process that starts during a pause has not rendered them.
+    pub(super) fn has_applied_spec(&self) -> bool {
+        let change = self.log.current.as_ref();
+        change.is_some_and(|it| it.phase == ChangePhase::Succeeded && it.kind != ChangeKind::Rollback)
+            && self.log.follow_up.as_ref().is_none_or(|it| it.phase == ChangePhase::Succeeded)
+    }
+
+    // ---- attempts ----
 
     /// An apply or a rollback starts, or has stopped waiting for an earlier change.
-    pub(super) fn begin_attempt(&mut self, now: Time) {
-        let timeout = self.change_timeout();
-        let of_command = self.command().and_then(|it| it.timeout_seconds).map(|_| timeout);
-        self.change.time_left = self.change.log.begin_attempt(timeout, now).or(of_command);
+    pub(super) fn begin_attempt(&mut self, inputs: &Inputs, now: Time) {
+        let timeout = self.timeout(inputs);
+        let of_command = self.command(inputs).and_then(|it| it.timeout_seconds).map(|_| timeout);
+        self.time_left = self.log.begin_attempt(timeout, now).or(of_command);
     }
 
-    pub(super) fn attempt_progressed(&mut self, progress: AttemptProgress, now: Time) {
-        if self.lifecycle.head().is_none_or(|head| head.running.is_none() || head.cancelled) {
-            return;
-        }
-        self.change.log.update(|it| it.revision = progress.revision.map(i64::from));
-        if let Some(revision) = progress.revision.filter(|_| !self.id.is_module()) {
-            self.change.log.begin_revision(revision, progress.cause);
+    pub(super) fn drop_deadline(&mut self) {
+        self.log.update(|it| it.deadline = None);
+    }
+
+    /// Whether an attempt has begun, in this process or an earlier one.
+    pub(super) fn has_begun_attempt(&self) -> bool {
+        self.log.unfinished().is_some_and(|it| it.phase == ChangePhase::Progressing && it.deadline.is_some())
+    }
+
+    /// What the running attempt has reported.
+    pub(super) fn attempt(&self) -> &AttemptProgress {
+        &self.attempt
+    }
+
+    pub(super) fn attempt_progressed(
+        &mut self,
+        progress: AttemptProgress,
+        inputs: &Inputs,
+        is_removing: bool,
+        now: Time,
+    ) {
+        self.log.update(|it| it.revision = progress.revision.map(i64::from));
+        if let Some(revision) = progress.revision.filter(|_| !inputs.is_module()) {
+            self.log.begin_revision(revision, progress.cause);
         }
         if progress.earlier_hook.is_some() {
-            self.change.log.update(|it| it.deadline = None);
-        } else if self.change.attempt.earlier_hook.is_some() && !self.is_removing() {
-            self.begin_attempt(now);
+            self.drop_deadline();
+        } else if self.attempt.earlier_hook.is_some() && !is_removing {
+            self.begin_attempt(inputs, now);
         }
-        if progress.has_passed_early_hooks {
-            self.controllers.admit(self.lifecycle.head());
-        }
-        self.change.is_wait_new |= self.change.attempt.earlier_hook != progress.earlier_hook;
-        self.change.attempt = progress;
+        self.is_wait_new |= self.attempt.earlier_hook != progress.earlier_hook;
+        self.attempt = progress;
     }
 
-    /// Takes what the answer to a lifecycle task says about the change.
-    pub(super) fn attempt_answered(&mut self, task: &Task, answer: &Answer, is_cancelled: bool) {
-        let attempt = std::mem::take(&mut self.change.attempt);
+    /// Takes what the answer to a lifecycle task says about the change. True if the objects of a run are applied.
+    pub(super) fn attempt_answered(&mut self, task: &Task, answer: &Answer, is_cancelled: bool) -> bool {
+        let attempt = std::mem::take(&mut self.attempt);
         let is_done = matches!(answer, Answer::Done | Answer::RollbackHolds | Answer::Restored(_)) && !is_cancelled;
         if let Some(revision) = attempt.revision {
-            self.change.log.end_revision(revision, failure_of(answer).as_ref().map(|it| it.reason.as_str()));
+            self.log.end_revision(revision, failure_of(answer).as_ref().map(|it| it.reason.as_str()));
         }
         match (task, answer) {
             (_, Answer::Rendered(rendered, _)) => {
                 let deployed = rendered.released.as_ref().filter(|it| it.deployed).map(|it| it.revision);
-                self.change.deployed_revision = deployed;
+                self.deployed_revision = deployed;
                 // An earlier process may have ended before it wrote the result.
                 if let Some(revision) = deployed {
-                    self.change.log.end_revision(revision, None);
+                    self.log.end_revision(revision, None);
                 }
-                self.change.base_revision = deployed.or(self.change.base_revision);
+                self.base_revision = deployed.or(self.base_revision);
             }
             (Task::Run { at: RunAt::Apply(_) | RunAt::Restore(_), .. }, _) if is_done => {
-                self.controllers.admit(self.lifecycle.head());
-                self.change.deployed_revision = attempt.revision.or(self.change.deployed_revision);
-                self.change.log.update(|it| it.deadline = None);
+                self.deployed_revision = attempt.revision.or(self.deployed_revision);
+                self.drop_deadline();
+                return true;
             }
             (Task::Rollback(RollbackAt::Apply(_)), _) if is_done => {
-                self.change.deployed_revision = attempt.revision;
-                if self.changes().unfinished().is_some_and(|it| it.kind == ChangeKind::Rollback) {
-                    self.change.log.end(ChangePhase::Succeeded);
+                self.deployed_revision = attempt.revision;
+                if self.log.unfinished().is_some_and(|it| it.kind == ChangeKind::Rollback) {
+                    self.log.end(ChangePhase::Succeeded);
                 }
             }
             _ => {}
         }
+        false
     }
 
-    pub(super) fn attempt_failed(&mut self, task: &Task, failure: &Failure) {
-        let is_attempt = match self.is_removing() {
-            true => !self.change.is_step_outdated,
-            false => matches!(task, Task::Configure | Task::Run { .. } | Task::Rollback(_)),
-        };
-        let has_begun = failure.reason != APPROVAL_REQUIRED && failure.reason != Code::RetriesExceeded;
-        // The wait for a person must not use up the time of the attempt that follows it.
-        if is_attempt && !has_begun {
-            self.change.log.update(|change| change.deadline = None);
-        }
-        if is_attempt && has_begun && !TRANSIENT.contains(&failure.reason.as_str()) {
-            self.change.log.update(|change| {
-                change.failures = change.failures.saturating_add(1);
-                change.deadline = None;
-            });
+    pub(super) fn attempt_failed(&mut self, failure: &Failure) {
+        if failure.reason == APPROVAL_REQUIRED || failure.reason == Code::RetriesExceeded {
+            // The wait for a person must not use up the time of the attempt that follows it.
+            self.drop_deadline();
+        } else if !TRANSIENT.contains(&failure.reason.as_str()) {
+            self.log.update(|it| it.failures = it.failures.saturating_add(1));
+            self.drop_deadline();
         }
     }
 
-    /// Nothing is left to do for the input. That is a success only if the input is what runs.
-    pub(super) fn change_reconciled(&mut self) {
-        let Some(change) = self.changes().unfinished() else { return };
+    // ---- results ----
+
+    /// Nothing is left to do, and the objects are those of the input. That is a success unless the change asks for more.
+    pub(super) fn input_applied(&mut self, inputs: &Inputs) {
+        let Some(change) = self.log.unfinished() else { return };
         let needs_rollback = change.kind == ChangeKind::Rollback && change.origin != ChangeOrigin::AutoRollback;
-        let is_postponed = self.maintenance() && self.input().is_some_and(|it| it.requests.upgrade.is_some());
-        let is_applied = self.facts.configured == Condition::True && self.facts.manifests == Condition::True;
-        if is_applied && !needs_rollback && !is_postponed && !self.is_removing() && self.unmet().is_empty() {
-            self.change.log.end(ChangePhase::Succeeded);
+        let is_postponed =
+            inputs.is_in_maintenance() && inputs.selected().is_some_and(|it| it.requests.upgrade.is_some());
+        if !needs_rollback && !is_postponed {
+            self.log.end(ChangePhase::Succeeded);
         }
     }
 
-    /// Sets the phase of the change at the end of a step.
-    pub(super) fn follow_change(&mut self) {
-        if self.current_operation().is_none() {
-            self.change_reconciled();
-        }
-        let Some(change) = self.changes().unfinished() else { return };
-        let is_rollback = change.kind == ChangeKind::Rollback;
-        let is_withdrawn =
-            change.origin == ChangeOrigin::Request && self.input().is_some_and(|it| it.rollback_to().is_none());
-        let failure = self.blocking_failure();
-        let (phase, reason) = match (&self.facts.refused_rollback, self.awaited(), failure) {
-            _ if is_rollback && is_withdrawn => (ChangePhase::Withdrawn, None),
-            (Some(refusal), ..) if is_rollback => (ChangePhase::Refused, Some(refusal.reason.clone())),
+    /// The phase of the unfinished change and its reason. `awaited` is the reason code of what it waits for.
+    pub(super) fn phase(
+        &self,
+        inputs: &Inputs,
+        refusal: Option<&Failure>,
+        awaited: Option<&str>,
+        failure: Option<&Failure>,
+    ) -> (ChangePhase, Option<String>) {
+        let rollback = self.log.unfinished().filter(|it| it.kind == ChangeKind::Rollback);
+        let is_withdrawn = rollback.is_some_and(|it| it.origin == ChangeOrigin::Request)
+            && inputs.selected().is_some_and(|it| it.rollback_to().is_none());
+        match (refusal, awaited, failure) {
+            _ if is_withdrawn => (ChangePhase::Withdrawn, None),
+            (Some(refusal), ..) if rollback.is_some() => (ChangePhase::Refused, Some(refusal.reason.clone())),
             (_, Some(reason), _) => (ChangePhase::Waiting, Some(reason.to_owned())),
             (_, None, Some(failure)) => (ChangePhase::Retrying, Some(failure.reason.clone())),
             (_, None, None) => (ChangePhase::Progressing, None),
-        };
-        self.change.log.update(|change| {
+        }
+    }
+
+    pub(super) fn set_phase(&mut self, phase: ChangePhase, reason: Option<String>) {
+        self.log.update(|change| {
             change.phase = phase;
             change.reason = reason;
             change.deadline.take_if(|_| phase.is_result());
         });
     }
 
-    /// The reason code of what the change waits for.
-    fn awaited(&self) -> Option<&str> {
-        if self.is_paused() {
-            return Some(Code::Paused.as_str());
-        }
-        // A rollback goes ahead of the update that lacks an approval.
-        let unapproved = self.facts.unapproved.as_ref().filter(|_| !self.rollback_under_way());
-        if let Some(failure) = self.frozen().or(unapproved).or_else(|| self.awaited_approval()) {
-            return Some(&failure.reason);
-        }
-        let is_idle = self.current_operation().is_none();
-        let waits = [
-            (self.change.attempt.earlier_hook.is_some(), Code::WaitingForHelmHook.as_str()),
-            (!self.unmet().is_empty() && !self.is_removing(), Code::RequirementsUnmet.as_str()),
-            (self.is_waiting_for_dependencies(), Code::DependencyNotReady.as_str()),
-            (self.waits_for_action(), Code::WaitingForAction.as_str()),
-            (self.waiting_hook().is_some(), Code::HookNotYet.as_str()),
-            (is_idle && self.facts.held.is_some(), Code::RolledBack.as_str()),
-            (is_idle && self.maintenance(), Code::InMaintenance.as_str()),
-        ];
-        waits.into_iter().find(|(applies, _)| *applies).map(|(_, code)| code)
+    // ---- Helm hooks ----
+
+    pub(super) fn hook_survives(&mut self, hook: ObjectRef) {
+        self.surviving_hooks.insert(hook);
+    }
+
+    pub(super) fn hook_ended(&mut self, hook: &ObjectRef) {
+        self.surviving_hooks.remove(hook);
+    }
+
+    pub(super) fn surviving_hooks(&self) -> impl Iterator<Item = &ObjectRef> {
+        self.surviving_hooks.iter()
     }
 
     /// A Helm hook that runs, whether or not its change goes on.
-    pub(super) fn running_helm_hook(&self) -> Option<&ObjectRef> {
-        self.change.attempt.running_hooks.first().or(self.change.surviving_hooks.first())
+    pub(super) fn running_hook(&self) -> Option<&ObjectRef> {
+        self.attempt.running_hooks.first().or(self.surviving_hooks.first())
     }
 
-    pub(crate) fn surviving_helm_hooks(&self) -> Vec<String> {
-        self.change.surviving_hooks.iter().map(ToString::to_string).collect()
+    /// Exchanges the failures that a render has found for those of the next one.
+    pub(super) fn replace_earlier_failures(
+        &mut self,
+        next: Option<Box<FailedAttempts>>,
+    ) -> Option<Box<FailedAttempts>> {
+        std::mem::replace(&mut self.earlier_failures, next)
     }
 
-    /// The wait for a Helm hook of an earlier attempt, in words.
-    pub(crate) fn earlier_hook(&self) -> Option<String> {
-        let hook = self.change.attempt.earlier_hook.as_ref()?;
-        Some(format!(
-            "waiting for the Helm hook {hook} of an earlier attempt; deleting it ends the wait, but kills a migration that it runs"
-        ))
+    /// A task is about to act. These steps compare the failures with their limit.
+    pub(super) fn count_retry(&mut self, task: &Task, inputs: &Inputs) {
+        if matches!(task, Task::Run { at: RunAt::Render | RunAt::Restore(_), .. } | Task::Rollback(_)) {
+            inputs.requested_retry().clone_into(&mut self.counted_retry);
+        }
+    }
+
+    /// Whether `barbless retry` has arrived since.
+    pub(super) fn is_retried(&self, inputs: &Inputs) -> bool {
+        self.counted_retry != inputs.requested_retry()
+    }
+
+    /// A retry that arrives while a Helm hook runs must not be saved up for a failure that nobody has seen. The attempt starts
+    /// again and waits for the same hook, so that its failure counts for the new request, as it would after a restart.
+    pub(super) fn count_running_hook_for_retry(&self, inputs: &Inputs, lifecycle: &mut Lifecycle, out: &mut Outbox) {
+        if !self.attempt.running_hooks.is_empty() && !inputs.is_module() && self.is_retried(inputs) {
+            lifecycle.stop_step(Task::makes_revision, Cause::RetryRequested, out);
+        }
     }
 }

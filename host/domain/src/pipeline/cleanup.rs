@@ -2,38 +2,53 @@
 
 use std::collections::BTreeSet;
 
-use super::App;
-use super::acts::Act;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
 use crate::application::change::is_unchecked_rollback;
+use crate::application::{ApplicationInput, ChangeLog};
 use crate::effect::Work;
 use crate::request::TAKE_OVER;
 
 /// Each is known by the ID of its request.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Cleanup {
-    pub(super) used_approval: Option<String>,
+    used_approval: Option<String>,
     /// The requests of a change that was replaced.
-    pub(super) expired: Vec<String>,
+    expired: Vec<String>,
     /// The single-use requests that the current run has removed.
-    pub(super) removed: BTreeSet<String>,
+    removed: BTreeSet<String>,
 }
 
-impl App {
+impl Cleanup {
+    /// The log has taken this input.
+    pub(super) fn follow_changes(&mut self, log: &ChangeLog, input: &ApplicationInput) {
+        self.expired = log.expired(input);
+    }
+
+    /// The approval of a deletion in the input has no further use.
+    pub(super) fn use_approval(&mut self, inputs: &Inputs) {
+        self.used_approval = inputs.selected().and_then(|it| it.requests.deletion_approval.clone());
+    }
+
+    /// A newer request may set one of the removed annotations again.
+    pub(super) fn end_run(&mut self) {
+        self.removed.clear();
+    }
+
     /// This precedes any step of the lifecycle.
-    pub(super) fn remove_stale_request(&mut self) -> Option<Act> {
+    pub(super) fn remove_stale_request(&mut self, log: &ChangeLog, lifecycle: &Lifecycle) -> Option<Work> {
         // The change before a rollback needs its options again if that is refused.
-        let may_resume = self.rollback_under_way() && self.changes().unfinished().is_some_and(is_unchecked_rollback);
-        let expired = &mut self.cleanup.expired;
-        let id = self.cleanup.used_approval.take().or_else(|| expired.pop_if(|_| !may_resume))?;
-        Some(Act::Do(Work::ClearApproval { id }))
+        let may_resume = lifecycle.is_rolling_back() && log.unfinished().is_some_and(is_unchecked_rollback);
+        let id = self.used_approval.take().or_else(|| self.expired.pop_if(|_| !may_resume))?;
+        Some(Work::ClearApproval { id })
     }
 
     /// Removes the next single-use request at the end of a run. If that fails, the next run tries again.
-    pub(super) fn remove_used_request(&mut self) -> Option<Act> {
-        let of_command = self.changes().current.iter().flat_map(|it| &it.requests).filter(|it| *it == TAKE_OVER);
+    pub(super) fn remove_used_request(&mut self, log: &ChangeLog, inputs: &Inputs) -> Option<Work> {
+        let of_command = log.current.iter().flat_map(|it| &it.requests).filter(|it| *it == TAKE_OVER);
         let id =
-            of_command.cloned().chain(self.input()?.single_use_ids()).find(|id| !self.cleanup.removed.contains(id))?;
-        self.cleanup.removed.insert(id.clone());
-        Some(Act::Do(Work::ClearApproval { id }))
+            of_command.cloned().chain(inputs.selected()?.single_use_ids()).find(|id| !self.removed.contains(id))?;
+        self.removed.insert(id.clone());
+        Some(Work::ClearApproval { id })
     }
 }

@@ -5,15 +5,20 @@ use std::collections::BTreeMap;
 use barbless_api::crd::{ChangeKind, ChangePhase, ChangeStatus, ControllerFinalizer};
 
 use self::sweeps::Sweeps;
-use super::answers::failure_of;
+use super::bindings::Bindings;
+use super::failure_of;
+use super::hooks::HookQueues;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
 use super::outbox::Outbox;
+use super::removal::Removal;
 use super::task::{DeletionStep, HookTask, Task};
-use crate::application::ApplicationInput;
+use crate::application::{ApplicationInput, ChangeLog};
 use crate::controller::{Duty, FinalizerWork, ObjectKey, ObjectQueue, ObjectState, ObjectStep, Occasion, StepResult};
 use crate::effect::Work;
 use crate::event::{Answer, Failure, Loaded};
 use crate::hook::{Change, HookDeclaration, Trigger};
-use crate::queue::{Backoff, Entry, Queue, Ticket, Time};
+use crate::queue::{Backoff, Entry, Ticket, Time};
 use crate::reason::Code;
 use crate::status::StatusCondition;
 use crate::values::digest;
@@ -57,18 +62,18 @@ enum Admission {
 
 /// What the rest of the application is doing.
 pub(super) struct Situation {
-    pub(super) activity: Activity,
-    pub(super) duty: Duty,
+    activity: Activity,
+    duty: Duty,
     /// Whether the watches may cause runs with the settings that are in force.
-    pub(super) triggers_runs: bool,
+    triggers_runs: bool,
     /// Whether the hook queues move, and all snapshots can be trusted.
-    pub(super) has_snapshots: bool,
-    pub(super) skipped: Vec<String>,
+    has_snapshots: bool,
+    skipped: Vec<String>,
 }
 
 /// What the lifecycle is busy with.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Activity {
+enum Activity {
     None,
     Change,
     Removal,
@@ -87,6 +92,37 @@ fn may_upgrade(change: &ChangeStatus, loaded: &Loaded) -> bool {
         ChangeKind::Install => !change.phase.is_result() && loaded.installed.is_some(),
         // The upgrade that such a rollback has replaced goes on.
         _ => matches!(change.phase, ChangePhase::Refused | ChangePhase::Withdrawn),
+    }
+}
+
+impl Situation {
+    /// `cleans_up` says that the release is being uninstalled, and `are_hooks_held` that no hook may start.
+    pub(super) fn of(
+        inputs: &Inputs,
+        lifecycle: &Lifecycle,
+        changes: &ChangeLog,
+        removal: &Removal,
+        bindings: &Bindings,
+        cleans_up: bool,
+        are_hooks_held: bool,
+    ) -> Self {
+        let activity = match removal.has_begun() {
+            // The cleanup is that of the installed version, which may still have to be loaded.
+            true if lifecycle.is_updating() || inputs.skips_delete_hooks() => Activity::RemovalWithoutHooks,
+            true => Activity::Removal,
+            false if lifecycle.is_empty() && changes.unfinished().is_none() => Activity::None,
+            false => Activity::Change,
+        };
+        // Runs get new settings as soon as those have passed their check, which is before its answer arrives.
+        let checks_settings =
+            lifecycle.head().is_some_and(|it| it.task == Task::Configure && (it.running.is_some() || it.failures == 0));
+        Self {
+            activity,
+            duty: if cleans_up { Duty::CleanUp } else { Duty::Serve },
+            triggers_runs: bindings.trigger_runs() && !checks_settings,
+            has_snapshots: !are_hooks_held && bindings.problems().next().is_none(),
+            skipped: inputs.skipped_hooks().to_vec(),
+        }
     }
 }
 
@@ -195,29 +231,28 @@ impl Controllers {
 
 /// The steps for objects.
 impl Controllers {
-    /// The next step of each controller that has none in the hook queues, with the name of its queue. A step that waits there
+    /// Queues the next step of each controller that has none in the hook queues. A step that waits there
     /// follows its object, and leaves if it may not begin.
-    pub(super) fn next_tasks(
+    pub(super) fn queue_steps(
         &mut self,
         hooks: &[HookDeclaration],
         situation: &Situation,
-        queues: &mut BTreeMap<String, Queue<HookTask>>,
+        queues: &mut HookQueues,
         now: Time,
-    ) -> Vec<(String, HookTask)> {
+    ) {
         self.follow_admission(hooks, situation);
-        let mut tasks = Vec::new();
         for (hook, controller) in hooks.iter().filter_map(|it| Some((it, it.controller()?))) {
             let may_run = self.may_run(&hook.name, situation);
             let mut objects = self.running.get_mut(&hook.name).map(|it| &mut it.objects);
             let is_own = |task: &HookTask| task.hook == hook.name && is_step(&task.trigger);
-            let queued = queues.values().flat_map(Queue::iter).find(|it| is_own(&it.task)).map(|it| it.running);
+            let queued = queues.entries().find(|it| is_own(&it.task)).map(|it| it.running);
             match queued {
                 Some(Some(_)) => continue,
                 Some(None) => {
                     if may_run && objects.as_mut().is_some_and(|it| it.reconsider(situation.duty)) {
                         continue;
                     }
-                    queues.values_mut().for_each(|queue| queue.retain_waiting(|it| !is_own(it)));
+                    queues.drop_waiting(is_own);
                 }
                 None => {}
             }
@@ -226,10 +261,9 @@ impl Controllers {
             objects.put_back();
             let Some(key) = may_run.then(|| objects.take(now, situation.duty)).flatten() else { continue };
             for (queue, trigger) in hook.by_queue(controller.trigger(key)) {
-                tasks.push((queue, HookTask { hook: hook.name.clone(), trigger, awaited: false }));
+                queues.enqueue(queue, HookTask { hook: hook.name.clone(), trigger, awaited: false }, now);
             }
         }
-        tasks
     }
 
     fn queue_of(&self, hook: &str, trigger: &Trigger) -> Option<&ObjectQueue> {

@@ -4,121 +4,95 @@
 //! after a restart; the run then returns to its start and waits there. Nothing else waits: not a deletion, a suspension, a
 //! rollback, the hooks of the installed version, or a run that only recreates missing objects.
 
-use super::App;
-use super::outbox::Outbox;
+use super::Tracked;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
+use super::package::Package;
 use super::task::{EnableAt, RunAt, SwitchAt, Task};
 use crate::application::ApplicationInput;
 use crate::depends_on::{DependencyState, DependencyStatus};
-use crate::event::Rendered;
-use crate::queue::{Entry, Time};
-use crate::reason::Code;
+use crate::queue::Entry;
+use crate::status::Facts;
 
-impl App {
-    /// Whether an installation or upgrade is due and has to wait for a dependency.
-    #[must_use]
-    pub fn is_waiting_for_dependencies(&self) -> bool {
-        if self.awaits_dependency_output() {
-            return true;
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Dependencies {
+    /// The state of each entry of `spec.dependsOn`.
+    all: Tracked<Vec<DependencyStatus>>,
+    /// The next run is known to be an upgrade, so it waits before its first hook.
+    is_change_pending: Tracked<bool>,
+}
+
+impl Dependencies {
+    /// Other settings are an upgrade. Null stands for settings that cannot be read, which may come back unchanged.
+    pub(super) fn follow_settings(&mut self, old: &ApplicationInput, new: &ApplicationInput) {
+        let are_known = !old.settings().is_null() && !new.settings().is_null();
+        if are_known && old.settings() != new.settings() && !new.is_in_maintenance() {
+            self.set_change_pending(true);
         }
-        if !self.has_unready_dependency() || self.frozen().is_some() {
-            return false;
-        }
-        let comes_first =
-            |it: &Entry<Task>| it.failure.is_some() || matches!(it.task, Task::Disable(_) | Task::Rollback(_));
-        let mut entries = self.lifecycle.iter().filter(|it| !it.cancelled);
-        entries.find(|it| self.needs_dependencies(it) || comes_first(it)).is_some_and(|it| self.needs_dependencies(it))
     }
 
-    /// Whether the settings are incomplete while a dependency that supplies some of them is not ready.
-    pub(crate) fn awaits_dependency_output(&self) -> bool {
-        let is_absent = self.frozen().is_some_and(|it| it.reason == Code::SettingsSourceNotFound);
-        let Some(input) = self.input().filter(|_| is_absent) else { return false };
+    pub(super) fn set_change_pending(&mut self, is_pending: bool) {
+        *self.is_change_pending = is_pending;
+    }
+
+    /// Takes their state. True if the last of them has become ready.
+    pub(super) fn follow(&mut self, states: &[DependencyStatus]) -> bool {
+        let was_unready = self.has_unready();
+        if *self.all != states {
+            *self.all = states.to_vec();
+        }
+        was_unready && !self.has_unready()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    pub(super) fn has_unready(&self) -> bool {
+        self.all.iter().any(|it| it.state != DependencyState::Ready)
+    }
+
+    /// Those that are not ready. Those that need a user's action come first.
+    pub(super) fn unready(&self) -> Vec<&DependencyStatus> {
+        let mut unready = Vec::from_iter(self.all.iter().filter(|it| it.state != DependencyState::Ready));
+        unready.sort_by_key(|it| it.is_valid());
+        unready
+    }
+
+    /// Whether one that supplies some of the settings is not ready.
+    pub(super) fn has_unready_source(&self, inputs: &Inputs) -> bool {
+        let Some(input) = inputs.selected() else { return false };
         let sources = input.spec.settings_sources();
-        let unready = self.unready_dependencies().into_iter().map(|it| &it.target);
-        let mut local = unready.filter(|it| it.namespace == self.id.namespace());
+        let unready = self.unready().into_iter().map(|it| &it.target);
+        let mut local = unready.filter(|it| it.namespace == inputs.id().namespace());
         local.any(|dependency| sources.iter().any(|it| it.is_application() && it.name == dependency.name))
     }
 
-    /// Whether the current operation is. A drift check in front of it goes on.
-    pub(super) fn is_held_by_dependencies(&self) -> bool {
-        self.has_unready_dependency() && self.current_operation().is_some_and(|it| self.needs_dependencies(it))
+    /// Whether the current operation waits for them. A drift check in front of it goes on.
+    pub(super) fn hold_operation(&self, lifecycle: &Lifecycle, package: &Package, facts: &Facts) -> bool {
+        self.has_unready() && lifecycle.current_operation().is_some_and(|it| self.are_needed_by(it, package, facts))
     }
 
-    fn has_unready_dependency(&self) -> bool {
-        !self.is_removing() && self.facts.dependencies.iter().any(|it| it.state != DependencyState::Ready)
+    /// Whether a task that will wait for them comes before any that fails, suspends or rolls back.
+    pub(super) fn will_hold_operation(&self, lifecycle: &Lifecycle, package: &Package, facts: &Facts) -> bool {
+        let waits = |it: &Entry<Task>| self.are_needed_by(it, package, facts);
+        let comes_first =
+            |it: &Entry<Task>| it.failure.is_some() || matches!(it.task, Task::Disable(_) | Task::Rollback(_));
+        self.has_unready() && lifecycle.wanted().find(|it| waits(it) || comes_first(it)).is_some_and(waits)
     }
 
-    fn needs_dependencies(&self, entry: &Entry<Task>) -> bool {
-        let facts = self.facts();
-        let is_installation = !facts.installed || facts.suspended;
+    fn are_needed_by(&self, entry: &Entry<Task>, package: &Package, facts: &Facts) -> bool {
         match entry.task {
             _ if entry.running.is_some() => false,
             // The installed version keeps its hooks meanwhile.
-            Task::Switch(SwitchAt::Stop) => {
-                self.candidate.as_ref().is_some_and(|new| new.installed.as_ref().is_some_and(|it| *it != new.version))
-            }
-            Task::Enable(EnableAt::Crds | EnableAt::Bindings) => is_installation,
-            Task::Run { at: RunAt::Before(0), .. } => is_installation || facts.is_change_pending,
+            Task::Switch(SwitchAt::Stop) => package.is_about_to_upgrade(),
+            Task::Enable(EnableAt::Crds | EnableAt::Bindings) => !facts.is_intact(),
+            Task::Run { at: RunAt::Before(0), .. } => !facts.is_intact() || *self.is_change_pending,
             _ => false,
         }
     }
 
-    /// Takes the state of the dependencies, and continues at once if the last of them has become ready.
-    pub(super) fn follow_dependencies(
-        &mut self,
-        old: Option<&ApplicationInput>,
-        new: &ApplicationInput,
-        now: Time,
-        out: &mut Outbox,
-    ) {
-        let has_new_settings = old.is_some_and(|old| {
-            // Null stands for settings that cannot be read, which may come back unchanged.
-            old.settings() != new.settings()
-                && !old.settings().is_null()
-                && !new.settings().is_null()
-                && !new.is_in_maintenance()
-        });
-        if has_new_settings {
-            self.facts.is_change_pending = true;
-        }
-        if self.facts.dependencies == new.observed.dependencies {
-            return;
-        }
-        let was_unready = self.has_unready_dependency();
-        let was_switch_held = self.is_held_by_dependencies()
-            && self.current_operation().is_some_and(|it| matches!(it.task, Task::Switch(_)));
-        self.facts.dependencies.clone_from(&new.observed.dependencies);
-        if !was_unready || self.has_unready_dependency() {
-            return;
-        }
-        if was_switch_held {
-            // The approval and the requirements of the loaded version were checked before the wait.
-            self.begin_update(self.cause, now, out);
-        } else {
-            self.recheck_approval(now, out);
-            // What failed may have lacked the dependency, for example its CRDs.
-            self.lifecycle.hurry();
-        }
-    }
-
-    /// Whether a render that has to be applied is an upgrade that waits.
-    pub(super) fn defers_apply(&self, rendered: &Rendered) -> bool {
-        let only_recreates = rendered.released.as_ref().is_some_and(|it| it.deployed && it.digest == rendered.digest);
-        self.has_unready_dependency() && !only_recreates
-    }
-
-    /// A process that starts during the wait has no package, so it starts the hooks of the installed version.
-    pub(super) fn resume_before_dependencies(&mut self, wanted: &str, now: Time) {
-        if self.loaded.is_none() && self.is_held_by_dependencies() {
-            self.resume_installed(wanted, now);
-        }
-    }
-
-    /// The dependencies that are not ready. Those that need a user's action come first.
-    pub(crate) fn unready_dependencies(&self) -> Vec<&DependencyStatus> {
-        let mut unready =
-            Vec::from_iter(self.facts.dependencies.iter().filter(|it| it.state != DependencyState::Ready));
-        unready.sort_by_key(|it| it.is_valid());
-        unready
+    pub(super) fn take_news(&mut self) -> bool {
+        self.all.take_touched() | self.is_change_pending.take_touched()
     }
 }

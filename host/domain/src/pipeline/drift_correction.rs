@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::App;
+use super::Tracked;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
 use super::outbox::Outbox;
 use crate::approval::APPROVAL_REQUIRED;
 use crate::drift::{self, Correction, DriftReport, EditState, OBJECTS_EDITED, ObjectEdit};
-use crate::effect::{Cause, Effect, Work};
+use crate::effect::{Effect, Work};
 use crate::event::{Answer, Failure};
 use crate::identity::ObjectRef;
 use crate::queue::Time;
@@ -25,6 +27,38 @@ pub(super) struct Corrections {
     step: Step,
     /// When each object was corrected.
     recent: BTreeMap<ObjectRef, Vec<Time>>,
+    /// The objects that differ from the release, one line each.
+    edited: Tracked<Vec<String>>,
+}
+
+/// What a check may do.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Latitude {
+    detects: bool,
+    corrects: bool,
+    /// It runs in front of a change that waits. The active package and settings are then those of the change, or unknown.
+    precedes_change: bool,
+}
+
+impl Latitude {
+    pub(super) fn of(inputs: &Inputs, lifecycle: &Lifecycle, is_frozen: bool) -> Self {
+        let is_wanted = inputs.selected().and_then(|it| it.drift()).is_some_and(|it| it.corrects);
+        Self {
+            detects: inputs.detects_drift(),
+            // A correction would change the plan that somebody is about to approve.
+            corrects: is_wanted && !lifecycle.has_operation_failed_with(APPROVAL_REQUIRED) && !is_frozen,
+            precedes_change: lifecycle.current_operation().is_some() || is_frozen,
+        }
+    }
+}
+
+/// What follows an answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sequel {
+    /// The same task goes on.
+    Correction,
+    Reconciliation,
+    NextCheck,
 }
 
 /// How far the check at the head of the lifecycle queue is.
@@ -67,29 +101,36 @@ impl Corrections {
         self.step = Step::StoreEdits;
     }
 
+    /// Whether the task has only stored the edits of Secrets.
+    pub(super) fn finish_storing_edits(&mut self) -> bool {
+        let is_storing = self.step == Step::StoreEdits;
+        if is_storing {
+            self.step = Step::Check;
+        }
+        is_storing
+    }
+
     /// Allows corrections again after a user's change or retry.
     pub(super) fn reset(&mut self) {
         self.recent.clear();
     }
-}
 
-impl App {
-    /// Whether the check runs in front of a change that waits. The active package and settings are then those of the change, or
-    /// unknown.
-    fn precedes_change(&self) -> bool {
-        self.current_operation().is_some() || self.is_frozen_application()
+    pub(super) fn edited(&self) -> &[String] {
+        &self.edited
     }
 
-    fn is_change_awaiting_approval(&self) -> bool {
-        self.current_operation().and_then(|it| it.failure.as_ref()).is_some_and(|it| it.reason == APPROVAL_REQUIRED)
+    pub(super) fn forget_edits(&mut self) {
+        self.edited.clear();
+    }
+
+    pub(super) fn take_news(&mut self) -> bool {
+        self.edited.take_touched()
     }
 
     /// The check, or the correction that follows it.
-    pub(super) fn drift_effect(&self) -> Work {
-        let corrections = &self.drift.corrections;
-        let is_due = |edit: &&ObjectEdit| self.corrects_drift() && corrections.is_due(edit);
-        let edits = Vec::from_iter(corrections.step.edits().iter().filter(is_due).cloned());
-        match (&corrections.step, self.precedes_change()) {
+    pub(super) fn next_work(&self, latitude: Latitude) -> Work {
+        let edits = Vec::from_iter(self.step.edits().iter().filter(|it| latitude.corrects && self.is_due(it)).cloned());
+        match (&self.step, latitude.precedes_change) {
             (Step::StoreEdits, _) => Work::StoreSecretEdits,
             (Step::Recreate(_), true) => Work::RepairDeployed { edits },
             (Step::Recreate(_), false) => Work::RecreateMissing { edits },
@@ -100,47 +141,41 @@ impl App {
         }
     }
 
-    /// Takes any answer to [`Self::drift_effect`]. A failed check is repeated at the next regular time.
-    pub(super) fn drift_answered(&mut self, answer: Answer, now: Time, out: &mut Outbox) {
-        let step = std::mem::take(&mut self.drift.corrections.step);
-        if step == Step::StoreEdits {
-            return self.edits_answered(&answer, now, out);
-        }
+    /// Takes any answer to [`Self::next_work`]. A failed check is repeated at the next regular time.
+    pub(super) fn answered(&mut self, answer: Answer, latitude: Latitude, now: Time, out: &mut Outbox) -> Sequel {
+        let step = std::mem::take(&mut self.step);
         let pending = step.edits();
         let was_recreating = matches!(step, Step::Recreate(_));
         let reconciles = match answer {
-            Answer::Drifted(DriftReport { missing, is_repairable, is_prunable, edits }) => {
-                if is_prunable {
-                    self.protection.requested.get_or_insert(now);
-                }
+            Answer::Drifted(DriftReport { missing, is_repairable, edits, .. }) => {
                 // A contested object stays so for as long as it is edited.
-                let contested = Vec::from_iter(edits.iter().filter(|it| self.drift.corrections.is_contested(it)));
-                self.drift.corrections.recent.retain(|target, times| {
+                let contested = Vec::from_iter(edits.iter().filter(|it| self.is_contested(it)));
+                self.recent.retain(|target, times| {
                     if !contested.iter().any(|it| it.target == *target) {
                         times.retain(|at| at.after(WINDOW) > now);
                     }
                     !times.is_empty()
                 });
-                if missing > 0 && (is_repairable || self.precedes_change()) {
-                    self.drift.corrections.step = Step::Recreate(edits);
-                    return;
+                if missing > 0 && (is_repairable || latitude.precedes_change) {
+                    self.step = Step::Recreate(edits);
+                    return Sequel::Correction;
                 }
-                if missing == 0 && self.corrects_drift() && edits.iter().any(|it| self.drift.corrections.is_due(it)) {
-                    self.drift.corrections.step = Step::Correct(edits);
-                    return;
+                if missing == 0 && latitude.corrects && edits.iter().any(|it| self.is_due(it)) {
+                    self.step = Step::Correct(edits);
+                    return Sequel::Correction;
                 }
-                self.report_edits(&edits, None, out);
+                self.report_edits(&edits, None, latitude, out);
                 missing > 0
             }
             Answer::Corrected(correction) => {
-                self.report_edits(pending, None, out);
+                self.report_edits(pending, None, latitude, out);
                 let is_corrected = |edit: &&ObjectEdit| match &correction {
                     Correction::Applied(targets) => targets.contains(&edit.target),
-                    Correction::RenderChanged => self.drift.corrections.is_due(edit),
+                    Correction::RenderChanged => self.is_due(edit),
                 };
                 let corrected = Vec::from_iter(pending.iter().filter(is_corrected));
                 for edit in &corrected {
-                    self.drift.corrections.recent.entry(edit.target.clone()).or_default().push(now);
+                    self.recent.entry(edit.target.clone()).or_default().push(now);
                 }
                 if correction != Correction::RenderChanged && !corrected.is_empty() {
                     let lines = Vec::from_iter(corrected.iter().map(|it| drift::describe(&it.target, &it.fields)));
@@ -149,7 +184,7 @@ impl App {
                 correction == Correction::RenderChanged
             }
             Answer::Failed(failure) | Answer::Refused(failure) if !pending.is_empty() || was_recreating => {
-                self.report_edits(pending, Some(&failure.reason), out);
+                self.report_edits(pending, Some(&failure.reason), latitude, out);
                 if was_recreating {
                     let message = format!("missing objects are not recreated: {}", failure.message);
                     out.push(Effect::Warn(Failure { message, ..failure }));
@@ -159,42 +194,30 @@ impl App {
             }
             _ => false,
         };
-        self.lifecycle.pop();
-        if reconciles && !self.precedes_change() {
-            self.reschedule(Cause::DriftDetected, now, out);
-        } else {
-            self.plan_drift_check(now);
-        }
-    }
-
-    /// A correction would change the plan that somebody is about to approve.
-    fn corrects_drift(&self) -> bool {
-        self.input().and_then(|it| it.drift()).is_some_and(|it| it.corrects)
-            && !self.is_change_awaiting_approval()
-            && !self.is_frozen_application()
+        if reconciles && !latitude.precedes_change { Sequel::Reconciliation } else { Sequel::NextCheck }
     }
 
     /// Sets the condition `Drifted` from the edits that stay. `failure` is the reason why the correction failed.
-    fn report_edits(&mut self, edits: &[ObjectEdit], failure: Option<&str>, out: &mut Outbox) {
+    fn report_edits(&mut self, edits: &[ObjectEdit], failure: Option<&str>, latitude: Latitude, out: &mut Outbox) {
         let line = |edit: &ObjectEdit| {
             let why = match &edit.state {
                 EditState::Rejected(reason) => {
                     return Some(format!("{}: the API server refuses to apply it ({reason})", edit.target));
                 }
                 EditState::Taken(owner) => return Some(format!("{}: it now belongs to {owner}", edit.target)),
-                _ if !self.corrects_drift() => return Some(drift::describe(&edit.target, &edit.fields)),
+                _ if !latitude.corrects => return Some(drift::describe(&edit.target, &edit.fields)),
                 EditState::WouldDeleteData => "that would delete PVCs",
-                EditState::Correctable if self.drift.corrections.is_contested(edit) => CONTESTED,
+                EditState::Correctable if self.is_contested(edit) => CONTESTED,
                 EditState::Correctable => failure?,
             };
             Some(format!("{} (not corrected: {why})", drift::describe(&edit.target, &edit.fields)))
         };
-        let lines = Vec::from_iter(edits.iter().filter(|_| self.detects_drift()).filter_map(line));
-        if lines != self.facts.edited {
+        let lines = Vec::from_iter(edits.iter().filter(|_| latitude.detects).filter_map(line));
+        if lines != *self.edited {
             if !lines.is_empty() {
                 out.push(Effect::Warn(Failure::new(OBJECTS_EDITED, lines.join("; "))));
             }
-            self.facts.edited = lines;
+            *self.edited = lines;
         }
     }
 }

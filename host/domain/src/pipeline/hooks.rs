@@ -1,40 +1,65 @@
-//! The hook queues: what comes into them, and what the runs of their hooks lead to.
+//! The hook queues: what comes into them, what may start, and what the end of a run leads to.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::App;
-use super::answers::failure_of;
-use super::event_hooks::{ObjectRun, is_for_objects};
+use self::events::{ObjectRun, is_for_objects};
+use super::Tracked;
+use super::bindings::Bindings;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
 use super::outbox::Outbox;
-use super::task::{HookTask, RunAt, Task};
-use crate::effect::{Cause, Effect, Work};
-use crate::event::{Answer, Failure};
-use crate::hook::{Change, FailurePolicy, HookDeclaration, RateLimit, Trigger};
+use super::package::Package;
+use super::task::HookTask;
+use super::throttle::Budget;
+use crate::approval::APPROVAL_REQUIRED;
+use crate::effect::{Cause, Effect};
+use crate::event::Failure;
+use crate::hook::{Change, HookDeclaration, Trigger};
+use crate::identity::ApplicationId;
 use crate::limits;
 use crate::pace::RateLimiter;
-use crate::queue::{Entry, OnFailure, Queue, Time};
+use crate::queue::{Backoff, Entry, OnFailure, Queue, Ticket, Time};
 use crate::reason::Code;
-use crate::status::Condition;
+use crate::request::{RETRY, SKIP_HOOKS};
 use crate::status::throttled::Throttle;
+
+mod events;
 
 /// Reason of a failure for want of a snapshot.
 pub const NOT_SYNCHRONISED: &str = Code::BindingNotSynchronised.as_str();
 
 /// The suffix of the queues for the synchronization runs that the release waits for.
-pub(super) const SYNCHRONIZATION_QUEUE: &str = "/sync";
+const SYNCHRONIZATION_QUEUE: &str = "/sync";
 
 /// What is told of a binding whose snapshot cannot be trusted.
 pub(crate) fn not_synchronised(hook: &str, binding: &str, why: &str) -> String {
     format!("hook '{hook}': binding '{binding}' is not synchronised: {why}")
 }
 
-/// What is remembered of the runs of each hook.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct HookRuns {
-    /// The hook that the head of the lifecycle queue runs.
-    pub(super) in_lifecycle: Option<String>,
-    /// The onStartup hooks that have succeeded.
-    pub(super) started: BTreeSet<String>,
+/// A failure of a hook that failed so often in a row, with what an operator can do once that is too often.
+pub(crate) fn again_and_again(failure: Failure, hook: &str, times: u32) -> Failure {
+    if times < limits::BREAKER_FAILURES {
+        return failure;
+    }
+    let known = failure.hint.as_ref().map(|hint| format!("{hint}; ")).unwrap_or_default();
+    let skip = match crate::attachment::owner(hook) {
+        Some(_) => String::new(),
+        None => format!("; to skip it, set the annotation {SKIP_HOOKS}={hook}"),
+    };
+    let hint = format!("{known}it is retried immediately when the annotation {RETRY} changes{skip}");
+    Failure { message: format!("{} ({times} failures in a row)", failure.message), hint: Some(hint), ..failure }
+}
+
+/// The queues, and what is remembered of the runs of each hook.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct HookQueues {
+    queues: BTreeMap<String, Queue<HookTask>>,
+    backoff: Backoff,
+    on_failure: OnFailure,
+    /// The last failure of each hook that fails, and how many it has had in a row.
+    failing: Tracked<BTreeMap<String, (Failure, u32)>>,
+    /// Why a run was not queued.
+    overflow: Tracked<Option<String>>,
     /// Hooks that had something to do while they were skipped.
     missed: BTreeSet<String>,
     /// What is left of their rate limits.
@@ -42,27 +67,61 @@ pub(super) struct HookRuns {
     /// Until when the next change counts as part of a burst.
     bursts: BTreeMap<String, Time>,
     /// A hook without an entry has seen the current state of its objects, and waits for nothing.
-    pub(super) for_objects: BTreeMap<String, ObjectRun>,
+    for_objects: BTreeMap<String, ObjectRun>,
     /// When a hook that triggers itself may next run for its objects.
-    pub(super) slowed_until: BTreeMap<String, Time>,
-}
-
-impl HookRuns {
-    pub(super) fn package_replaced(&mut self) {
-        self.paces.clear();
-        self.for_objects.clear();
-        self.slowed_until.clear();
-        self.missed.clear();
-        self.started.clear();
-    }
+    slowed_until: BTreeMap<String, Time>,
 }
 
 /// What keeps tasks of hooks from starting.
-struct Busy {
+pub(super) struct Busy {
     /// Hooks that run: never one twice at once.
     running: BTreeSet<String>,
     /// Hooks with a synchronization run that has not succeeded: events come after it.
     synchronising: BTreeSet<String>,
+    /// Hooks with a snapshot that cannot be trusted.
+    without_snapshot: BTreeSet<String>,
+}
+
+impl Busy {
+    fn allows(&self, task: &HookTask) -> bool {
+        looked();
+        let is_early = matches!(task.trigger, Trigger::Events(_)) && self.synchronising.contains(&task.hook);
+        !is_early && !self.running.contains(&task.hook) && !self.lacks_snapshot(task)
+    }
+
+    /// Whether a task waits for a snapshot. It lets others pass even if it has failed: a run that is under way when a snapshot
+    /// is lost fails for that reason, and another hook of the queue may be what repairs the snapshot.
+    fn lacks_snapshot(&self, task: &HookTask) -> bool {
+        self.without_snapshot.contains(&task.hook)
+    }
+
+    fn picks_at(&self, queue: &Queue<HookTask>) -> Option<Time> {
+        queue.picks_at_passing(|task| self.allows(task), |task| self.lacks_snapshot(task))
+    }
+}
+
+/// The head of a queue that nothing but the budget keeps from starting.
+pub(super) struct NextRun {
+    queue: String,
+    task: HookTask,
+    /// Its failures in the queue.
+    failures: u32,
+    /// Whether it has answered "not yet" before.
+    has_waited: bool,
+}
+
+impl NextRun {
+    pub(super) fn task(&self) -> &HookTask {
+        &self.task
+    }
+
+    pub(super) fn is_repetition(&self) -> bool {
+        self.failures > 0 || self.has_waited
+    }
+
+    pub(super) fn attempt(&self) -> u32 {
+        self.failures.saturating_add(1)
+    }
 }
 
 #[cfg(test)]
@@ -77,83 +136,131 @@ fn looked() {
     LOOKS.with(|looks| looks.set(looks.get() + 1));
 }
 
-impl App {
-    pub(super) fn hook_due(&mut self, hook: &str, trigger: Trigger, now: Time) {
-        if !self.bindings.trigger_runs() {
-            return;
+impl HookQueues {
+    pub(super) fn new(id: &ApplicationId, backoff: Backoff) -> Self {
+        Self {
+            queues: BTreeMap::new(),
+            backoff,
+            on_failure: if id.is_module() { OnFailure::Block } else { OnFailure::BlockUntil(limits::BREAKER_FAILURES) },
+            failing: Tracked::default(),
+            overflow: Tracked::default(),
+            missed: BTreeSet::new(),
+            paces: BTreeMap::new(),
+            bursts: BTreeMap::new(),
+            for_objects: BTreeMap::new(),
+            slowed_until: BTreeMap::new(),
         }
-        if self.is_skipped(hook) {
-            self.runs.missed.insert(hook.to_owned());
-            return;
-        }
-        let Some(declaration) = self.declaration(hook) else { return };
-        // Readiness is not probed before the first apply.
-        if declaration.on_failure(&trigger) == FailurePolicy::NotReady && !self.facts.probes.contains_key(hook) {
-            return;
-        }
+    }
+
+    pub(super) fn take_news(&mut self) -> bool {
+        self.failing.take_touched() | self.overflow.take_touched()
+    }
+
+    // ---- what is under way ----
+
+    pub(super) fn queues(&self) -> &BTreeMap<String, Queue<HookTask>> {
+        &self.queues
+    }
+
+    pub(super) fn backoff(&self) -> Backoff {
+        self.backoff
+    }
+
+    pub(super) fn overflow(&self) -> Option<&str> {
+        self.overflow.as_deref()
+    }
+
+    /// Each hook that fails, with its last failure and how many it has had in a row.
+    pub(super) fn failing(&self) -> impl Iterator<Item = (&str, &Failure, u32)> {
+        self.failing.iter().map(|(hook, (failure, times))| (hook.as_str(), failure, *times))
+    }
+
+    /// The one that has failed most often; with equal numbers the first by name.
+    pub(super) fn worst_failure(&self) -> Option<(&str, &Failure, u32)> {
+        self.failing().min_by_key(|(.., times)| std::cmp::Reverse(*times))
+    }
+
+    pub(super) fn entries(&self) -> impl Iterator<Item = &Entry<HookTask>> {
+        self.queues.values().flat_map(Queue::iter)
+    }
+
+    pub(super) fn head(&self, queue: &str) -> Option<&Entry<HookTask>> {
+        self.queues.get(queue)?.head()
+    }
+
+    fn head_mut(&mut self, queue: &str) -> Option<&mut Entry<HookTask>> {
+        self.queues.get_mut(queue)?.head_mut()
+    }
+
+    /// The hooks that run.
+    pub(super) fn running(&self) -> impl Iterator<Item = &String> {
+        self.queues.values().filter_map(Queue::head).filter(|it| it.running.is_some()).map(|it| &it.task.hook)
+    }
+
+    pub(super) fn is_any_running(&self) -> bool {
+        self.running().next().is_some()
+    }
+
+    /// The name of the queue whose run has this ticket.
+    pub(super) fn queue_of(&self, ticket: Ticket) -> Option<&str> {
+        let mut queues = self.queues.iter();
+        queues.find(|(_, it)| it.head().is_some_and(|head| head.running == Some(ticket))).map(|(name, _)| name.as_str())
+    }
+
+    /// The synchronization runs that the release waits for.
+    pub(super) fn awaited(&self) -> impl Iterator<Item = &Entry<HookTask>> {
+        self.entries().filter(|it| it.task.awaited && !it.cancelled)
+    }
+
+    /// What keeps one of those from taking place now.
+    pub(super) fn stuck_synchronization(&self, bindings: &Bindings) -> Option<Failure> {
+        self.entries().filter(|entry| entry.task.awaited && entry.running.is_none()).find_map(|entry| {
+            entry.failure.clone().or_else(|| {
+                let (binding, why) = bindings.problem_of(&entry.task.hook)?;
+                Some(Failure::new(NOT_SYNCHRONISED, not_synchronised(&entry.task.hook, binding, why)))
+            })
+        })
+    }
+
+    /// The failures of the runs that wait before they delete data.
+    pub(super) fn awaiting_approval(&self) -> impl Iterator<Item = &Failure> {
+        let heads = self.queues.values().filter_map(Queue::head).filter(|head| !head.cancelled);
+        heads.filter_map(|head| head.failure.as_ref()).filter(|it| it.reason == APPROVAL_REQUIRED)
+    }
+
+    // ---- adding runs ----
+
+    /// Queues the runs of a hook for a trigger. Changes in a burst are collected.
+    pub(super) fn add(&mut self, declaration: &HookDeclaration, trigger: Trigger, now: Time) {
+        let hook = &declaration.name;
         let collects = matches!(trigger, Trigger::Events(_));
         let tasks = self.without_awaited(hook, trigger).map(|it| declaration.by_queue(it)).unwrap_or_default();
         let mut start = now;
         if collects {
             let until = now.after(limits::EVENT_DEBOUNCE);
-            self.runs.bursts.retain(|_, until| *until > now);
-            start = self.runs.bursts.insert(hook.to_owned(), until).map_or(now, |_| until);
+            self.bursts.retain(|_, until| *until > now);
+            start = self.bursts.insert(hook.clone(), until).map_or(now, |_| until);
             self.end_wait_for_objects(hook, start);
         }
         for (queue, trigger) in tasks {
-            self.enqueue_hook(queue, HookTask { hook: hook.to_owned(), trigger, awaited: false }, start);
+            self.enqueue(queue, HookTask { hook: hook.clone(), trigger, awaited: false }, start);
         }
     }
 
     /// Leaves out what a synchronization run that has not begun will see; nothing if that is all.
     fn without_awaited(&self, hook: &str, trigger: Trigger) -> Option<Trigger> {
         let Trigger::Events(mut changes) = trigger else { return Some(trigger) };
-        let waiting: Vec<&Vec<String>> = self
-            .synchronizations(hook)
-            .filter(|(entry, _)| entry.running.is_none())
-            .map(|(_, bindings)| bindings)
-            .collect();
-        changes.retain(|change| !waiting.iter().any(|bindings| bindings.contains(&change.binding)));
+        for entry in self.entries().filter(|it| it.task.hook == hook && it.running.is_none()) {
+            if let Trigger::Synchronization(bindings) = &entry.task.trigger {
+                changes.retain(|change| !bindings.contains(&change.binding));
+            }
+        }
         (!changes.is_empty()).then_some(Trigger::Events(changes))
     }
 
-    /// The synchronization runs of a hook that have not succeeded, with their bindings.
-    fn synchronizations(&self, hook: &str) -> impl Iterator<Item = (&Entry<HookTask>, &Vec<String>)> {
-        let entries = self.hooks.values().flat_map(Queue::iter).filter(move |entry| entry.task.hook == hook);
-        entries.filter_map(|entry| match &entry.task.trigger {
-            Trigger::Synchronization(bindings) => Some((entry, bindings)),
-            _ => None,
-        })
-    }
-
-    /// What keeps a synchronization run that is waited for from taking place now.
-    pub(super) fn stuck_synchronization(&self) -> Option<Failure> {
-        let entries = self.hooks.values().flat_map(Queue::iter);
-        entries.filter(|entry| entry.task.awaited && entry.running.is_none()).find_map(|entry| {
-            entry.failure.clone().or_else(|| {
-                let (binding, why) = self.degraded(&entry.task.hook)?;
-                Some(Failure::new(NOT_SYNCHRONISED, not_synchronised(&entry.task.hook, binding, why)))
-            })
-        })
-    }
-
-    /// A synchronization run has not succeeded: its repetition sees what has changed meanwhile.
-    pub(super) fn forget_changes(&mut self, hook: &str, bindings: &[String]) {
-        for queue in self.hooks.values_mut() {
-            for entry in queue.iter_mut().filter(|entry| entry.running.is_none() && entry.task.hook == hook) {
-                if let Trigger::Events(changes) = &mut entry.task.trigger {
-                    changes.retain(|change| !bindings.contains(&change.binding));
-                }
-            }
-            queue.retain_waiting(|task| !matches!(&task.trigger, Trigger::Events(changes) if changes.is_empty()));
-        }
-    }
-
     /// One dirty flag for each hook and kind of trigger: what waits already takes the new changes along.
-    pub(super) fn enqueue_hook(&mut self, queue: String, task: HookTask, start: Time) {
-        let on_failure =
-            if self.id.is_module() { OnFailure::Block } else { OnFailure::BlockUntil(limits::BREAKER_FAILURES) };
-        let queue = self.hooks.entry(queue).or_insert_with(|| Queue::new(self.intervals.hooks, on_failure));
+    pub(super) fn enqueue(&mut self, queue: String, task: HookTask, start: Time) {
+        let queue = self.queues.entry(queue).or_insert_with(|| Queue::new(self.backoff, self.on_failure));
         for entry in queue.iter_mut().filter(|entry| entry.running.is_none() && entry.task.hook == task.hook) {
             match (&mut entry.task.trigger, &task.trigger) {
                 (Trigger::Events(waiting), Trigger::Events(new)) => {
@@ -165,210 +272,14 @@ impl App {
             }
         }
         if let Err(full) = queue.push(task, start) {
-            self.facts.dropped = Some(full.to_string());
+            *self.overflow = Some(full.to_string());
         }
     }
 
-    pub(super) fn pump_hooks(&mut self, now: Time, out: &mut Outbox) {
-        let idle = self.hooks.iter().filter(|(_, queue)| queue.is_idle());
-        let mut names: Vec<String> = idle.map(|(name, _)| name.clone()).collect();
-        if names.is_empty() || self.are_hooks_held() {
-            return;
-        }
-        let mut busy = self.busy();
-        // The queues share the budget, so the run that has waited longest is first.
-        names.sort_by_cached_key(|name| self.hooks.get(name).and_then(|queue| self.picks_at(queue, &busy)));
-        for name in names {
-            while let Some(task) = self.pick_hook(&name, &busy, now) {
-                // A repetition has waited for its pause already.
-                let repeats = self.hooks.get(&name).and_then(Queue::head).is_some_and(|head| head.failures > 0);
-                let slowed_until =
-                    self.runs.slowed_until.get(&task.hook).filter(|it| **it > now && is_for_objects(&task));
-                if let Some((&until, head)) = slowed_until.zip(self.hooks.get_mut(&name).and_then(Queue::head_mut)) {
-                    head.not_before = until;
-                    continue;
-                }
-                if let Some(limit) = self.limit_of(&task).filter(|_| !repeats) {
-                    let next = self.runs.paces.get(&task.hook).copied().unwrap_or_default().next(limit, now);
-                    if next > now {
-                        // It waits beside the queue, so to say: others pass.
-                        if let Some(head) = self.hooks.get_mut(&name).and_then(Queue::head_mut) {
-                            head.not_before = next;
-                        }
-                        self.report_delay(Throttle::RateLimit, vec![task.hook], next, out);
-                        continue;
-                    }
-                }
-                let has_waited = self.runs.for_objects.get(&task.hook) == Some(&ObjectRun::Waiting);
-                let is_part_of_change = task.awaited && !repeats && !has_waited && self.is_serving_user();
-                if !is_part_of_change && self.delays_run(now, out) {
-                    break;
-                }
-                // There are only as many first synchronization runs as there are bindings.
-                let is_free =
-                    matches!(task.trigger, Trigger::Synchronization(_)) || self.controllers.is_for_change(&task);
-                if repeats || has_waited || !is_free {
-                    self.budget.runs.spend(&task.hook, 1, now);
-                }
-                busy.running.insert(task.hook.clone());
-                self.start_hook(&name, &task, now, out);
-                break;
-            }
-        }
-    }
-
-    /// The task of a queue that may start now; it is the head then.
-    fn pick_hook(&mut self, queue: &str, busy: &Busy, now: Time) -> Option<HookTask> {
-        let place = self.hooks.get(queue)?.find_passing(
-            now,
-            |task| self.is_free(task, busy),
-            |task| self.lacks_snapshot(task),
-        )?;
-        self.hooks.get_mut(queue)?.bring(place).map(|head| head.task.clone())
-    }
-
-    /// What keeps tasks from starting, found in one pass over all of them.
-    fn busy(&self) -> Busy {
-        let heads = self.hooks.values().filter_map(Queue::head).filter(|head| head.running.is_some());
-        let running = heads.map(|head| head.task.hook.clone()).chain(self.runs.in_lifecycle.clone());
-        let entries = self.hooks.values().flat_map(Queue::iter).inspect(|_| looked());
-        let synchronising = entries.filter(|entry| matches!(entry.task.trigger, Trigger::Synchronization(_)));
-        Busy { running: running.collect(), synchronising: synchronising.map(|entry| entry.task.hook.clone()).collect() }
-    }
-
-    fn start_hook(&mut self, queue: &str, task: &HookTask, now: Time, out: &mut Outbox) {
-        let Some(head) = self.hooks.get_mut(queue).and_then(Queue::head_mut) else { return };
-        if let Trigger::Schedule(name) = &task.trigger {
-            self.schedules.begin(&task.hook, name);
-        }
-        let hooks = self.loaded.as_ref().map_or(&[][..], |it| &it.hooks);
-        let (hook, trigger, attempt) = (task.hook.clone(), task.trigger.clone(), head.failures.saturating_add(1));
-        let work =
-            self.controllers.work_of(task, hooks).unwrap_or(Work::RunHook { hook, trigger, attempt, object: None });
-        head.running = Some(out.start(work));
-        if is_for_objects(task) {
-            self.runs.for_objects.remove(&task.hook);
-        }
-        let limit = self.declaration(&task.hook).and_then(|declaration| declaration.rate_limit);
-        if let Some(limit) = limit {
-            self.runs.paces.entry(task.hook.clone()).or_default().begun(limit, now);
-        }
-    }
-
-    /// The limit that a task waits for: synchronization runs are as many as there are bindings, whatever happens.
-    fn limit_of(&self, task: &HookTask) -> Option<RateLimit> {
-        let limited = matches!(task.trigger, Trigger::Schedule(_) | Trigger::Events(_));
-        self.declaration(&task.hook).and_then(|declaration| declaration.rate_limit).filter(|_| limited)
-    }
-
-    /// Whether a task could start: its hook does not run already, all its snapshots can be trusted, and events come
-    /// after the synchronization.
-    fn is_free(&self, task: &HookTask, busy: &Busy) -> bool {
-        looked();
-        let early = matches!(task.trigger, Trigger::Events(_)) && busy.synchronising.contains(&task.hook);
-        !early && !busy.running.contains(&task.hook) && !self.lacks_snapshot(task)
-    }
-
-    /// Whether a task waits for a snapshot. It lets others pass even if it has failed: a run that is under way when a snapshot
-    /// is lost fails for that reason, and another hook of the queue may be what repairs the snapshot.
-    fn lacks_snapshot(&self, task: &HookTask) -> bool {
-        self.degraded(&task.hook).is_some()
-    }
-
-    pub(super) fn is_running_in_queue(&self, hook: &str) -> bool {
-        let heads = self.hooks.values().filter_map(Queue::head);
-        heads.into_iter().any(|head| head.running.is_some() && head.task.hook == hook)
-    }
-
-    /// When a hook queue has something to start, if nothing else happens.
-    pub(super) fn hooks_wake(&self) -> Option<Time> {
-        let mut idle = self.hooks.values().filter(|queue| queue.is_idle()).peekable();
-        idle.peek().filter(|_| !self.are_hooks_held())?;
-        let busy = self.busy();
-        let due = idle.filter_map(|queue| self.picks_at(queue, &busy)).min()?;
-        // A delay has to be reported when it begins.
-        Some(if self.is_run_delay_reported() { due.max(self.budget.next_run_at()) } else { due })
-    }
-
-    fn picks_at(&self, queue: &Queue<HookTask>, busy: &Busy) -> Option<Time> {
-        queue.picks_at_passing(|task| self.is_free(task, busy), |task| self.lacks_snapshot(task))
-    }
-
-    /// Whether an operator wants a hook not to run.
-    pub(super) fn is_skipped(&self, hook: &str) -> bool {
-        self.input().is_some_and(|input| input.requests.skip_hooks.iter().any(|name| name == hook))
-    }
-
-    /// The hooks that an operator skips are others: what waits for those that are skipped now is dropped; those that run
-    /// again see everything once.
-    pub(super) fn skips_changed(&mut self, now: Time) {
-        let skipped = self.input().map(|input| input.requests.skip_hooks.clone()).unwrap_or_default();
-        for queue in self.hooks.values_mut() {
-            queue.retain_waiting(|task| {
-                let stays = !skipped.contains(&task.hook);
-                if !stays {
-                    self.runs.missed.insert(task.hook.clone());
-                }
-                stays
-            });
-        }
-        self.hooks.retain(|_, queue| !queue.is_empty());
-        self.facts.failing_hooks.retain(|hook, _| !skipped.contains(hook));
-        if self.facts.manifests == Condition::True {
-            self.probe_readiness(now);
-        }
-        let again: Vec<String> = self.runs.missed.iter().filter(|hook| !skipped.contains(hook)).cloned().collect();
-        for hook in again {
-            self.runs.missed.remove(&hook);
-            let Some(declaration) = self.declaration(&hook) else { continue };
-            let bindings: Vec<String> = declaration.kubernetes().map(|binding| binding.name.clone()).collect();
-            if self.is_listening() && !bindings.is_empty() && declaration.controller().is_none() {
-                self.hook_due(&hook, Trigger::Synchronization(bindings), now);
-            }
-        }
-    }
-
-    /// A binding of a hook whose snapshot cannot be trusted, with the reason.
-    pub(super) fn degraded(&self, hook: &str) -> Option<(&str, &str)> {
-        if self.facts.degraded.is_empty() {
-            return None;
-        }
-        let first = (hook.to_owned(), String::new());
-        let ((known, binding), why) = self.facts.degraded.range(first..).next()?;
-        (known == hook).then_some((binding.as_str(), why.as_str()))
-    }
-
-    pub(super) fn binding_state(&mut self, hook: String, binding: String, problem: Option<String>) {
-        let key = (hook, binding);
-        match problem {
-            Some(why) => {
-                self.facts.degraded.insert(key, why);
-            }
-            None if self.facts.degraded.remove(&key).is_some() => {
-                // A reconciliation that failed for want of this snapshot need not wait any longer.
-                let waits = self.lifecycle.head().and_then(|head| head.failure.as_ref());
-                if waits.is_some_and(|failure| failure.reason == NOT_SYNCHRONISED) {
-                    self.lifecycle.hurry();
-                }
-            }
-            None => {}
-        }
-    }
-
-    pub(super) fn cancel_hook_runs(&mut self, cause: Cause, out: &mut Outbox) {
-        for queue in self.hooks.values_mut() {
-            if let Some(ticket) = queue.cancel_all(cause.stops_operations()) {
-                out.push(Effect::Cancel(ticket, cause));
-            }
-        }
-        self.hooks.retain(|_, queue| !queue.is_empty());
-        self.facts.failing_hooks.clear();
-    }
-
-    pub(super) fn enqueue_synchronization(&mut self, now: Time) {
-        self.bindings.synchronise();
-        let hooks = self.loaded.as_ref().map(|loaded| loaded.hooks.clone()).unwrap_or_default();
-        let mut ordered: Vec<&HookDeclaration> = hooks.iter().filter(|it| it.controller().is_none()).collect();
+    /// Queues the first run of each hook for its snapshots.
+    pub(super) fn synchronise(&mut self, bindings: &mut Bindings, package: &Package, inputs: &Inputs, now: Time) {
+        bindings.synchronise();
+        let mut ordered = Vec::from_iter(package.hooks().iter().filter(|it| it.controller().is_none()));
         ordered.sort_by(|a, b| a.name.cmp(&b.name));
         for hook in ordered {
             let names = |wait: bool| -> Vec<String> {
@@ -382,8 +293,8 @@ impl App {
             if bindings.is_empty() {
                 continue;
             }
-            if self.is_skipped(&hook.name) {
-                self.runs.missed.insert(hook.name.clone());
+            if inputs.is_skipped(&hook.name) {
+                self.miss(&hook.name);
                 continue;
             }
             // One run for each queue of a hook; if one of its bindings is waited for, all are.
@@ -391,117 +302,228 @@ impl App {
                 let awaited =
                     matches!(&trigger, Trigger::Synchronization(names) if names.iter().any(|it| waited.contains(it)));
                 let queue = if awaited { queue + SYNCHRONIZATION_QUEUE } else { queue };
-                self.enqueue_hook(queue, HookTask { hook: hook.name.clone(), trigger, awaited }, now);
+                self.enqueue(queue, HookTask { hook: hook.name.clone(), trigger, awaited }, now);
             }
+        }
+    }
+
+    // ---- starting runs ----
+
+    /// Found in one pass over all tasks.
+    fn busy(&self, lifecycle: &Lifecycle, bindings: &Bindings) -> Busy {
+        let entries = self.entries().inspect(|_| looked());
+        let synchronising = entries.filter(|entry| matches!(entry.task.trigger, Trigger::Synchronization(_)));
+        Busy {
+            running: self.running().cloned().chain(lifecycle.running_hook().map(str::to_owned)).collect(),
+            synchronising: synchronising.map(|entry| entry.task.hook.clone()).collect(),
+            without_snapshot: bindings.problems().map(|(hook, ..)| hook.to_owned()).collect(),
+        }
+    }
+
+    fn idle(&self) -> impl Iterator<Item = (&String, &Queue<HookTask>)> {
+        self.queues.iter().filter(|(_, queue)| queue.is_idle())
+    }
+
+    /// The queues that could start a run, if there are any. They share the budget, so the one that has waited longest is first.
+    pub(super) fn waiting_queues(&self, lifecycle: &Lifecycle, bindings: &Bindings) -> Option<(Vec<String>, Busy)> {
+        let mut idle = Vec::from_iter(self.idle());
+        idle.first()?;
+        let busy = self.busy(lifecycle, bindings);
+        idle.sort_by_cached_key(|(_, queue)| busy.picks_at(queue));
+        Some((idle.into_iter().map(|(name, _)| name.clone()).collect(), busy))
+    }
+
+    /// When a queue has something to start, if nothing else happens.
+    pub(super) fn wake(&self, lifecycle: &Lifecycle, bindings: &Bindings) -> Option<Time> {
+        self.idle().next()?;
+        let busy = self.busy(lifecycle, bindings);
+        self.idle().filter_map(|(_, queue)| busy.picks_at(queue)).min()
+    }
+
+    /// Makes the task that may start now the head of its queue. One that has to keep a pace waits, and others pass it.
+    pub(super) fn next_run(
+        &mut self,
+        name: &str,
+        busy: &Busy,
+        package: &Package,
+        budget: &mut Budget,
+        now: Time,
+        out: &mut Outbox,
+    ) -> Option<NextRun> {
+        let queue = self.queues.get_mut(name)?;
+        loop {
+            let place = queue.find_passing(now, |task| busy.allows(task), |task| busy.lacks_snapshot(task))?;
+            let head = queue.bring(place)?;
+            let task = &head.task;
+            if let Some(until) = self.slowed_until.get(&task.hook).filter(|it| **it > now && is_for_objects(task)) {
+                head.not_before = *until;
+                continue;
+            }
+            // A repetition has waited for its pause already, and there are only as many synchronization runs as bindings.
+            let is_limited = head.failures == 0 && matches!(task.trigger, Trigger::Schedule(_) | Trigger::Events(_));
+            let limit = package.declaration(&task.hook).and_then(|it| it.rate_limit).filter(|_| is_limited);
+            let next = limit.map(|limit| self.paces.get(&task.hook).copied().unwrap_or_default().next(limit, now));
+            if let Some(next) = next.filter(|it| *it > now) {
+                budget.report_delay(Throttle::RateLimit, vec![task.hook.clone()], next, out);
+                head.not_before = next;
+                continue;
+            }
+            let has_waited = self.for_objects.get(&task.hook) == Some(&ObjectRun::Waiting);
+            return Some(NextRun { queue: name.to_owned(), task: task.clone(), failures: head.failures, has_waited });
+        }
+    }
+
+    pub(super) fn start(&mut self, run: &NextRun, ticket: Ticket, busy: &mut Busy, package: &Package, now: Time) {
+        let NextRun { queue, task, .. } = run;
+        busy.running.insert(task.hook.clone());
+        if is_for_objects(task) {
+            self.for_objects.remove(&task.hook);
+        }
+        if let Some(limit) = package.declaration(&task.hook).and_then(|it| it.rate_limit) {
+            self.paces.entry(task.hook.clone()).or_default().begun(limit, now);
+        }
+        if let Some(head) = self.head_mut(queue) {
+            head.running = Some(ticket);
+        }
+    }
+
+    pub(super) fn hurry(&mut self) {
+        self.queues.values_mut().for_each(Queue::hurry);
+    }
+
+    // ---- ending runs ----
+
+    /// The run of a queue has been answered. Returns its task, and whether that was cancelled meanwhile.
+    pub(super) fn end_run(&mut self, queue: &str) -> Option<(HookTask, bool)> {
+        let head = self.head_mut(queue)?;
+        head.running = None;
+        Some((head.task.clone(), head.cancelled))
+    }
+
+    /// The head of a queue runs again at this time.
+    pub(super) fn repeat_at(&mut self, queue: &str, at: Time) {
+        if let Some(head) = self.head_mut(queue) {
+            head.not_before = at;
+        }
+    }
+
+    /// The head of a queue gets no further run.
+    pub(super) fn pop(&mut self, name: &str) {
+        let Some(queue) = self.queues.get_mut(name) else { return };
+        queue.pop();
+        if queue.is_empty() {
+            self.queues.remove(name);
+        }
+    }
+
+    pub(super) fn succeed(&mut self, queue: &str, hook: &str) {
+        self.pop(queue);
+        self.forget_failure_of(hook);
+    }
+
+    /// The head of a queue has failed, and is repeated after its backoff.
+    pub(super) fn fail(&mut self, queue: &str, task: &HookTask, failure: Failure, now: Time) {
+        let times = self.failing.get(&task.hook).map_or(0, |(_, times)| *times).saturating_add(1);
+        self.failing.insert(task.hook.clone(), (failure.clone(), times));
+        if let Some(queue) = self.queues.get_mut(queue) {
+            queue.fail(failure, now);
+        }
+        if let Trigger::Synchronization(bindings) = &task.trigger {
+            self.forget_changes(&task.hook, bindings);
         }
     }
 
     /// The hook may still be failing in another queue.
-    pub(super) fn forget_failure_of(&mut self, hook: &str) {
-        let mut entries = self.hooks.values().flat_map(Queue::iter);
-        if self.facts.failing_hooks.contains_key(hook) && !entries.any(|it| it.task.hook == hook && it.failures > 0) {
-            self.facts.failing_hooks.remove(hook);
+    fn forget_failure_of(&mut self, hook: &str) {
+        if self.failing.contains_key(hook) && !self.entries().any(|it| it.task.hook == hook && it.failures > 0) {
+            self.failing.remove(hook);
         }
     }
 
-    pub(super) fn hook_answered(&mut self, queue_name: &str, answer: &Answer, now: Time, out: &mut Outbox) {
-        let Some(queue) = self.hooks.get_mut(queue_name) else { return };
-        let Some(head) = queue.head_mut() else { return };
-        head.running = None;
-        let hook = head.task.hook.clone();
-        let awaited = head.task.awaited;
-        let trigger = head.task.trigger.clone();
-        let dropped = head.cancelled;
-        if let Trigger::Action(call) = &trigger {
-            return self.action_answered(&call.id, answer, now, out);
-        }
-        let skipped = self.is_skipped(&hook);
-        let policy = self.declaration(&hook).map_or(FailurePolicy::Retry, |it| it.on_failure(&trigger));
-        if policy == FailurePolicy::NotReady && !dropped {
-            self.probed(&hook, failure_of(answer));
-        }
-        let is_for_one_object = super::controllers::is_step(&trigger) && self.is_controller(&hook);
-        if is_for_one_object && !dropped {
-            self.controllers.object_answered(&hook, answer, now, self.intervals.hooks);
-        }
-        let failure = failure_of(answer).filter(|_| !is_for_one_object);
-        if failure.as_ref().is_some_and(|it| !dropped && !skipped && self.wait_for_objects(queue_name, it, now)) {
-            return;
-        }
-        let next_attempt = failure
-            .as_ref()
-            .filter(|_| !dropped && !skipped)
-            .and_then(|it| self.next_scheduled_attempt(&hook, &trigger, it, now));
-        let Some(queue) = self.hooks.get_mut(queue_name) else { return };
-        if let Some((at, head)) = next_attempt.zip(queue.head_mut()) {
-            head.not_before = at;
-            return;
-        }
-        match (&trigger, &failure) {
-            (_, Some(_)) if dropped => {}
-            (Trigger::Schedule(name), Some(_)) if policy == FailurePolicy::Retry && !skipped => {
-                self.schedules.fail(&hook, name)
-            }
-            (Trigger::Schedule(name), _) => self.schedules.finish(&hook, name),
-            _ => {}
-        }
-        let mut values_changed = false;
-        match failure {
-            _ if dropped => {
-                queue.pop();
-            }
-            Some(_) if skipped => {
-                queue.pop();
-                self.runs.missed.insert(hook.clone());
-            }
-            Some(failure) => {
-                let allowed = policy != FailurePolicy::Retry;
-                // A failure that is allowed is in the record of the run, and nothing waits for anything.
-                if !allowed {
-                    let failing = self.facts.failing_hooks.entry(hook.clone()).or_default();
-                    failing.times = failing.times.saturating_add(1);
-                    failing.failure = failure.clone();
-                }
-                if let Some(queue) = self.hooks.get_mut(queue_name) {
-                    if allowed {
-                        queue.pop();
-                    } else {
-                        queue.fail(failure, now);
-                    }
-                }
-                if let (false, Trigger::Synchronization(bindings)) = (allowed, &trigger) {
-                    self.forget_changes(&hook, bindings);
-                    if matches!(answer, Answer::FailedWithoutBlocking(_)) {
-                        self.stop_awaiting(queue_name);
-                    }
+    /// A synchronization run has not succeeded: its repetition sees what has changed meanwhile.
+    fn forget_changes(&mut self, hook: &str, bindings: &[String]) {
+        for queue in self.queues.values_mut() {
+            for entry in queue.iter_mut().filter(|entry| entry.running.is_none() && entry.task.hook == hook) {
+                if let Trigger::Events(changes) = &mut entry.task.trigger {
+                    changes.retain(|change| !bindings.contains(&change.binding));
                 }
             }
-            None => {
-                queue.pop();
-                self.forget_failure_of(&hook);
-                if awaited {
-                    self.end_wait_for_synchronization(&hook);
+            queue.retain_waiting(|task| !matches!(&task.trigger, Trigger::Events(changes) if changes.is_empty()));
+        }
+    }
+
+    // ---- dropping runs ----
+
+    pub(super) fn remove_queue(&mut self, name: &str) {
+        self.queues.remove(name);
+    }
+
+    /// Drops such tasks, unless they run.
+    pub(super) fn drop_waiting(&mut self, mut goes: impl FnMut(&HookTask) -> bool) {
+        self.queues.values_mut().for_each(|queue| queue.retain_waiting(|task| !goes(task)));
+    }
+
+    fn drop_empty_queues(&mut self) {
+        self.queues.retain(|_, queue| !queue.is_empty());
+    }
+
+    pub(super) fn cancel_all(&mut self, cause: Cause, out: &mut Outbox) {
+        for ticket in self.queues.values_mut().filter_map(|it| it.cancel_all(cause.stops_operations())) {
+            out.push(Effect::Cancel(ticket, cause));
+        }
+        self.drop_empty_queues();
+        self.failing.clear();
+    }
+
+    /// Drops the runs whose binding the new settings have taken away.
+    pub(super) fn drop_outdated(&mut self, package: &Package) {
+        for hook in package.hooks().iter().filter(|it| it.depends_on_settings()) {
+            for entry in self.queues.values_mut().flat_map(Queue::iter_mut).filter(|it| it.task.hook == hook.name) {
+                if let Trigger::Events(changes) = &mut entry.task.trigger {
+                    changes.retain(|change| hook.kubernetes().any(|it| it.name == change.binding));
                 }
-                values_changed = matches!(answer, Answer::HookRan { values_changed: true });
             }
+            self.drop_waiting(|task| match &task.trigger {
+                _ if task.hook != hook.name => false,
+                Trigger::Schedule(name) => hook.schedules().all(|it| it.name != *name),
+                Trigger::Events(changes) => changes.is_empty(),
+                Trigger::Synchronization(_) => true,
+                Trigger::Lifecycle(_) | Trigger::Review(_) | Trigger::Action(_) => false,
+            });
+            self.forget_failure_of(&hook.name);
         }
-        if self.hooks.get(queue_name).is_some_and(Queue::is_empty) {
-            self.hooks.remove(queue_name);
-        }
-        self.queue_schedules(now);
-        // A run of the lifecycle that has not begun reads these values anyway.
-        let will_render = |entry: &Entry<Task>| matches!(entry.task, Task::Run { at: RunAt::Before(_), .. });
-        let read_later =
-            awaited || (!self.postponement.is_retrying() && self.lifecycle.iter().skip(1).any(will_render));
-        if values_changed && (!read_later || self.id.is_global()) {
-            self.reconcile_values(&hook, now, out);
-        }
+        self.drop_empty_queues();
+    }
+
+    pub(super) fn package_replaced(&mut self) {
+        self.paces.clear();
+        self.for_objects.clear();
+        self.slowed_until.clear();
+        self.missed.clear();
+    }
+
+    // ---- skipped hooks ----
+
+    /// A skipped hook had something to do.
+    pub(super) fn miss(&mut self, hook: &str) {
+        self.missed.insert(hook.to_owned());
+    }
+
+    /// Drops what waits for the hooks that are skipped now. Returns those that run again, and have missed something.
+    pub(super) fn follow_skips(&mut self, inputs: &Inputs) -> Vec<String> {
+        let waiting = self.entries().filter(|it| it.running.is_none() && inputs.is_skipped(&it.task.hook));
+        let dropped = Vec::from_iter(waiting.map(|it| it.task.hook.clone()));
+        self.missed.extend(dropped);
+        self.drop_waiting(|task| inputs.is_skipped(&task.hook));
+        self.drop_empty_queues();
+        self.failing.retain(|hook, _| !inputs.is_skipped(hook));
+        self.missed.extract_if(.., |hook| !inputs.is_skipped(hook)).collect()
     }
 }
 
 /// Adds changes to those that wait: the last one of an object wins, unless it would turn an appearance into a mere
 /// change. Beyond the bound the oldest go: the snapshot has the truth.
-pub(super) fn merge_changes(waiting: &mut Vec<Change>, new: &[Change]) {
+fn merge_changes(waiting: &mut Vec<Change>, new: &[Change]) {
     use crate::hook::WatchEventType::{Added, Modified};
     let key = |change: &Change| (change.binding.clone(), change.namespace.clone(), change.name.clone());
     let mut at: BTreeMap<_, usize> = waiting.iter().enumerate().map(|(index, change)| (key(change), index)).collect();

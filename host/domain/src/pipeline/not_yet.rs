@@ -2,34 +2,45 @@
 //!
 //! It delays only a change; see `postponed_hook`. Between its attempts, drift checks repair the deployed revision.
 
-use super::App;
-use super::outbox::Outbox;
-use super::task::Task;
+use std::time::Duration;
+
+use super::Tracked;
+use super::hooks::HookQueues;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
+use super::package::Package;
 use crate::event::Failure;
-use crate::queue::{Entry, Queue, Time};
+use crate::queue::Time;
 use crate::reason::Code;
 
-/// The hook that the lifecycle waits for.
+/// The last hook that answered "not yet", until it succeeds or the spec changes.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct HookWait(Tracked<Option<WaitingHook>>);
+
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct WaitingHook {
+struct WaitingHook {
     hook: String,
     since: Time,
     message: String,
 }
 
-impl App {
-    /// Delays the head of the lifecycle queue. False if the failure is a real one, or has become one.
-    pub(super) fn wait_for_hook(&mut self, failure: &mut Failure, now: Time, out: &mut Outbox) -> bool {
-        let is_waiting = failure.reason == Code::HookNotYet && !self.id.is_module();
-        let Some(hook) = self.next_lifecycle_hook().filter(|_| is_waiting) else { return false };
-        if self.postpone_hook(failure, now, out) {
-            return true;
-        }
-        if self.release && !self.maintenance() {
-            self.drift.next.get_or_insert(now);
-        }
-        let since = self.facts.waiting.as_ref().filter(|it| it.hook == hook).map_or(now, |it| it.since);
-        let timeout = self.change_timeout();
+impl WaitingHook {
+    fn is_synchronising(&self, hooks: &HookQueues) -> bool {
+        hooks.awaited().any(|it| it.task.hook == self.hook)
+    }
+}
+
+impl HookWait {
+    /// Delays the head of the lifecycle queue. False if the deadline has passed, which `failure` says then.
+    pub(super) fn delay(
+        &mut self,
+        hook: String,
+        failure: &mut Failure,
+        timeout: Duration,
+        lifecycle: &mut Lifecycle,
+        now: Time,
+    ) -> bool {
+        let since = self.0.as_ref().filter(|it| it.hook == hook).map_or(now, |it| it.since);
         let deadline = since.after(timeout);
         if now >= deadline {
             *failure = Code::HookWaitTimedOut
@@ -37,60 +48,60 @@ impl App {
                 .hint("provide what the hook waits for, and end its backoff with `barbless retry`; spec.release.timeout sets the deadline");
             return false;
         }
-        let delay = self.intervals.lifecycle.wait(1, failure.retry_after_ms);
-        self.facts.waiting = Some(WaitingHook { hook, since, message: failure.message.clone() });
-        self.facts.hook_is_waiting();
-        if let Some(head) = self.lifecycle.head_mut() {
-            (head.not_before, head.failure) = (now.after(delay).min(deadline), None);
-        }
+        *self.0 = Some(WaitingHook { hook, since, message: failure.message.clone() });
+        lifecycle.await_hook(now.after(lifecycle.backoff().wait(1, failure.retry_after_ms)).min(deadline));
         true
     }
 
     /// The same for a synchronization run that the release waits for. Returns its deadline, unless that has passed.
-    pub(super) fn wait_for_synchronization(&mut self, hook: &str, failure: &Failure, now: Time) -> Option<Time> {
-        let earlier = self.facts.waiting.as_ref().filter(|it| self.awaits_synchronization_of(&it.hook));
+    pub(super) fn delay_synchronization(
+        &mut self,
+        hook: &str,
+        failure: &Failure,
+        timeout: Duration,
+        hooks: &HookQueues,
+        now: Time,
+    ) -> Option<Time> {
+        let earlier = self.0.as_ref().filter(|it| it.is_synchronising(hooks));
         let since = earlier.map_or(now, |it| it.since);
-        let deadline = since.after(self.change_timeout());
         if earlier.is_none_or(|it| it.hook == hook) {
-            self.facts.waiting = Some(WaitingHook { hook: hook.to_owned(), since, message: failure.message.clone() });
+            *self.0 = Some(WaitingHook { hook: hook.to_owned(), since, message: failure.message.clone() });
         }
-        (now < deadline).then_some(deadline)
+        Some(since.after(timeout)).filter(|deadline| now < *deadline)
     }
 
-    pub(super) fn end_wait_for_synchronization(&mut self, hook: &str) {
-        if self.facts.waiting.as_ref().is_some_and(|it| it.hook == hook) {
-            self.facts.waiting = None;
-        }
+    pub(super) fn end(&mut self) {
+        *self.0 = None;
     }
 
-    fn awaits_synchronization_of(&self, hook: &str) -> bool {
-        let mut entries = self.hooks.values().flat_map(Queue::iter);
-        entries.any(|it| it.task.hook == hook && it.task.awaited && !it.cancelled)
-    }
-
-    /// The hook at the head of the lifecycle queue has succeeded.
-    pub(super) fn end_wait_for_hook(&mut self) {
-        if let Some(head) = self.lifecycle.head() {
-            self.postponement.hook_succeeded(&head.task);
-        }
-        if self.waiting_hook().is_some() {
-            self.facts.waiting = None;
+    pub(super) fn end_for(&mut self, hook: &str) {
+        if self.0.as_ref().is_some_and(|it| it.hook == hook) {
+            self.end();
         }
     }
 
-    /// What the hook at the head of the lifecycle queue waits for.
-    pub(crate) fn waiting_hook(&self) -> Option<&str> {
-        let waiting = self.facts.waiting.as_ref()?;
-        if self.awaits_synchronization_of(&waiting.hook) {
-            return Some(&waiting.message);
-        }
-        let (stage, index) = self.current_operation()?.task.stage()?;
-        (self.hooks_at(stage).get(index) == Some(&waiting.hook) && !self.is_skipped(&waiting.hook))
-            .then_some(&waiting.message)
+    /// Whether a hook has answered so, even if nothing waits for it now.
+    pub(super) fn has_begun(&self) -> bool {
+        self.0.is_some()
     }
 
-    /// The head of the lifecycle queue, or the task behind a drift check.
-    pub(crate) fn current_operation(&self) -> Option<&Entry<Task>> {
-        self.lifecycle.iter().find(|it| it.task != Task::CheckDrift)
+    /// What the hook waits for, if the lifecycle waits for that hook.
+    pub(super) fn message(
+        &self,
+        lifecycle: &Lifecycle,
+        hooks: &HookQueues,
+        package: &Package,
+        inputs: &Inputs,
+    ) -> Option<&str> {
+        let waiting = self.0.as_ref()?;
+        let is_next = || {
+            let next = lifecycle.current_operation().and_then(|it| package.hook_of(&it.task, inputs));
+            next.as_ref() == Some(&waiting.hook) && !inputs.is_skipped(&waiting.hook)
+        };
+        (waiting.is_synchronising(hooks) || is_next()).then_some(waiting.message.as_str())
+    }
+
+    pub(super) fn take_news(&mut self) -> bool {
+        self.0.take_touched()
     }
 }

@@ -6,16 +6,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::App;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
 use super::outbox::Outbox;
 use super::task::{EnableAt, RunAt, Task};
 use crate::application::ApplicationInput;
 use crate::effect::Effect;
 use crate::event::{Failure, Rendered};
-use crate::queue::Time;
+use crate::queue::{Backoff, Time};
 use crate::reason::Code;
-
-const FIRST_HOOK: Task = Task::Run { at: RunAt::Before(0), applies: 0, changed: false };
 
 /// What decides whether a waiting hook holds up the reconciliation.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -75,27 +74,38 @@ impl Postponement {
     pub(super) fn is_retrying(&self) -> bool {
         self.hook.as_ref().is_some_and(|it| it.phase == Phase::Retrying)
     }
-}
 
-impl App {
-    /// Continues without the hook that has answered "not yet". False if there may be a change for it to delay.
-    pub(super) fn postpone_hook(&mut self, failure: &Failure, now: Time, out: &mut Outbox) -> bool {
-        let Some(task) = self.lifecycle.head().map(|head| head.task.clone()) else { return false };
-        if !self.is_up_to_date() {
-            return false;
-        }
-        if self.postponement.is_retrying() {
-            if self.postponement.hook.as_ref().is_some_and(|it| it.task.stage() == task.stage()) {
-                self.lifecycle.remove(|_| true);
-                self.schedule_postponed_hook(now);
+    /// Whether the release was reconciled with the current input. New settings may change only what a hook does, so a render
+    /// cannot tell that.
+    pub(super) fn is_up_to_date(&self, inputs: &Inputs) -> bool {
+        let Some((old, new)) = self.reconciled.as_ref().zip(inputs.selected()) else { return false };
+        let is_same = old.version() == new.version()
+            && old.settings() == new.settings()
+            && old.attachments() == new.attachments();
+        is_same && !self.has_rendered_change
+    }
+
+    /// Continues without the hook that has answered "not yet". False if its stage cannot be left out.
+    pub(super) fn postpone(
+        &mut self,
+        failure: &Failure,
+        lifecycle: &mut Lifecycle,
+        now: Time,
+        out: &mut Outbox,
+    ) -> bool {
+        let Some(task) = lifecycle.task().cloned() else { return false };
+        if self.is_retrying() {
+            if self.hook.as_ref().is_some_and(|it| it.task.stage() == task.stage()) {
+                lifecycle.clear();
+                self.schedule(lifecycle.backoff(), now);
                 return true;
             }
-            self.postponement.hook = None;
+            self.hook = None;
         }
-        let precedes_run = self.lifecycle.iter().nth(1).is_some_and(|it| it.task == FIRST_HOOK);
+        let precedes_run = lifecycle.queue().iter().nth(1).is_some_and(|it| it.task == Task::RUN);
         let next = match task {
             Task::Enable(EnableAt::Startup(_)) if precedes_run => {
-                self.lifecycle.pop();
+                lifecycle.pop();
                 Task::Run { at: RunAt::Render, applies: 0, changed: false }
             }
             Task::Run { at: RunAt::Before(_), applies, changed } => Task::Run { at: RunAt::Render, applies, changed },
@@ -104,81 +114,69 @@ impl App {
             }
             _ => return false,
         };
-        self.become_task(next);
+        lifecycle.become_task(next);
         // The retry of an earlier hook leads to this one too.
-        if self.postponement.hook.is_none() {
-            let delay = self.intervals.lifecycle.wait(1, failure.retry_after_ms);
-            let hook = PostponedHook { task, delay, attempts: 0, phase: Phase::Skipped };
-            self.postponement.hook = Some(hook);
+        if self.hook.is_none() {
+            let delay = lifecycle.backoff().wait(1, failure.retry_after_ms);
+            self.hook = Some(PostponedHook { task, delay, attempts: 0, phase: Phase::Skipped });
             let message = format!("{}; this delays the next change, and not the installed release", failure.message);
             out.push(Effect::Warn(Code::HookNotYet.failure(message)));
         }
         true
     }
 
-    /// Whether the release was reconciled with the current input. New settings may change only what a hook does, so a render
-    /// cannot tell that.
-    fn is_up_to_date(&self) -> bool {
-        let Some((old, new)) = self.postponement.reconciled.as_deref().zip(self.input()) else { return false };
-        let is_same = old.version() == new.version()
-            && old.settings() == new.settings()
-            && old.attachments() == new.attachments();
-        is_same && self.release && !self.facts.suspended && !self.postponement.has_rendered_change
-    }
-
     /// Takes a render that has to be applied. If it is a change, returns to the postponed hook and answers true.
-    pub(super) fn delays_change(&mut self, rendered: &Rendered, now: Time) -> bool {
+    pub(super) fn delay_change(&mut self, rendered: &Rendered, lifecycle: &mut Lifecycle, now: Time) -> bool {
         if rendered.released.as_ref().is_some_and(|it| it.digest == rendered.digest) {
             return false;
         }
-        let Some(hook) = self.postponement.hook.take() else {
-            self.postponement.reconciled = None;
+        let Some(hook) = self.hook.take() else {
+            self.reconciled = None;
             return false;
         };
-        self.postponement.has_rendered_change = true;
-        self.lifecycle.pop();
-        self.queue_hook_task(hook.task, now);
+        self.has_rendered_change = true;
+        lifecycle.pop();
+        lifecycle.put_first(hook.tasks(), now);
         true
     }
 
     /// A reconciliation has finished.
-    pub(super) fn reconciliation_finished(&mut self, now: Time) {
-        self.postponement.reconciled = Option::clone(&self.input);
-        self.postponement.has_rendered_change = false;
-        self.facts.waiting = None;
+    pub(super) fn reconciled(&mut self, inputs: &Inputs, backoff: Backoff, now: Time) {
+        self.reconciled = inputs.selected().cloned();
+        self.has_rendered_change = false;
         // A retry gets this far only if the hook is skipped.
-        self.postponement.hook.take_if(|it| it.phase == Phase::Retrying);
-        self.schedule_postponed_hook(now);
+        self.hook.take_if(|it| it.phase == Phase::Retrying);
+        self.schedule(backoff, now);
     }
 
-    fn schedule_postponed_hook(&mut self, now: Time) {
-        if let Some(hook) = &mut self.postponement.hook {
+    fn schedule(&mut self, backoff: Backoff, now: Time) {
+        if let Some(hook) = &mut self.hook {
             hook.attempts = hook.attempts.saturating_add(1);
-            let delay = self.intervals.lifecycle.wait(hook.attempts, None).max(hook.delay);
-            hook.phase = Phase::Scheduled(now.after(delay));
+            hook.phase = Phase::Scheduled(now.after(backoff.wait(hook.attempts, None).max(hook.delay)));
         }
     }
 
     /// When the postponed hook runs again.
-    pub(super) fn postponed_hook_wake(&self) -> Option<Time> {
-        let Phase::Scheduled(at) = self.postponement.hook.as_ref()?.phase else { return None };
-        (self.lifecycle.is_empty() && !self.is_removing()).then_some(at)
+    pub(super) fn wake(&self, lifecycle: &Lifecycle) -> Option<Time> {
+        let Phase::Scheduled(at) = self.hook.as_ref()?.phase else { return None };
+        lifecycle.is_empty().then_some(at)
     }
 
     /// Runs the postponed hook if that is due. Once it succeeds, the rest of the reconciliation follows.
-    pub(super) fn retry_postponed_hook(&mut self, now: Time) {
-        if self.postponed_hook_wake().is_some_and(|at| at <= now)
-            && let Some(hook) = &mut self.postponement.hook
+    pub(super) fn retry_if_due(&mut self, lifecycle: &mut Lifecycle, now: Time) {
+        if self.wake(lifecycle).is_some_and(|at| at <= now)
+            && let Some(hook) = &mut self.hook
         {
             hook.phase = Phase::Retrying;
-            let task = hook.task.clone();
-            self.queue_hook_task(task, now);
+            lifecycle.put_first(hook.tasks(), now);
         }
     }
+}
 
-    /// Puts a task at the head of the queue, with the rest of its reconciliation.
-    fn queue_hook_task(&mut self, task: Task, now: Time) {
-        let tasks = if matches!(task, Task::Enable(_)) { vec![task, FIRST_HOOK] } else { vec![task] };
-        self.put_first(tasks, now);
+impl PostponedHook {
+    /// Its task, with the rest of its reconciliation.
+    fn tasks(&self) -> Vec<Task> {
+        let run = matches!(self.task, Task::Enable(_)).then_some(Task::RUN);
+        [self.task.clone()].into_iter().chain(run).collect()
     }
 }

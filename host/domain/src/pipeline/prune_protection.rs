@@ -3,12 +3,11 @@
 
 use std::time::Duration;
 
-use super::App;
+use super::inputs::Inputs;
 use super::outbox::Outbox;
-use crate::application::{ApplicationInput, ReconcileMode};
+use crate::application::ApplicationInput;
 use crate::effect::Effect;
 use crate::event::Failure;
-use crate::gate::admit_protection;
 use crate::queue::Time;
 use crate::reason::Code;
 
@@ -16,17 +15,17 @@ const RETRY: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct ProtectionTimes {
-    pub(super) requested: Option<Time>,
-    pub(super) regular: Option<Time>,
+    requested: Option<Time>,
+    regular: Option<Time>,
 }
 
-impl App {
-    /// It is due if an earlier process may have applied objects, when Argo CD labels the Application, and when
-    /// maintenance mode ends the drift checks.
-    pub(super) fn plan_protection(&mut self, new: &ApplicationInput, now: Time) {
-        let enters_maintenance = new.is_in_maintenance() && !self.maintenance();
+impl ProtectionTimes {
+    /// Takes the input that follows those of `inputs`. It is due if an earlier process may have applied objects, when Argo CD
+    /// labels the Application, and when maintenance mode ends the drift checks.
+    pub(super) fn follow_input(&mut self, new: &ApplicationInput, inputs: &Inputs, now: Time) {
+        let enters_maintenance = new.is_in_maintenance() && !inputs.is_in_maintenance();
         let new = &new.observed;
-        let is_due = match self.input() {
+        let is_due = match inputs.selected() {
             None => new.recorded.generation > 0 || new.recorded.has_begun(),
             Some(old) => {
                 new.tracking_label.is_some()
@@ -34,46 +33,41 @@ impl App {
             }
         };
         if is_due {
-            self.protection.requested = Some(now);
+            self.requested = Some(now);
         }
+    }
+
+    pub(super) fn request(&mut self, now: Time) {
+        self.requested.get_or_insert(now);
     }
 
     /// StatefulSets may have created PVCs by the end of an apply, and by the time that they are healthy.
-    pub(super) fn protect_new_claims(&mut self, now: Time) {
-        if self.is_tracked() {
-            self.protection.requested.get_or_insert(now);
+    pub(super) fn protect_new_claims(&mut self, inputs: &Inputs, now: Time) {
+        if inputs.is_tracked() {
+            self.request(now);
         }
     }
 
-    pub(super) fn protect_if_due(&mut self, now: Time, out: &mut Outbox) {
-        if self.is_paused() {
-            return;
+    /// Whether it is due now. `interval` is that of the regular ones, and absent once the application is gone.
+    pub(super) fn take_due(&mut self, inputs: &Inputs, interval: Option<Duration>, now: Time) -> bool {
+        if inputs.is_paused() {
+            return false;
         }
-        let is_requested = self.protection.requested.take_if(|at| *at <= now).is_some();
-        let is_regular = self.protection.regular.take_if(|at| *at <= now).is_some();
-        if is_requested || is_regular {
-            admit_protection(&self.intent()).into_iter().for_each(|it| out.push(Effect::ProtectObjects(it)));
-        }
-        let next = self.protection.regular.unwrap_or(now.after(self.intervals.restoration));
-        self.protection.regular = self.needs_regular_protection().then_some(next);
+        let is_requested = self.requested.take_if(|at| *at <= now).is_some();
+        let is_regular = self.regular.take_if(|at| *at <= now).is_some();
+        // New PVCs and removed annotations cannot wait for a drift check, which maintenance, changes and busy hooks put off.
+        let is_repeated = inputs.is_continuous() && (inputs.is_in_maintenance() || inputs.is_tracked());
+        self.regular = interval.filter(|_| is_repeated).map(|it| self.regular.unwrap_or(now.after(it)));
+        is_requested || is_regular
     }
 
-    pub(super) fn protection_wake(&self) -> Option<Time> {
-        self.protection.requested.into_iter().chain(self.protection.regular).min().filter(|_| !self.is_paused())
+    pub(super) fn wake(&self, inputs: &Inputs) -> Option<Time> {
+        self.requested.into_iter().chain(self.regular).min().filter(|_| !inputs.is_paused())
     }
 
-    /// New PVCs and removed annotations cannot wait for a drift check, which maintenance, changes and busy hooks put off.
-    fn needs_regular_protection(&self) -> bool {
-        self.mode == ReconcileMode::Continuous && !self.is_finished() && (self.maintenance() || self.is_tracked())
-    }
-
-    fn is_tracked(&self) -> bool {
-        self.input().is_some_and(|it| it.observed.tracking_label.is_some())
-    }
-
-    pub(super) fn protection_failed(&mut self, failure: &Failure, now: Time, out: &mut Outbox) {
+    pub(super) fn failed(&mut self, failure: &Failure, now: Time, out: &mut Outbox) {
         let message = format!("cannot protect objects from Argo CD's pruning: {}", failure.message);
         out.push(Effect::Warn(Code::ObjectsPrunable.failure(message)));
-        self.protection.requested = Some(now.after(RETRY));
+        self.requested = Some(now.after(RETRY));
     }
 }

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use barbless_api::crd::ScheduleStatus;
 
-use super::App;
+use super::hooks::HookQueues;
+use super::inputs::Inputs;
+use super::package::Package;
 use crate::application::change::{format_time, parse_time};
 use crate::event::Failure;
 use crate::hook::{ScheduleBinding, Trigger};
@@ -43,7 +45,68 @@ impl Position {
     }
 }
 
+/// The schedules with their hooks. Readiness probes and the schedules of modules are not made up for.
+fn stored<'a>(package: &'a Package, inputs: &'a Inputs) -> impl Iterator<Item = (&'a String, &'a ScheduleBinding)> {
+    let hooks = package.hooks().iter().filter(|_| !inputs.is_module());
+    hooks.flat_map(|hook| hook.schedules().filter(|it| hook.readiness() != Some(&it.name)).map(|it| (&hook.name, it)))
+}
+
 impl Schedules {
+    pub(super) fn statuses(&self) -> Vec<ScheduleStatus> {
+        self.all.iter().map(|it| it.status.clone()).collect()
+    }
+
+    /// A schedule is due. False if it is none of those that are made up for.
+    pub(super) fn fire(
+        &mut self,
+        hook: &str,
+        name: &str,
+        occurrence: Occurrence,
+        package: &Package,
+        inputs: &Inputs,
+    ) -> bool {
+        let Some((_, binding)) = stored(package, inputs).find(|(owner, it)| *owner == hook && it.name == name) else {
+            return false;
+        };
+        let position = self.position(hook, binding, Time(occurrence.due.0.saturating_sub(1000)));
+        if !position.has_begun {
+            position.pending = Some(occurrence);
+        } else if position.pending.is_some_and(|it| it.due != occurrence.due) || occurrence.next == occurrence.due {
+            position.later = Some(occurrence);
+        }
+        true
+    }
+
+    /// The bindings of the package have started.
+    pub(super) fn follow(&mut self, package: &Package, inputs: &Inputs, now: Time) {
+        let count = self.all.len();
+        self.all.retain(|position| stored(package, inputs).any(|(hook, it)| position.is(hook, &it.name)));
+        self.has_news |= self.all.len() != count;
+        for (hook, binding) in stored(package, inputs) {
+            self.position(hook, binding, now);
+        }
+    }
+
+    /// The hook and the name of each schedule that is owed a run, and has no task. That of a skipped hook counts as done.
+    pub(super) fn take_owed(&mut self, hooks: &HookQueues, inputs: &Inputs) -> Vec<(String, String)> {
+        let has_task = |position: &Position| {
+            let mut tasks = hooks.entries().map(|it| &it.task);
+            tasks.any(|it| matches!(&it.trigger, Trigger::Schedule(name) if position.is(&it.hook, name)))
+        };
+        let owed = self.all.iter().filter(|it| it.pending.is_some() && !has_task(it));
+        let owed = Vec::from_iter(owed.map(|it| (it.status.hook.clone(), it.status.name.clone())));
+        for (hook, name) in owed.iter().filter(|(hook, _)| inputs.is_skipped(hook)) {
+            self.finish(hook, name);
+        }
+        owed
+    }
+
+    /// Whether a run that has answered "not yet" runs again. It does not if it has failed, or has waited for too long.
+    pub(super) fn may_wait(&self, hook: &str, name: &str, failure: &Failure, inputs: &Inputs, now: Time) -> bool {
+        let pending = self.all.iter().find(|it| it.is(hook, name)).and_then(|it| it.pending);
+        failure.reason == Code::HookNotYet && pending.is_some_and(|it| now < inputs.wait_deadline(it.fired))
+    }
+
     pub(super) fn read_status(&mut self, statuses: Vec<ScheduleStatus>, now: Time) {
         self.all = statuses.into_iter().map(Position::new).collect();
         for position in &mut self.all {
@@ -108,74 +171,5 @@ impl Schedules {
             position.pending = position.later.take().or(position.pending);
             position.has_begun = false;
         }
-    }
-}
-
-impl App {
-    pub(crate) fn schedule_statuses(&self) -> Vec<ScheduleStatus> {
-        self.schedules.all.iter().map(|it| it.status.clone()).collect()
-    }
-
-    /// The schedules with their hooks. Readiness probes and the schedules of modules are not made up for.
-    fn stored_schedules(&self) -> impl Iterator<Item = (&String, &ScheduleBinding)> {
-        let hooks = self.loaded.iter().filter(|_| !self.id.is_module()).flat_map(|it| &it.hooks);
-        hooks.flat_map(|hook| {
-            hook.schedules().filter(|it| hook.readiness() != Some(&it.name)).map(|it| (&hook.name, it))
-        })
-    }
-
-    pub(super) fn schedule_fired(&mut self, hook: &str, name: String, occurrence: Occurrence, now: Time) {
-        let binding =
-            self.stored_schedules().find(|(owner, it)| *owner == hook && it.name == name).map(|(_, it)| it.clone());
-        let Some(binding) = binding else { return self.hook_due(hook, Trigger::Schedule(name), now) };
-        let position = self.schedules.position(hook, &binding, Time(occurrence.due.0.saturating_sub(1000)));
-        if !position.has_begun {
-            position.pending = Some(occurrence);
-        } else if position.pending.is_some_and(|it| it.due != occurrence.due) || occurrence.next == occurrence.due {
-            position.later = Some(occurrence);
-        }
-        self.queue_schedules(now);
-    }
-
-    /// The bindings of the package have started.
-    pub(super) fn follow_schedules(&mut self, now: Time) {
-        let declared = Vec::from_iter(self.stored_schedules().map(|(hook, it)| (hook.clone(), it.clone())));
-        let count = self.schedules.all.len();
-        self.schedules.all.retain(|position| declared.iter().any(|(hook, it)| position.is(hook, &it.name)));
-        self.schedules.has_news |= self.schedules.all.len() != count;
-        for (hook, binding) in declared {
-            self.schedules.position(&hook, &binding, now);
-        }
-        self.queue_schedules(now);
-    }
-
-    /// Gives each time that is owed a task, unless it has one.
-    pub(super) fn queue_schedules(&mut self, now: Time) {
-        let owed = self.schedules.all.iter().filter(|it| it.pending.is_some());
-        for (hook, name) in Vec::from_iter(owed.map(|it| (it.status.hook.clone(), it.status.name.clone()))) {
-            let trigger = Trigger::Schedule(name.clone());
-            if self.hooks.values().flat_map(|it| it.iter()).any(|it| it.task.hook == hook && it.task.trigger == trigger)
-            {
-                continue;
-            }
-            if self.is_skipped(&hook) {
-                self.schedules.finish(&hook, &name);
-            }
-            self.hook_due(&hook, trigger, now);
-        }
-    }
-
-    /// When a scheduled run that has answered "not yet" runs again. `None` if it has failed, or has waited for too long.
-    pub(super) fn next_scheduled_attempt(
-        &self,
-        hook: &str,
-        trigger: &Trigger,
-        failure: &Failure,
-        now: Time,
-    ) -> Option<Time> {
-        let Trigger::Schedule(name) = trigger else { return None };
-        let fired = self.schedules.all.iter().find(|it| it.is(hook, name))?.pending?.fired;
-        (failure.reason == Code::HookNotYet && now < self.wait_deadline(fired))
-            .then(|| now.after(self.intervals.hooks.wait(1, failure.retry_after_ms)))
     }
 }

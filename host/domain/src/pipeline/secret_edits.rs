@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use super::outbox::Outbox;
-use super::{App, Task};
 use crate::effect::Effect;
 use crate::event::{Answer, Failure};
 use crate::queue::Time;
@@ -37,59 +36,40 @@ enum State {
     Storing,
 }
 
-impl App {
+impl EditStorage {
     pub(super) fn secret_changed(&mut self) {
-        self.drift.edits.state = State::Due;
+        self.state = State::Due;
     }
 
-    pub(super) fn edits_wake(&self) -> Option<Time> {
-        let EditStorage { state, not_before, .. } = self.drift.edits;
-        let has_work = match state {
+    pub(super) fn is_stored(&self) -> bool {
+        self.state == State::Stored
+    }
+
+    /// `is_attempt_waiting` says that an attempt waits for a Helm hook or its objects, and `is_queue_free` that a check could start.
+    pub(super) fn wake(&self, is_attempt_waiting: bool, is_queue_free: bool) -> Option<Time> {
+        let has_work = match self.state {
             State::Stored => false,
-            State::Due if self.is_attempt_waiting() => true,
-            State::Due | State::DueAfterAttempt | State::Storing => {
-                self.lifecycle.is_empty() || self.is_change_waiting()
-            }
+            State::Due => is_attempt_waiting || is_queue_free,
+            State::DueAfterAttempt | State::Storing => is_queue_free,
         };
-        (has_work && !self.is_paused() && !self.is_removing()).then_some(not_before)
+        has_work.then_some(self.not_before)
     }
 
-    pub(super) fn store_edits_if_due(&mut self, now: Time, out: &mut Outbox) {
-        if self.edits_wake().is_none_or(|at| at > now) {
-            return;
-        }
-        let state = if self.is_attempt_waiting() {
-            out.push(Effect::RepairDuringHook);
-            State::DueAfterAttempt
-        } else {
-            self.drift.corrections.begin_storing_edits();
-            self.put_first(vec![Task::CheckDrift], now);
-            State::Storing
-        };
-        let refilled = now.max(self.drift.edits.refilled).after(SUSTAINED_INTERVAL);
-        let owed = Duration::from_millis(refilled.0 - now.0).saturating_sub(SUSTAINED_INTERVAL * BURST);
-        self.drift.edits = EditStorage { state, not_before: now.after(owed.max(INTERVAL)), refilled };
+    /// The edits are stored now, or a waiting attempt is asked to look for missing Secrets.
+    pub(super) fn begin(&mut self, is_attempt_waiting: bool, now: Time) {
+        self.state = if is_attempt_waiting { State::DueAfterAttempt } else { State::Storing };
+        self.refilled = now.max(self.refilled).after(SUSTAINED_INTERVAL);
+        let owed = Duration::from_millis(self.refilled.0 - now.0).saturating_sub(SUSTAINED_INTERVAL * BURST);
+        self.not_before = now.after(owed.max(INTERVAL));
     }
 
-    /// Whether an attempt waits for a Helm hook, or for its objects to become ready.
-    fn is_attempt_waiting(&self) -> bool {
-        let is_running =
-            self.lifecycle.head().is_some_and(|it| it.task.makes_revision() && it.running.is_some() && !it.cancelled);
-        (self.awaits_helm_hook() || (is_running && self.change.attempt.has_applied_objects)) && !self.maintenance()
-    }
-
-    /// The next regular check keeps its time.
-    pub(super) fn edits_answered(&mut self, answer: &Answer, now: Time, out: &mut Outbox) {
-        let edits = &mut self.drift.edits;
+    pub(super) fn answered(&mut self, answer: &Answer, now: Time, out: &mut Outbox) {
         if let Some(Failure { message, .. }) = answer.failure() {
-            edits.not_before = now.after(RETRY_AFTER);
+            self.not_before = now.after(RETRY_AFTER);
             let message = format!("cannot store the edits of Secrets: {message}");
             out.push(Effect::Warn(Code::SecretEditNotStored.failure(message)));
-        } else if edits.state == State::Storing && *answer == Answer::Done {
-            edits.state = State::Stored;
+        } else if self.state == State::Storing && *answer == Answer::Done {
+            self.state = State::Stored;
         }
-        self.lifecycle.pop();
-        // The Secret may have been deleted.
-        self.repair_without_attempt(now, out);
     }
 }

@@ -1,11 +1,12 @@
 //! Decides when the status is written.
 
-use super::outbox::Outbox;
-use super::{App, Tracked};
+use super::Tracked;
+use super::inputs::Inputs;
+use crate::application::ApplicationInput;
 use crate::application::status::Publication;
-use crate::effect::Effect;
+use crate::limits::TAKE_OVER_QUIET;
 use crate::queue::Time;
-use crate::status::{Probe, Status, StatusCondition};
+use crate::status::{Status, StatusCondition};
 
 #[cfg(test)]
 thread_local! {
@@ -18,74 +19,67 @@ thread_local! {
 pub(super) struct ShownStatus {
     status: Option<Box<Status>>,
     /// The status of an earlier process stands until this moment, or until this one knows better.
-    pub(super) quiet_until: Option<Time>,
+    quiet_until: Option<Time>,
     /// What the applied release shows. Absent until this process has rendered or applied it.
-    pub(super) publication: Tracked<Option<Box<Publication>>>,
-    pub(super) package_conditions: Tracked<Vec<StatusCondition>>,
-    /// The conditions of two refusals can be the same.
+    publication: Tracked<Option<Box<Publication>>>,
+    package_conditions: Tracked<Vec<StatusCondition>>,
+    /// The conditions of two refusals of a rollback can be the same.
     refused_revision: Option<u32>,
 }
 
-impl App {
-    /// Asks for the status to be written if it is another one. It is made anew only if something that it is made of was
-    /// touched: most events are about hooks, and most runs of hooks change nothing that users see.
-    pub(super) fn show(&mut self, now: Time, out: &mut Outbox) {
-        if self.shown.quiet_until.is_some_and(|until| now < until && self.is_catching_up()) {
-            return;
-        }
-        self.shown.quiet_until = None;
-        let refused_revision = self.refused_revision();
-        let is_published = self.shown.publication.take_touched()
-            | (std::mem::replace(&mut self.shown.refused_revision, refused_revision) != refused_revision)
-            | self.change.take_news()
-            | self.actions.take_news()
-            | self.schedules.take_news();
-        let touched = [
-            is_published,
-            self.change.arrival.expire(now),
-            self.facts.take_touched(),
-            self.controllers.take_news(),
-            self.lifecycle.take_touched(),
-            self.input.take_touched(),
-            self.loaded.take_touched(),
-            self.requirements.unmet.take_touched(),
-            self.requirements.modules.take_touched(),
-            self.turns.take_touched(),
-            self.shown.package_conditions.take_touched(),
-        ];
-        if !touched.contains(&true) {
-            return;
-        }
-        #[cfg(test)]
-        MADE.with(|made| made.set(made.get() + 1));
-        let status = self.status();
-        self.follow_arrival(&status, now);
-        let known = match self.shown.status.take() {
-            Some(known) => *known == status,
-            None => status == Self::new(self.id.clone()).status(),
-        };
-        // Once the finalizer is gone there is no object to write to.
-        if (!known || is_published) && !self.is_finished() {
-            out.push(Effect::WriteStatus(Box::new(status.clone())));
-        }
-        self.shown.status = Some(Box::new(status));
+impl ShownStatus {
+    /// Takes the first input of a process.
+    pub(super) fn start(&mut self, input: &ApplicationInput, inputs: &Inputs, now: Time) {
+        let recorded = &input.observed.recorded;
+        // A disabled module has a status that stands, and no version.
+        let is_shown = recorded.version.is_some() || (inputs.is_module() && recorded.generation > 0);
+        self.quiet_until = is_shown.then(|| now.after(TAKE_OVER_QUIET));
     }
 
-    /// Whether this process is only on its way to where an earlier one was. Showing each step of that would turn every
-    /// application of a cluster from ready to pending and back at each restart.
-    fn is_catching_up(&self) -> bool {
-        let same_wish = self.input().is_some_and(|it| it.observed.recorded.generation == it.observed.generation);
-        let on_its_way = match self.lifecycle.head() {
-            Some(_) if self.is_held_by_pause() => self.facts.awaits_health(),
-            Some(head) => head.failure.is_none(),
-            None => self.facts.awaits_health() || self.facts.probes.values().any(|it| *it == Probe::Pending),
-        };
-        same_wish
-            && on_its_way
-            && self.missing_settings().is_none()
-            && !self.is_waiting_for_dependencies()
-            && !self.is_removing()
-            && self.unmet().is_empty()
-            && !self.facts.has_news()
+    pub(super) fn wake(&self) -> Option<Time> {
+        self.quiet_until
+    }
+
+    pub(super) fn is_quiet(&self, now: Time) -> bool {
+        self.quiet_until.is_some_and(|until| now < until)
+    }
+
+    pub(super) fn end_quiet(&mut self) {
+        self.quiet_until = None;
+    }
+
+    pub(super) fn publication(&self) -> Option<&Publication> {
+        self.publication.as_deref()
+    }
+
+    pub(super) fn publish(&mut self, publication: Box<Publication>) {
+        if self.publication() != Some(&*publication) {
+            *self.publication = Some(publication);
+        }
+    }
+
+    pub(super) fn package_conditions(&self) -> &[StatusCondition] {
+        &self.package_conditions
+    }
+
+    pub(super) fn describe_package(&mut self, conditions: Vec<StatusCondition>) {
+        *self.package_conditions = conditions;
+    }
+
+    /// Whether the fields beside the conditions have changed.
+    pub(super) fn take_new_fields(&mut self, refused_revision: Option<u32>) -> bool {
+        self.publication.take_touched()
+            | (std::mem::replace(&mut self.refused_revision, refused_revision) != refused_revision)
+    }
+
+    pub(super) fn take_news(&mut self) -> bool {
+        self.package_conditions.take_touched()
+    }
+
+    /// Takes a status that has just been made. True if it differs from the last one, or at first from `initial`.
+    pub(super) fn replace(&mut self, status: &Status, initial: impl FnOnce() -> Status) -> bool {
+        #[cfg(test)]
+        MADE.with(|made| made.set(made.get() + 1));
+        self.status.replace(Box::new(status.clone())).map_or_else(initial, |it| *it) != *status
     }
 }

@@ -5,18 +5,31 @@
 
 use std::time::Duration;
 
-use super::outbox::Outbox;
-use super::{App, DeletionStep, DisableAt, Task};
+use super::bindings::Bindings;
+use super::inputs::Inputs;
+use super::lifecycle::Lifecycle;
+use super::package::Package;
+use super::task::Act;
+use super::{DeletionStep, DisableAt, Task, Tracked};
 use crate::approval::{APPROVAL_REQUIRED, DELETION_CHECK_FAILED};
-use crate::effect::{Cause, Effect, Signal};
+use crate::effect::Work;
 use crate::event::Failure;
+use crate::hook::Stage;
 use crate::queue::Time;
 
 /// How often a waiting suspension checks what it would delete.
 const RECHECK: Duration = Duration::from_secs(60);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Suspension {
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Suspension {
+    state: State,
+    /// Why one that is due may not begin.
+    postponement: Tracked<Option<Failure>>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum State {
+    #[default]
     NotBegun,
     /// It was postponed, and is tried again at this time.
     RecheckAt(Time),
@@ -25,93 +38,138 @@ pub(super) enum Suspension {
 }
 
 impl Suspension {
-    pub(super) fn step(self) -> Option<DeletionStep> {
-        if let Self::Begun(step) = self { Some(step) } else { None }
+    pub(super) fn step(&self) -> Option<DeletionStep> {
+        if let State::Begun(step) = self.state { Some(step) } else { None }
     }
 
-    pub(super) fn has_begun(self) -> bool {
+    pub(super) fn has_begun(&self) -> bool {
         self.step().is_some()
     }
 
-    pub(super) fn wake(self) -> Option<Time> {
-        if let Self::RecheckAt(at) = self { Some(at) } else { None }
+    /// Whether one is due and has not touched anything yet.
+    pub(super) fn is_pending(&self, lifecycle: &Lifecycle) -> bool {
+        let is_queued = lifecycle.has(|it| *it == Task::Disable(DisableAt::Bindings));
+        !self.has_begun() && (is_queued || self.postponement.is_some())
+    }
+
+    pub(super) fn postponement(&self) -> Option<&Failure> {
+        self.postponement.as_ref()
+    }
+
+    pub(super) fn wake(&self, lifecycle: &Lifecycle) -> Option<Time> {
+        match self.state {
+            State::RecheckAt(at) if lifecycle.is_empty() => Some(at),
+            _ => None,
+        }
     }
 
     /// Takes what the status has.
     pub(super) fn stored(&mut self, step: Option<DeletionStep>) {
-        *self = step.map_or(Self::NotBegun, Self::Begun);
+        self.state = step.map_or(State::NotBegun, State::Begun);
     }
 
     pub(super) fn recheck(&mut self, now: Time) {
-        *self = self.step().map_or(Self::RecheckAt(now), Self::Begun);
+        self.state = self.step().map_or(State::RecheckAt(now), State::Begun);
     }
 
     fn cancel_recheck(&mut self) {
         self.stored(self.step());
     }
-}
 
-impl App {
-    pub(super) fn suspend(&mut self, now: Time, out: &mut Outbox) {
-        if self.rollback_under_way() {
-            self.facts.refused_rollback = self.no_rollback();
-            self.lifecycle.retain_waiting(|task| !matches!(task, Task::Rollback(_)));
-        }
-        self.stop_lifecycle(Cause::RequirementsLost, |task| matches!(task, Task::Disable(_)), out);
-        if !self.is_suspending() && (self.release || self.is_listening() || (self.id.is_module() && self.is_present()))
-        {
-            self.push(Task::Disable(DisableAt::Bindings), now);
-        }
-    }
-
-    pub(super) fn is_suspending(&self) -> bool {
-        self.lifecycle.iter().any(|entry| matches!(entry.task, Task::Disable(_)))
-    }
-
-    /// Whether a suspension is due and has not touched anything yet.
-    pub(crate) fn is_suspension_pending(&self) -> bool {
-        let queued = self.lifecycle.iter().any(|it| it.task == Task::Disable(DisableAt::Bindings));
-        !self.suspension.has_begun() && (queued || self.facts.postponed_suspension.is_some())
+    pub(super) fn end_postponement(&mut self) {
+        *self.postponement = None;
     }
 
     /// Takes a suspension that may not begin out of the queue. False for any other failure.
-    pub(super) fn postpone_suspension(&mut self, task: &Task, failure: &Failure, now: Time) -> bool {
+    pub(super) fn postpone(
+        &mut self,
+        task: &Task,
+        failure: &Failure,
+        inputs: &Inputs,
+        lifecycle: &mut Lifecycle,
+        now: Time,
+    ) -> bool {
         let wait = match failure.reason.as_str() {
-            _ if *task != Task::Disable(DisableAt::Bindings) || self.suspension.has_begun() => return false,
-            APPROVAL_REQUIRED => RECHECK.min(self.intervals.lifecycle.cap),
-            DELETION_CHECK_FAILED => self.intervals.lifecycle.first,
+            _ if *task != Task::Disable(DisableAt::Bindings) || self.has_begun() => return false,
+            APPROVAL_REQUIRED => RECHECK.min(lifecycle.backoff().cap),
+            DELETION_CHECK_FAILED => lifecycle.backoff().first,
             _ => {
                 // The check has passed, and the step may have been written.
-                self.facts.postponed_suspension = None;
+                self.end_postponement();
                 return false;
             }
         };
-        self.lifecycle.pop();
-        self.facts.postponed_suspension = Some(failure.clone());
+        lifecycle.pop();
+        *self.postponement = Some(failure.clone());
         // The scheduler retries for a module.
-        if !self.id.is_module() && self.suspension == Suspension::NotBegun {
-            self.suspension = Suspension::RecheckAt(now.after(wait));
+        if !inputs.is_module() && self.state == State::NotBegun {
+            self.state = State::RecheckAt(now.after(wait));
         }
         true
     }
 
-    /// Retries a postponed suspension when that is due, and forgets one whose reason is gone.
-    pub(super) fn pump_postponed(&mut self, now: Time, out: &mut Outbox) {
-        if self.facts.postponed_suspension.is_none() {
-            self.suspension.cancel_recheck();
-        } else if self.suspension.has_begun() || self.is_removing() || self.unmet().is_empty() {
-            self.facts.postponed_suspension = None;
-            self.suspension.cancel_recheck();
-            if !self.suspension.has_begun() {
-                self.lifecycle.retain_waiting(|task| !matches!(task, Task::Disable(_)));
+    /// Forgets a postponed suspension that is no longer wanted. True if one is to be tried again now.
+    pub(super) fn take_due_recheck(&mut self, is_wanted: bool, lifecycle: &mut Lifecycle, now: Time) -> bool {
+        if self.postponement.is_none() {
+            self.cancel_recheck();
+        } else if self.has_begun() || !is_wanted {
+            self.end_postponement();
+            self.cancel_recheck();
+            if !self.has_begun() {
+                lifecycle.drop_waiting(|task| matches!(task, Task::Disable(_)));
             }
-        } else if self.lifecycle.is_empty() && self.suspension.wake().is_some_and(|at| at <= now) {
-            self.suspension.cancel_recheck();
-            if self.id.is_module() {
-                out.push(Effect::Signal(Signal::TurnWanted(Cause::RetryRequested)));
-            } else {
-                self.suspend(now, out);
-            }
+        } else if self.wake(lifecycle).is_some_and(|at| at <= now) {
+            self.cancel_recheck();
+            return true;
         }
+        false
+    }
+
+    /// What its task does next, once it has begun. `hook` is the act for the hook that it has come to, and `purges` whether
+    /// orphans go too.
+    pub(super) fn next_act(
+        &self,
+        at: DisableAt,
+        hook: Option<Act>,
+        package: &Package,
+        inputs: &Inputs,
+        bindings: &Bindings,
+        purges: bool,
+    ) -> Act {
+        let step = match at {
+            DisableAt::Bindings => self.step(),
+            DisableAt::Before(_) => Some(DeletionStep::BeforeHooks),
+            DisableAt::Uninstall => Some(DeletionStep::Uninstall),
+            DisableAt::After(_) | DisableAt::Gone => Some(DeletionStep::AfterHooks),
+            DisableAt::Stop | DisableAt::Idle | DisableAt::Purge | DisableAt::Purged => None,
+        };
+        let go_to = |next| Act::Become(Task::Disable(next));
+        match at {
+            // An earlier process came further.
+            DisableAt::Before(_) if self.step() > step => go_to(DisableAt::Uninstall),
+            DisableAt::Uninstall if self.step() > step => go_to(DisableAt::After(0)),
+            _ if self.step() != step => Act::Do(Work::PersistSuspension { step }),
+            // A process that begins with a suspension has none, and hooks need their snapshots.
+            DisableAt::Bindings if bindings.are_listening() || !package.has_delete_hooks(inputs) => {
+                go_to(DisableAt::Before(0))
+            }
+            DisableAt::Bindings => Act::Do(Work::StartBindings),
+            DisableAt::Before(_) => hook.unwrap_or(go_to(DisableAt::Uninstall)),
+            DisableAt::Uninstall => Act::Do(Work::Uninstall { skip_hooks: inputs.disables_without_hooks() }),
+            DisableAt::After(_) => hook.unwrap_or(go_to(DisableAt::Gone)),
+            DisableAt::Gone if inputs.is_module() && !package.hooks_at(Stage::AfterDeleteHelm, inputs).is_empty() => {
+                Act::Do(Work::AwaitRemoval)
+            }
+            DisableAt::Gone => go_to(DisableAt::Stop),
+            DisableAt::Stop if bindings.are_listening() => Act::Do(Work::StopBindings),
+            DisableAt::Stop => Act::StopHookRuns(Task::Disable(DisableAt::Idle)),
+            DisableAt::Idle => go_to(DisableAt::Purge),
+            DisableAt::Purge if purges => Act::Do(Work::Purge),
+            DisableAt::Purge | DisableAt::Purged => Act::Finish,
+        }
+    }
+
+    pub(super) fn take_news(&mut self) -> bool {
+        self.postponement.take_touched()
     }
 }

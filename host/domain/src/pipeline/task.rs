@@ -1,6 +1,7 @@
 //! What an application does, as data: the tasks of its queues, with how far each has come.
 
-use crate::effect::RenderedPlan;
+use crate::effect::{RenderedPlan, Work};
+use crate::event::Failure;
 use crate::hook::{Stage, Trigger};
 pub use crate::progress::DeletionStep;
 
@@ -57,7 +58,35 @@ pub enum Task {
     },
 }
 
+/// What a task does next.
+pub(super) enum Act {
+    Do(Work),
+    Become(Task),
+    /// Becomes a task, and lets others go first.
+    Defer(Task, Vec<Task>),
+    StopHookRuns(Task),
+    Fail(Failure),
+    Finish,
+}
+
 impl Task {
+    /// A run at its beginning.
+    pub(super) const RUN: Self = Self::Run { at: RunAt::Before(0), applies: 0, changed: false };
+
+    /// The tasks that put a version in force.
+    pub(super) fn load(version: &str, switch: SwitchAt) -> Vec<Self> {
+        vec![
+            Self::Deploy { version: version.to_owned() },
+            Self::Load { version: version.to_owned() },
+            Self::Switch(switch),
+        ]
+    }
+
+    /// Whether it is one of those.
+    pub(super) fn loads(&self) -> bool {
+        matches!(self, Self::Deploy { .. } | Self::Load { .. } | Self::Switch(_))
+    }
+
     /// The stage whose hooks it runs now, and which of them is next.
     pub(super) fn stage(&self) -> Option<(Stage, usize)> {
         match *self {
@@ -99,7 +128,7 @@ impl Task {
     pub(super) fn restarted(&self) -> Self {
         match self {
             Self::Enable(EnableAt::Startup(_)) => Self::Enable(EnableAt::Startup(0)),
-            Self::Run { .. } => Self::Run { at: RunAt::Before(0), applies: 0, changed: false },
+            Self::Run { .. } => Self::RUN,
             Self::Disable(DisableAt::Before(_)) => Self::Disable(DisableAt::Before(0)),
             // The hooks get another chance to remove what holds the objects.
             Self::Disable(DisableAt::After(_) | DisableAt::Gone) => Self::Disable(DisableAt::After(0)),

@@ -7,13 +7,18 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
+use crate::application::ApplicationInput;
 use crate::application::Retention;
 use crate::effect::RenderedPlan;
+use crate::event::Loaded;
 use crate::event::{Failure, Released, Rendered};
 use crate::fixtures::input_builder::{InputBuilder as _, input_of};
 use crate::fixtures::{at, hook, objects, released, schedule};
 use crate::hook::{Binding, Change, WatchEventType};
+use crate::hook::{HookDeclaration, Stage, Trigger};
 use crate::limits;
+use crate::queue::Queue;
+use crate::release::tracking::Tracking;
 use crate::status::Status;
 
 mod actions;

@@ -15,7 +15,7 @@ impl<T> Tracked<T> {
     }
 
     /// Whether it was touched since this was asked last.
-    pub(super) fn take_touched(&mut self) -> bool {
+    pub(crate) fn take_touched(&mut self) -> bool {
         std::mem::take(&mut self.touched)
     }
 }

@@ -60,33 +60,33 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
         return if failed && !waits { stalled(Code::DeletionFailed.as_str()) } else { reconciling("Deleting") };
     }
     if !app.unmet().is_empty() {
-        return if facts.installed { stalled("Suspended") } else { reconciling(Code::RequirementsUnmet.as_str()) };
+        return if facts.is_installed() { stalled("Suspended") } else { reconciling(Code::RequirementsUnmet.as_str()) };
     }
-    if let Some(unapproved) = &facts.unapproved {
+    if let Some(unapproved) = app.unapproved() {
         return stalled(&unapproved.reason);
     }
     // What failed for an earlier wish says nothing of the one that is being tried.
-    let new_wish = head.is_some() && !app.is_paused() && facts.reconciled != facts.generation;
+    let new_wish = head.is_some() && !app.is_paused() && !facts.is_reconciled();
     // A hook's new values or a change of the platform replace the task that failed, but not the spec.
     let has_failed = failure.is_some() || facts.last_failure.as_ref().is_some_and(|it| !is_wait(it));
-    let untried = new_wish && !has_failed && facts.failing_hooks.is_empty();
+    let untried = new_wish && !has_failed && app.worst_hook_failure().is_none();
     // A request or a source starts a change within one generation.
     let is_changing = head.is_some() && app.changes().unfinished().is_some();
-    match (blockers.first(), facts.unhealthy()) {
+    match (blockers.first(), app.health().unhealthy()) {
         (Some(blocker), _) if waits || untried => reconciling(&blocker.reason),
         (Some(blocker), _) => stalled(&blocker.reason),
         _ if app.waiting_hook().is_some() => reconciling(Code::HookNotYet.as_str()),
-        _ if !facts.installed || facts.suspended => reconciling("Pending"),
+        _ if !facts.is_intact() => reconciling("Pending"),
         _ if new_wish && app.last_cause() == Cause::SettingsChanged => reconciling(Code::SettingsChanged.as_str()),
         _ if new_wish || is_changing || (facts.manifests != Condition::True && !app.is_paused()) => {
             reconciling(Code::ApplyingManifests.as_str())
         }
         _ if facts.is_rolled_back() && !app.id().is_module() => stalled(Code::RolledBack.as_str()),
         _ if app.input().is_some_and(|it| it.is_version_rolled_back()) => stalled(Code::UpgradeRolledBack.as_str()),
-        _ if facts.is_health_outdated => reconciling("Reconciling"),
+        _ if app.health().is_outdated() => reconciling("Reconciling"),
         (_, Some(unhealthy)) if unhealthy.is_temporary => reconciling(unhealthy.reason),
         (_, Some(unhealthy)) => stalled(unhealthy.reason),
-        _ if facts.awaits_health() => reconciling("Reconciling"),
+        _ if facts.awaits_health(app.health()) => reconciling("Reconciling"),
         _ => Activity::Current,
     }
 }

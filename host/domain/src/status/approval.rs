@@ -6,7 +6,7 @@ use crate::pipeline::App;
 /// Adds to a status that its operation has not begun.
 pub(super) fn mark(status: &mut Status, app: &App) {
     let facts = app.facts();
-    let intact = facts.installed && !facts.suspended && !app.is_removing();
+    let intact = facts.is_intact() && !app.is_removing();
     if intact && !app.id().is_module() && !app.unmet().is_empty() && app.is_suspension_pending() {
         // It still runs, so the applications that require it are not suspended.
         for it in status.conditions.iter_mut().filter(|it| it.kind == "Installed") {

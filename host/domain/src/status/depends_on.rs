@@ -7,9 +7,7 @@ use crate::reason::Code;
 /// Adds the condition `DependenciesReady`. The rest of the status changes only while an installation or upgrade waits.
 pub(super) fn mark(status: &mut Status, app: &App) {
     let facts = app.facts();
-    if facts.dependencies.is_empty() || app.is_removing() {
-        return;
-    }
+    let Some(unready) = app.unready_dependencies().filter(|_| !app.is_removing()) else { return };
     let kind = Code::DependenciesReady.as_str();
     let condition = |holds: &str, reason: &str, message: &str| StatusCondition {
         kind: kind.to_owned(),
@@ -17,7 +15,6 @@ pub(super) fn mark(status: &mut Status, app: &App) {
         reason: reason.to_owned(),
         message: message.to_owned(),
     };
-    let unready = app.unready_dependencies();
     let failures = Vec::from_iter(unready.iter().filter_map(|it| it.failure()));
     let Some(first) = failures.first() else { return status.conditions.push(condition("True", kind, "")) };
     let mut message = Vec::from_iter(failures.iter().map(|it| it.message.as_str())).join("; ");
@@ -26,8 +23,7 @@ pub(super) fn mark(status: &mut Status, app: &App) {
     if !app.is_waiting_for_dependencies() {
         return;
     }
-    let (state, operation) =
-        if facts.installed && !facts.suspended { ("Updating", "upgrade") } else { ("Pending", "installation") };
+    let (state, operation) = if facts.is_intact() { ("Updating", "upgrade") } else { ("Pending", "installation") };
     status.summary = Summary {
         state: state.to_owned(),
         message: format!("the {operation} waits: {message}"),

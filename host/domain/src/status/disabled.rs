@@ -11,7 +11,7 @@ pub(super) fn of(app: &App) -> Status {
     let mut summary = Summary { state: state.to_owned(), message: app.unmet().join("; "), tip: String::new() };
     let activity = match app.lifecycle().head().and_then(|head| head.failure.as_ref()) {
         _ if !present => Activity::Current,
-        _ if facts.held_up_by.is_some() => {
+        _ if app.held_up_by().is_some() => {
             summary.message += &format!("; {}", progress(app));
             Activity::Reconciling(state.to_owned())
         }
@@ -30,12 +30,12 @@ pub(super) fn of(app: &App) -> Status {
         message: summary.message.clone(),
     });
     Status {
-        observed_generation: facts.generation,
+        observed_generation: facts.generation(),
         summary,
         conditions: conditions.into_iter().chain(requests(app)).collect(),
         activity,
         health: None,
-        current_version: facts.version.clone().filter(|_| present),
+        current_version: facts.version().map(str::to_owned).filter(|_| present),
         deletion_step: None,
         tracking: facts.tracking.clone().filter(|_| present),
     }

@@ -1,123 +1,156 @@
-//! What is known of an application beside its queues, and what each step of its life makes of that.
+//! What is known of an application's release, and what each step of its life makes of that.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::availability::Availability;
-use super::throttled::Throttle;
-use super::{Condition, is_denial};
+use super::{Condition, Health, is_denial};
 use crate::application::ApplicationInput;
 use crate::approval::APPROVAL_REQUIRED;
-use crate::depends_on::DependencyStatus;
 use crate::event::{Failure, Loaded, Recorded};
-use crate::health::{ApplicationHealth, Unhealthy};
-use crate::pipeline::{DeletionStep, DisableAt, RunAt, Task, WaitingHook};
-use crate::queue::Time;
+use crate::pipeline::{DisableAt, RunAt, Task};
 use crate::reason::Code;
 use crate::release::tracking::Tracking;
 
-pub(super) const WAIT_FOR_READINESS: &str = Code::WaitForReadiness.as_str();
 const ROLLED_BACK: &str =
     "the release was rolled back to an earlier revision, which stays until the spec changes or somebody upgrades";
 
-/// A hook whose last run failed.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Failing {
-    pub(crate) failure: Failure,
-    /// How often in a row.
-    pub(crate) times: u32,
-}
-
-impl Default for Failing {
-    fn default() -> Self {
-        Self { failure: Code::Unknown.failure(""), times: 0 }
-    }
-}
-
-/// The last result of a readiness binding.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Probe {
-    Pending,
-    Passed,
-    Failed(String),
-}
-
-/// What is known of an application, beside its queues.
+/// What is installed, and how the last steps towards the spec have ended. The lifecycle only tells it what has happened.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Facts {
-    pub(crate) generation: i64,
-    /// The health is that of an earlier revision.
-    pub(crate) is_health_outdated: bool,
+pub(crate) struct Facts {
+    generation: i64,
     /// Generation of the last reconciliation that ended well.
-    pub(super) reconciled: i64,
+    reconciled: i64,
     /// Version that an update leads to.
-    pub(crate) target: Option<String>,
+    target: Option<String>,
     /// Version whose objects were applied last.
-    pub(crate) version: Option<String>,
-    pub(crate) filesystem: Condition,
-    pub(crate) loaded: Condition,
-    pub(crate) configured: Condition,
-    pub(crate) hooks: Condition,
-    pub(crate) manifests: Condition,
-    /// The last failure of the lifecycle, until a reconciliation succeeds or the spec changes.
-    pub(super) last_failure: Option<Failure>,
+    version: Option<String>,
+    /// A rollback holds; the version whose objects it brought back.
+    held: Option<String>,
+    installed: bool,
+    /// It was installed for this very object, and not only found.
+    served: bool,
+    /// Another version was installed in place of an earlier one.
+    updated: bool,
+    suspended: bool,
+    maintained: bool,
+    pub(super) filesystem: Condition,
+    pub(super) loaded: Condition,
+    pub(super) configured: Condition,
+    pub(super) hooks: Condition,
+    pub(super) manifests: Condition,
     /// What a converge asks of a module beside its runs.
     pub(super) converge: Condition,
     /// The failure behind `converge`, with its own reason.
-    pub(crate) converge_failure: Option<Failure>,
-    /// Why its requirements freeze it.
-    pub(crate) frozen: Option<Failure>,
-    /// The unmet requirements that suspend it when its maintenance ends.
-    pub(crate) unmet_in_maintenance: Vec<String>,
-    /// The failing module that it waits for.
-    pub(crate) held_up_by: Option<String>,
-    /// The state of each entry of `spec.dependsOn`.
-    pub(crate) dependencies: Vec<DependencyStatus>,
-    /// The next run is known to be an upgrade, so it waits for the dependencies before its first hook.
-    pub(crate) is_change_pending: bool,
-    /// None until the objects were observed.
-    pub(crate) health: Option<Arc<ApplicationHealth>>,
-    pub(crate) availability: Availability,
-    /// The objects that differ from the release.
-    pub(crate) edited: Vec<String>,
-    pub(crate) installed: bool,
-    /// It was installed for this very object, and not only found.
-    pub(crate) served: bool,
-    /// Another version was installed in place of an earlier one.
-    pub(crate) updated: bool,
-    pub(crate) suspended: bool,
-    /// Why a suspension that is due may not begin.
-    pub(crate) postponed_suspension: Option<Failure>,
-    /// Why the wanted version waits for an approval of its permissions.
-    pub(crate) unapproved: Option<Failure>,
-    /// The installed version could not be started while another one waited for approval.
-    pub(crate) cannot_resume: bool,
-    pub(crate) maintained: bool,
-    /// The last lifecycle hook that answered "not yet", until it succeeds or the spec changes.
-    pub(crate) waiting: Option<WaitingHook>,
-    pub(crate) failing_hooks: BTreeMap<String, Failing>,
-    /// By hook; empty until the objects are applied.
-    pub(crate) probes: BTreeMap<String, Probe>,
-    /// Bindings whose snapshots cannot be trusted, by hook and binding, with the reason.
-    pub(crate) degraded: BTreeMap<(String, String), String>,
-    pub(crate) deletion: Option<DeletionStep>,
-    pub(crate) removed_without_package: Option<Failure>,
-    pub(crate) dropped: Option<String>,
-    /// What has delayed work recently, with the hooks that caused it.
-    pub(crate) throttled: BTreeMap<Throttle, BTreeSet<String>>,
-    /// Why the rollback that an operator asked for is not done.
-    pub(crate) refused_rollback: Option<Failure>,
-    /// A rollback holds; the version whose objects it brought back.
-    pub(crate) held: Option<String>,
+    converge_failure: Option<Failure>,
+    /// The last failure of the lifecycle, until a reconciliation succeeds or the spec changes.
+    pub(super) last_failure: Option<Failure>,
     /// How far the last apply, rollback or removal came.
-    pub(crate) tracking: Option<Arc<Tracking>>,
+    pub(super) tracking: Option<Arc<Tracking>>,
 }
 
 impl Facts {
+    // ---- what is known ----
+
+    pub(super) fn generation(&self) -> i64 {
+        self.generation
+    }
+
+    /// Whether a reconciliation of the newest generation has ended well.
+    pub(crate) fn is_reconciled(&self) -> bool {
+        self.reconciled == self.generation
+    }
+
+    pub(crate) fn version(&self) -> Option<&str> {
+        self.version.as_deref()
+    }
+
+    pub(crate) fn aims_at(&self, version: &str) -> bool {
+        self.target.as_deref() == Some(version)
+    }
+
     /// The objects of one version are in the cluster, and another version is wanted.
     pub(super) fn updating(&self) -> bool {
         self.held.is_none() && self.version.is_some() && self.target.is_some() && self.target != self.version
     }
+
+    pub(super) fn is_updated(&self) -> bool {
+        self.updated
+    }
+
+    pub(crate) fn is_installed(&self) -> bool {
+        self.installed
+    }
+
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.suspended
+    }
+
+    /// Whether it is installed, and no suspension has touched it.
+    pub(crate) fn is_intact(&self) -> bool {
+        self.installed && !self.suspended
+    }
+
+    pub(crate) fn was_served(&self) -> bool {
+        self.served
+    }
+
+    pub(super) fn is_maintained(&self) -> bool {
+        self.maintained
+    }
+
+    pub(super) fn held_version(&self) -> Option<&str> {
+        self.held.as_deref()
+    }
+
+    pub(crate) fn is_held(&self) -> bool {
+        self.held.is_some()
+    }
+
+    /// Whether a rollback holds. That is known before the reconciliation that follows it.
+    pub(super) fn is_rolled_back(&self) -> bool {
+        matches!(&self.configured, Condition::False { reason, .. } if reason == Code::RolledBack)
+    }
+
+    pub(crate) fn are_objects_applied(&self) -> bool {
+        self.manifests == Condition::True
+    }
+
+    /// Whether an apply runs or has failed.
+    pub(crate) fn are_objects_outdated(&self) -> bool {
+        matches!(self.manifests, Condition::False { .. })
+    }
+
+    pub(crate) fn is_applying(&self) -> bool {
+        self.are_objects_outdated() && self.manifests.failure().is_none()
+    }
+
+    pub(crate) fn has_apply_failed(&self) -> bool {
+        matches!(&self.manifests, Condition::False { reason, .. } if reason == Code::ManifestsApplyFailed)
+    }
+
+    /// Whether the objects are those of the settings.
+    pub(crate) fn is_applied(&self) -> bool {
+        self.configured == Condition::True && self.are_objects_applied()
+    }
+
+    pub(crate) fn have_hooks_run(&self) -> bool {
+        self.hooks == Condition::True
+    }
+
+    pub(crate) fn converge_failure(&self) -> Option<&Failure> {
+        self.converge_failure.as_ref()
+    }
+
+    /// Objects are being applied, or a converge has failed.
+    pub(crate) fn has_news(&self) -> bool {
+        self.are_objects_outdated() || matches!(self.converge, Condition::False { .. })
+    }
+
+    /// The objects are as rendered, and the first word on their health is still to come.
+    pub(crate) fn awaits_health(&self, health: &Health) -> bool {
+        health.objects().is_none() && !self.maintained && self.held.is_none()
+    }
+
+    // ---- what happens ----
 
     /// What an earlier process has installed is installed, also while its package cannot be fetched.
     pub(crate) fn taken_over(&mut self, recorded: &Recorded) {
@@ -143,66 +176,87 @@ impl Facts {
         }
     }
 
-    /// Objects are being applied, or a hook is in trouble.
-    pub(crate) fn has_news(&self) -> bool {
-        [&self.manifests, &self.converge].iter().any(|it| matches!(it, Condition::False { .. }))
-            || !self.failing_hooks.is_empty()
-            || !self.degraded.is_empty()
-            || self.frozen.is_some()
-            || self.unapproved.is_some()
-            || self.waiting.is_some()
+    /// An update to this version begins. True if the last one was to another.
+    pub(crate) fn aim_at(&mut self, version: &str) -> bool {
+        self.target.replace(version.to_owned()).as_deref() != Some(version)
     }
 
-    /// The objects are as rendered, and the first word on their health is still to come.
-    pub(crate) fn awaits_health(&self) -> bool {
-        self.health.is_none() && !self.maintained && self.held.is_none()
+    pub(crate) fn fetched(&mut self) {
+        self.filesystem = Condition::True;
     }
 
-    pub(crate) fn unhealthy(&self) -> Option<Unhealthy> {
-        self.unscaled().or_else(|| self.unready())
+    pub(crate) fn package_loaded(&mut self) {
+        self.loaded = Condition::True;
     }
 
-    /// Why the objects are not healthy.
-    pub(crate) fn unscaled(&self) -> Option<Unhealthy> {
-        Some(self.availability.explain(crate::health::unhealthy(self.health.as_ref()?)?))
+    pub(crate) fn package_awaits_approval(&mut self) {
+        self.loaded = Condition::Unknown;
     }
 
-    /// The availability of the workloads at `now`.
-    pub(crate) fn availability_at(&self, now: Time) -> Availability {
-        let is_applying = matches!(self.manifests, Condition::False { .. }) && self.manifests.failure().is_none();
-        self.availability.next(self.health.as_deref(), is_applying, now)
-    }
-
-    /// The first readiness binding that has not passed.
-    pub(super) fn unready(&self) -> Option<Unhealthy> {
-        let (reason, message, tip) = self.probes.iter().find_map(|(hook, probe)| match probe {
-            Probe::Passed => None,
-            Probe::Pending => Some((WAIT_FOR_READINESS, format!("waiting for the readiness hook '{hook}'"), None)),
-            Probe::Failed(why) => {
-                Some((Code::ReadinessProbeFailed.as_str(), why.clone(), Some("the readiness hook runs periodically")))
-            }
-        })?;
-        Some(Unhealthy { status: "False", reason, message, tip, is_temporary: true })
-    }
-
-    pub(crate) fn adopted(&mut self, loaded: &Loaded) {
+    /// `keeps_rejection` says that it only stands in for a version that has rejected the settings.
+    pub(crate) fn adopted(&mut self, loaded: &Loaded, keeps_rejection: bool) {
         // What an earlier process has installed is installed.
         if self.version.is_none() && loaded.installed.is_some() {
             self.version.clone_from(&loaded.installed);
             self.installed = true;
         }
-        self.probes.clear();
+        if !keeps_rejection {
+            self.configured = Condition::Unknown;
+        }
         self.loaded = Condition::True;
-        self.configured = Condition::Unknown;
         self.hooks = Condition::Unknown;
         self.manifests = Condition::Unknown;
+    }
+
+    pub(crate) fn settings_changed(&mut self) {
+        if self.configured == Condition::True {
+            self.await_settings();
+        }
+    }
+
+    fn await_settings(&mut self) {
+        self.configured = Condition::no(Code::SettingsChanged.as_str(), "the settings are not applied yet");
     }
 
     /// What was wrong with settings that are not wanted any more is forgotten.
     pub(crate) fn settings_are_valid(&mut self) {
         if matches!(&self.configured, Condition::False { reason, .. } if reason == Code::SettingsInvalid) {
-            self.configured = Condition::no(Code::SettingsChanged.as_str(), "the settings are not applied yet");
+            self.await_settings();
         }
+    }
+
+    pub(crate) fn hooks_ran(&mut self) {
+        self.hooks = Condition::True;
+    }
+
+    pub(crate) fn track(&mut self, tracking: Option<Tracking>) {
+        self.tracking = tracking.map(Arc::new);
+    }
+
+    pub(crate) fn objects_applied(&mut self) {
+        self.manifests = Condition::True;
+    }
+
+    /// In maintenance, too: what was applied with the label are these settings.
+    pub(crate) fn spec_applied(&mut self) {
+        self.held = None;
+        self.configured = Condition::True;
+    }
+
+    /// A render has found that a rollback to the objects of this version holds, or none.
+    pub(crate) fn hold(&mut self, version: Option<String>) {
+        self.held = version;
+    }
+
+    /// A newer request has replaced the inputs of a rollback.
+    pub(crate) fn hold_ended(&mut self) {
+        self.held = None;
+        self.await_settings();
+    }
+
+    /// Nobody knows whether something was done before it was refused; the reconciliation that follows finds out.
+    pub(crate) fn rollback_refused(&mut self) {
+        self.manifests = Condition::Unknown;
     }
 
     pub(crate) fn enabled(&mut self) {
@@ -254,13 +308,7 @@ impl Facts {
         self.version = Some(version.clone());
         self.held = Some(version);
         self.installed = true;
-        self.is_change_pending = false;
         self.configured = Condition::no(Code::RolledBack.as_str(), ROLLED_BACK);
-    }
-
-    /// Whether a rollback holds. That is known before the reconciliation that follows it.
-    pub(super) fn is_rolled_back(&self) -> bool {
-        matches!(&self.configured, Condition::False { reason, .. } if reason == Code::RolledBack)
     }
 
     pub(crate) fn ran(&mut self, version: String, maintenance: bool) {
@@ -276,16 +324,16 @@ impl Facts {
             self.configured = Condition::True;
         }
         self.maintained = maintenance;
-        // A result for earlier settings says nothing about these.
-        if self.reconciled != self.generation {
-            self.probes.clear();
-        }
         self.reconciled = self.generation;
         self.last_failure = None;
-        self.is_change_pending = false;
         self.served = true;
         self.suspended = false;
         self.installed = true;
+    }
+
+    /// From the first step of a suspension on it is not ready, also if its requirements come back.
+    pub(crate) fn suspending(&mut self) {
+        self.suspended = true;
     }
 
     pub(crate) fn suspended(&mut self) {
@@ -293,9 +341,6 @@ impl Facts {
         self.last_failure = None;
         self.manifests = Condition::Unknown;
         self.hooks = Condition::Unknown;
-        self.health = None;
-        self.edited.clear();
-        self.probes.clear();
         self.held = None;
     }
 

@@ -1,8 +1,8 @@
 //! The condition `Throttled`: which work is delayed, and because of which hooks.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Facts, StatusCondition};
+use super::StatusCondition;
 use crate::budget::Resource;
 use crate::event::Failure;
 use crate::reason::Code;
@@ -49,8 +49,8 @@ impl Throttle {
     }
 }
 
-pub(super) fn condition(facts: &Facts) -> Option<StatusCondition> {
-    let delays = Vec::from_iter(facts.throttled.iter().map(|(throttle, hooks)| throttle.describe(hooks)));
+pub(super) fn condition(delays: &BTreeMap<Throttle, BTreeSet<String>>) -> Option<StatusCondition> {
+    let delays = Vec::from_iter(delays.iter().map(|(throttle, hooks)| throttle.describe(hooks)));
     Some(StatusCondition {
         reason: delays.first()?.reason.clone(),
         kind: "Throttled".to_owned(),

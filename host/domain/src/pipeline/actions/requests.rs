@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use barbless_api::crd::{ActionSummary, ActionSummaryPhase};
 
+use super::{Request, Requests};
 use crate::action::{ActionCall, ActionState, StoredAction, full_name, outcome_unknown};
 use crate::application::change::{format_time, parse_time};
 use crate::event::Failure;
@@ -14,35 +15,6 @@ const REQUESTS_MAX: usize = 64;
 /// Requests that the status shows after their end.
 const ENDED_SHOWN: usize = 5;
 const MESSAGE_BYTES_MAX: usize = 512;
-
-#[derive(Debug, Clone, Default, PartialEq)]
-pub(in crate::pipeline) struct Requests {
-    /// In the order in which they have started.
-    pub(super) all: Vec<Request>,
-    /// When the stored requests were read.
-    pub(super) resumed_at: Option<Time>,
-    /// Whether they wait for an apply or a Helm hook.
-    pub(super) is_held: bool,
-    /// When they last did.
-    pub(super) held_until: Time,
-    /// When a request has ended, until the lifecycle has caught up with it.
-    pub(super) unseen_end: Option<Time>,
-    /// How many have ended in this process.
-    pub(in crate::pipeline) ended: u64,
-    /// Whether a rollback goes ahead without the package that could finish them.
-    pub(super) is_package_given_up: bool,
-    pub(super) has_news: bool,
-}
-
-#[derive(Debug, Clone, PartialEq)]
-pub(in crate::pipeline) struct Request {
-    /// Empty if only the status tells of the request.
-    pub(super) hook: String,
-    pub(super) call: Arc<ActionCall>,
-    pub(super) state: ActionState,
-    pub(in crate::pipeline) start: Time,
-    pub(super) cancelled_by: Option<String>,
-}
 
 impl Request {
     pub(super) fn new(hook: String, call: Arc<ActionCall>, state: ActionState, start: Time) -> Self {
@@ -78,8 +50,34 @@ impl Request {
 }
 
 impl Requests {
-    pub(in crate::pipeline) fn get(&self, id: &str) -> Option<&Request> {
+    pub(super) fn get(&self, id: &str) -> Option<&Request> {
         self.all.iter().find(|it| it.call.id == id)
+    }
+
+    pub(in crate::pipeline) fn call(&self, id: &str) -> Option<(&ActionCall, &ActionState)> {
+        self.get(id).map(|it| (&*it.call, &it.state))
+    }
+
+    pub(in crate::pipeline) fn name(&self, id: &str) -> Option<String> {
+        self.get(id).map(Request::name)
+    }
+
+    pub(in crate::pipeline) fn start_time(&self, id: &str) -> Option<Time> {
+        self.get(id).map(|it| it.start)
+    }
+
+    /// The hook of a request that has not started.
+    pub(in crate::pipeline) fn unstarted_hook(&self, id: &str) -> Option<&str> {
+        self.get(id).filter(|it| it.state == ActionState::Prepared).map(|it| it.hook.as_str())
+    }
+
+    pub(in crate::pipeline) fn are_resumed(&self) -> bool {
+        self.resumed_at.is_some()
+    }
+
+    /// How many have ended in this process.
+    pub(in crate::pipeline) fn ended(&self) -> u64 {
+        self.ended
     }
 
     pub(super) fn add(&mut self, request: Request) {
@@ -116,7 +114,7 @@ impl Requests {
         std::mem::take(&mut self.has_news)
     }
 
-    pub(super) fn summaries(&self) -> Vec<ActionSummary> {
+    pub(in crate::pipeline) fn summaries(&self) -> Vec<ActionSummary> {
         let mut all = Vec::from_iter(self.all.iter().filter_map(Request::summary));
         let has_ended = |it: &ActionSummary| it.phase != ActionSummaryPhase::Running;
         let excess = all.iter().filter(|it| has_ended(it)).count().saturating_sub(ENDED_SHOWN);
@@ -138,7 +136,7 @@ impl Requests {
     }
 
     /// Continues the stored requests. The status tells which have ended, so that an old copy of the store starts nothing.
-    pub(super) fn resume(&mut self, stored: Vec<StoredAction>, now: Time) {
+    pub(in crate::pipeline) fn resume(&mut self, stored: Vec<StoredAction>, now: Time) {
         if self.resumed_at.is_some() {
             return;
         }

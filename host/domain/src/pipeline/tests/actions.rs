@@ -137,7 +137,10 @@ fn only_a_forced_request_starts_beside_a_helm_hook_that_has_outlived_its_change(
     world.now = world.now.after(limits::APPLY_DEADLINE * 2);
     world.send(Event::Tick);
     assert!(matches!(world.app.action("1").unwrap().1, ActionState::Waiting(why) if why.contains("migrate")));
-    assert_eq!(world.app.surviving_helm_hooks(), [migration().to_string()]);
+    assert_eq!(
+        world.app.application_status(&world.app.status(), Default::default()).running_helm_hooks,
+        [migration().to_string()]
+    );
 
     let call = ActionCall { name: "backup".into(), id: "2".into(), is_forced: true, ..ActionCall::default() };
     world.send(Event::ActionPrepared("h".into(), call.into()));

@@ -30,10 +30,12 @@ fn a_change_during_a_reconciliation_is_checked_after_it_and_none_in_maintenance(
     world.send(Event::ObjectsTouched);
     world.settle();
     assert_eq!(world.app.wake(), Some(Time(world.now.0 + 1000)));
-    world.app.facts.edited = vec!["ConfigMap demo/a: .data.b".into()];
-    world.send(Event::HeldUp(None));
+
+    let mut world = super::input::correcting();
+    super::input::find_edit(&mut world);
+    world.fail("NotGranted");
     assert_eq!(condition(&world, "Drifted"), Some("True ObjectsEdited".into()));
-    world.observe(input_of("1.0.0").in_maintenance());
+    world.observe(world.app.input().unwrap().clone().in_maintenance());
     world.settle();
     world.send(Event::ObjectsTouched);
     assert_eq!((world.app.next_drift_check(), condition(&world, "Drifted")), (None, None));
@@ -44,8 +46,8 @@ fn an_hour_later(world: &mut World) -> Vec<String> {
     world.take_log();
     let end = world.now.after(std::time::Duration::from_secs(3600));
     while let Some(due) = world.app.next_drift_check().filter(|it| *it < end) {
-        if let Some(head) = world.app.lifecycle.head_mut().filter(|it| it.failure.is_some()) {
-            head.not_before = end;
+        if world.app.lifecycle.failure().is_some() {
+            world.app.lifecycle.delay_until(end);
         }
         world.now = due;
         world.send(Event::Tick);

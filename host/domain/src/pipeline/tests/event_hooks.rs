@@ -53,7 +53,7 @@ fn not_yet_keeps_its_delay_and_is_no_failure() {
     let mut world = running_for_one_object();
     answer(&mut world, not_yet(200));
     assert!(after(&mut world, 199).is_empty());
-    assert!(world.app.facts().failing_hooks.is_empty());
+    assert!(world.app.worst_hook_failure().is_none());
     assert_eq!(after(&mut world, 1), ["event a"]);
 }
 
@@ -115,7 +115,7 @@ fn a_failed_synchronization_blocks_the_release_unless_its_hook_continues_after_f
         assert_eq!(world.app.status().activity, Activity::Stalled("HookFailed".to_owned()));
         assert_eq!(after(&mut world, 60), ["synchronization a"]);
         world.settle();
-        assert!(world.app.facts().failing_hooks.is_empty());
+        assert!(world.app.worst_hook_failure().is_none());
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::application::Confirmation;
+use crate::application::status::Publication;
 use crate::approval::{DeletionRequest, PendingDecision};
 use crate::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use crate::identity::ObjectRef;
@@ -41,7 +42,7 @@ fn a_late_retention_stops_an_uninstall_only_before_it_deletes_objects() {
     for (step, is_kept) in [(DeletionStep::BeforeHooks, true), (DeletionStep::Uninstall, false)] {
         let mut world = installed();
         world.observe(input_of("1.0.0").deleted());
-        while world.app.facts.deletion != Some(step) {
+        while world.app.deletion_step() != Some(step) {
             assert!(world.answer());
         }
         world.send(input(input_of("1.0.0").deleted(), |it| it.observed.retention = Some(Retention::DeletionPolicy)));
@@ -53,7 +54,7 @@ fn a_late_retention_stops_an_uninstall_only_before_it_deletes_objects() {
     }
 }
 
-fn correcting() -> World {
+pub(super) fn correcting() -> World {
     let mut world = World::new();
     world.send(input(input_of("1.0.0"), |it| {
         it.spec.drift_detection = serde_json::from_value(json!({"mode": "Correct"})).unwrap();
@@ -64,7 +65,7 @@ fn correcting() -> World {
 }
 
 /// Runs a drift check that finds one edit.
-fn find_edit(world: &mut World) {
+pub(super) fn find_edit(world: &mut World) {
     world.send(Event::ObjectsTouched);
     world.now = world.app.wake().unwrap();
     world.send(Event::Tick);
@@ -125,7 +126,7 @@ fn correction_stops_in_a_fight_and_resumes_on_a_retry() {
     }
     find_edit(&mut world);
     assert_eq!(world.take_log(), ["CheckDrift", "warn ObjectsEdited"]);
-    assert!(world.app.facts.edited[0].contains("spec.driftDetection.ignore"), "{:?}", world.app.facts.edited);
+    assert!(world.app.edited_objects()[0].contains("spec.driftDetection.ignore"), "{:?}", world.app.edited_objects());
     world.now = world.now.after(std::time::Duration::from_secs(3600));
     find_edit(&mut world);
     assert_eq!(world.take_log(), ["CheckDrift"]);
@@ -148,7 +149,7 @@ fn an_edit_that_changes_the_render_is_reconciled_and_a_denied_correction_is_repo
     assert!(world.take_log().contains(&"Apply".to_owned()));
     find_edit(&mut world);
     world.fail("NotGranted");
-    assert_eq!(world.app.facts.edited, ["Secret demo/a: .data.a (not corrected: NotGranted)"]);
+    assert_eq!(world.app.edited_objects(), ["Secret demo/a: .data.a (not corrected: NotGranted)"]);
 }
 
 #[test]

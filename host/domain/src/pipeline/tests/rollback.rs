@@ -269,7 +269,7 @@ fn a_new_process_carries_out_only_another_rollback_of_a_module_than_the_refused_
     let run = |input: ApplicationInput| {
         let app = App::new(ApplicationId::module("modules", "dns").unwrap());
         let mut world = World { app, released: Some(released("d1", false)), ..World::new() };
-        let turn = Turn { ticket: Ticket(0), order: Order::Run(Arc::default()), failures: 0 };
+        let turn = Turn { ticket: Ticket(0), order: Order::Run(Default::default()), failures: 0 };
         let mut events = std::collections::VecDeque::from([
             Event::Input(input.into()),
             Event::Requirements(Vec::new()),

@@ -1,5 +1,7 @@
 //! What counts as a failed upgrade.
 
+use std::sync::Arc;
+
 use super::*;
 
 fn fail_at(world: &mut World, effect: &str, reason: &str) -> Rollout {

@@ -54,7 +54,7 @@ fn a_new_process_refuses_a_rollback_during_a_suspension() {
     world.observe(input_of("1.0.0").with_recorded(recorded).with_rollback(1));
     world.settle();
     assert!(!world.log.iter().any(|it| it.to_lowercase().contains("rollback")), "{:?}", world.log);
-    assert_eq!(world.app.facts().refused_rollback.as_ref().unwrap().reason, "Suspended");
+    assert_eq!(world.app.refused_rollback().unwrap().reason, "Suspended");
 }
 
 #[test]

@@ -88,7 +88,9 @@ fn a_denied_package_holds_the_deletion_until_it_is_allowed_or_its_hooks_are_skip
                 world.fail(reason);
             }
             world.settle();
-            assert!(world.app.is_finished() && world.app.deleted_without_package().is_none());
+            assert!(
+                world.app.is_finished() && world.app.removal.warning(&world.app.inputs, &world.app.facts).is_none()
+            );
             assert_eq!(world.log.iter().any(|it| it == "beforeDeleteHelm c"), !skips, "{reason}");
         }
     }

@@ -56,7 +56,7 @@ fn a_terminating_namespace_or_finished_hooks_end_the_wait() {
     ] {
         let (mut world, _) = deleted(true, step);
         assert_eq!(attempts(&mut world, reason), expected, "{step:?}");
-        assert_eq!(world.app.deleted_without_package().is_some(), expected.is_some());
+        assert_eq!(world.app.removal.warning(&world.app.inputs, &world.app.facts).is_some(), expected.is_some());
         world.settle();
         assert!(world.app.is_finished());
     }
@@ -72,7 +72,10 @@ fn only_delete_hooks_make_the_deletion_wait_without_end() {
         let (mut world, _) = deleted(true, None);
         world.send(Event::UninstallWork(work));
         assert_eq!(attempts(&mut world, "RegistryUnavailable"), expected, "{work:?}");
-        assert_eq!(world.app.deleted_without_package().is_some(), work == UninstallWork::Purge);
+        assert_eq!(
+            world.app.removal.warning(&world.app.inputs, &world.app.facts).is_some(),
+            work == UninstallWork::Purge
+        );
         world.settle();
         assert!(world.app.is_finished());
     }
