@@ -102,6 +102,9 @@ fn diagnose<'a>(
     let path = worst_path(roots);
     it.objects(status, &path);
     it.conditions(status);
+    if status.conditions.iter().flatten().any(|it| it.kind == "Ready" && it.reason == Code::RolledBack) {
+        it.notes.push("the condition Ready is False while a rollback holds, because the spec is not what runs".to_owned());
+    }
     for hook in status.running_helm_hooks.iter().flatten() {
         it.notes.push(format!(
             "the Helm hook {hook} still runs; deleting it kills its migration, and so can a change of the spec or a rollback"
