@@ -71,6 +71,7 @@ mod throttle;
 mod tracked;
 mod turn;
 mod waits;
+mod window;
 
 use inputs::Inputs;
 use outbox::Outbox;
@@ -113,6 +114,7 @@ pub struct App {
     arrival: arrival::Arrival,
     approvals: approval::Approvals,
     dependencies: depends_on::Dependencies,
+    window: window::UpdateWindow,
     requirements: requirements::Requirements,
     cleanup: cleanup::Cleanup,
 
@@ -158,6 +160,8 @@ pub fn step(mut app: App, event: Event, now: Time) -> (App, Vec<Effect>) {
     // start before the requirements are known.
     let is_preparation = matches!(event, Event::Published(_) | Event::SwitchedOff(_) | Event::Spent(_))
         || (matches!(event, Event::Unsettled(_)) && !app.inputs.is_module());
+    // The answer of a render may arrive after the end of the window.
+    app.follow_window(now, &mut out);
     app.take(event, now, &mut out);
     if !is_preparation {
         app.proceed(now, &mut out);
@@ -184,6 +188,7 @@ impl App {
             arrival: Default::default(),
             approvals: Default::default(),
             dependencies: Default::default(),
+            window: Default::default(),
             requirements: Default::default(),
             cleanup: Default::default(),
             lifecycle: lifecycle::Lifecycle::new(intervals.lifecycle),
@@ -302,6 +307,7 @@ impl App {
     fn proceed(&mut self, now: Time, out: &mut Outbox) {
         // A refusal gives the change before the rollback its place back. Nothing may start for the refused one.
         self.store_refusal(now, out);
+        self.follow_window(now, out);
 
         // Actions and objects reach their queues before anything starts, because an apply waits for an action.
         self.queue_actions(now);
@@ -341,6 +347,7 @@ impl App {
             self.arrival.expire(now),
             self.approvals.take_news(),
             self.dependencies.take_news(),
+            self.window.take_news(),
             self.requirements.take_news(),
             self.lifecycle.take_news(),
             self.rollback.take_news(),
@@ -428,6 +435,7 @@ impl App {
             self.actions.wake(do_actions_wait, &self.hooks, &self.inputs),
             self.postponement.wake(&self.lifecycle).filter(|_| !self.removal.has_begun()),
             self.suspension.wake(&self.lifecycle),
+            self.window.opening(),
             self.shown.wake(),
             self.arrival.wake(),
             self.health.wake(),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::application::change::AUTO_ROLLBACK;
+use crate::application::change::{AUTO_ROLLBACK, format_time};
 use crate::catalogue::signature::BAD_VERIFICATION;
 use crate::event::Failure;
 use crate::grant::approval::AWAITING_APPROVAL;
@@ -582,6 +582,9 @@ pub(crate) fn progress(app: &App) -> String {
     }
     if app.is_waiting_for_dependencies() {
         return "waiting for the Applications in spec.dependsOn".to_owned();
+    }
+    if let Some(opening) = app.awaited_window() {
+        return format!("waiting for the update window that opens at {}", format_time(opening));
     }
     if let Some(message) = app.awaited_action() {
         return message;

@@ -103,7 +103,8 @@ fn diagnose<'a>(
     it.objects(status, &path);
     it.conditions(status);
     if status.conditions.iter().flatten().any(|it| it.kind == "Ready" && it.reason == Code::RolledBack) {
-        it.notes.push("the condition Ready is False while a rollback holds, because the spec is not what runs".to_owned());
+        it.notes
+            .push("the condition Ready is False while a rollback holds, because the spec is not what runs".to_owned());
     }
     for hook in status.running_helm_hooks.iter().flatten() {
         it.notes.push(format!(

@@ -201,7 +201,7 @@ impl App {
                 self.package.set_candidate(Some(loaded));
                 self.lifecycle.pop();
                 // A process that starts during the wait has no package, so it starts the hooks of the installed version.
-                if !self.package.is_loaded() && self.is_held_by_dependencies() {
+                if !self.package.is_loaded() && self.is_deferred() {
                     self.resume_installed(&version, now);
                 }
             }
@@ -293,7 +293,7 @@ impl App {
         }
         let next = match needed {
             Needed::Apply if self.postponement.delay_change(rendered, &mut self.lifecycle, now) => return,
-            Needed::Apply if is_change && self.dependencies.has_unready() && !self.is_removing() => {
+            Needed::Apply if is_change && self.defers_upgrades() => {
                 self.dependencies.set_change_pending(true);
                 Task::RUN
             }

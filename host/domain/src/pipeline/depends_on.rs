@@ -68,9 +68,9 @@ impl Dependencies {
         local.any(|dependency| sources.iter().any(|it| it.is_application() && it.name == dependency.name))
     }
 
-    /// Whether the current operation waits for them. A drift check in front of it goes on.
-    pub(super) fn hold_operation(&self, lifecycle: &Lifecycle, package: &Package, facts: &Facts) -> bool {
-        self.has_unready() && lifecycle.current_operation().is_some_and(|it| self.are_needed_by(it, package, facts))
+    /// Whether the current operation has come to where an upgrade waits. A drift check in front of it goes on.
+    pub(super) fn precede_operation(&self, lifecycle: &Lifecycle, package: &Package, facts: &Facts) -> bool {
+        lifecycle.current_operation().is_some_and(|it| self.are_needed_by(it, package, facts))
     }
 
     /// Whether a task that will wait for them comes before any that fails, suspends or rolls back.

@@ -257,7 +257,7 @@ impl App {
         } else if is_inactive || self.rollback.has_restored() {
             Rollout::Paused
         } else {
-            Rollout::of_active(inputs, package, lifecycle, change, facts, health, self.is_held_by_dependencies())
+            Rollout::of_active(inputs, package, lifecycle, change, facts, health, self.is_deferred())
         }
     }
 

@@ -147,12 +147,22 @@ impl App {
 
     /// Continues at once if the last dependency has become ready.
     fn follow_dependencies(&mut self, new: &ApplicationInput, now: Time, out: &mut Outbox) {
-        let was_switch_held = self.is_held_by_dependencies()
-            && self.current_operation().is_some_and(|it| matches!(it.task, Task::Switch(_)));
-        if !self.dependencies.follow(&new.observed.dependencies) || self.is_removing() {
-            return;
+        let was_deferred = self.is_deferred();
+        if self.dependencies.follow(&new.observed.dependencies) && !self.is_removing() {
+            self.end_deferral(was_deferred, now, out);
         }
-        if was_switch_held {
+    }
+
+    /// The same if an update window has opened.
+    pub(super) fn follow_window(&mut self, now: Time, out: &mut Outbox) {
+        let was_deferred = self.awaited_window().is_some();
+        if self.window.follow(&self.inputs, self.change.log(), &self.facts, now) && was_deferred {
+            self.end_deferral(true, now, out);
+        }
+    }
+
+    fn end_deferral(&mut self, was_deferred: bool, now: Time, out: &mut Outbox) {
+        if was_deferred && self.current_operation().is_some_and(|it| matches!(it.task, Task::Switch(_))) {
             // The approval and the requirements of the loaded version were checked before the wait.
             self.begin_update(self.lifecycle.cause(), now, out);
         } else {

@@ -90,7 +90,7 @@ fn repeated_failure(change: &ChangeState, lifecycle: &Lifecycle) -> Option<Strin
 }
 
 impl Rollout {
-    /// For an application that follows its spec. `is_held` says that its operation waits for dependencies.
+    /// For an application that follows its spec. `is_held` says that its operation waits for dependencies or an update window.
     pub(super) fn of_active(
         inputs: &Inputs,
         package: &Package,

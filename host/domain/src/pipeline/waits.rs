@@ -76,10 +76,7 @@ impl App {
         // Loading goes on: another version of the package may have other requirements.
         let passes_freeze =
             task.is_some_and(|it| it.loads() || *it == Task::Requirements) || (is_check && !self.inputs.is_module());
-        if (self.frozen().is_some() && !passes_freeze)
-            || self.is_held_by_pause()
-            || (!is_check && self.is_held_by_dependencies())
-        {
+        if (self.frozen().is_some() && !passes_freeze) || self.is_held_by_pause() || (!is_check && self.is_deferred()) {
             true
         } else if self.inputs.is_module() {
             self.turns.hold(task, self.is_present())
@@ -93,8 +90,19 @@ impl App {
         self.inputs.is_paused() && !matches!(self.lifecycle.task(), Some(Task::Deploy { .. } | Task::Load { .. }))
     }
 
-    pub(super) fn is_held_by_dependencies(&self) -> bool {
-        !self.is_removing() && self.dependencies.hold_operation(&self.lifecycle, &self.package, &self.facts)
+    /// Whether an upgrade would have to wait for a dependency or an update window.
+    pub(super) fn defers_upgrades(&self) -> bool {
+        !self.is_removing() && (self.dependencies.has_unready() || self.window.opening().is_some())
+    }
+
+    /// Whether the current operation does.
+    pub(super) fn is_deferred(&self) -> bool {
+        self.defers_upgrades() && self.dependencies.precede_operation(&self.lifecycle, &self.package, &self.facts)
+    }
+
+    /// When the window opens that it waits for.
+    pub(crate) fn awaited_window(&self) -> Option<Time> {
+        self.window.opening().filter(|_| self.is_deferred())
     }
 
     /// Whether an installation or upgrade is due and has to wait for a dependency.
@@ -216,6 +224,7 @@ impl App {
             (self.change.attempt().earlier_hook.is_some(), Code::WaitingForHelmHook),
             (self.requirements.are_unmet() && !self.is_removing(), Code::RequirementsUnmet),
             (self.is_waiting_for_dependencies(), Code::DependencyNotReady),
+            (self.awaited_window().is_some(), Code::WaitingForWindow),
             (self.awaited_action().is_some(), Code::WaitingForAction),
             (self.waiting_hook().is_some(), Code::HookNotYet),
             (is_idle && self.facts.is_held(), Code::RolledBack),
@@ -252,7 +261,7 @@ impl App {
             && self.inputs.is_continuous()
             && !self.is_removing()
             && ((!self.inputs.is_module() && has_failed())
-                || self.is_held_by_dependencies()
+                || self.is_deferred()
                 || self.waiting_hook().is_some()
                 || self.awaited_action().is_some()
                 || self.is_frozen_application())

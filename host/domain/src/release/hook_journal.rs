@@ -119,7 +119,9 @@ impl RetryLimit {
         }
         let times = if failures.count == 1 { "once".to_owned() } else { format!("{} times", failures.count) };
         Err(Code::RetriesExceeded
-            .failure(format!("a Helm hook has failed {times} since the last request or retry, and is not retried: {description}"))
+            .failure(format!(
+                "a Helm hook has failed {times} since the last request or retry, and is not retried: {description}"
+            ))
             .hint("correct the cause and run `barbless retry`, or change the spec, or roll back"))
     }
 }

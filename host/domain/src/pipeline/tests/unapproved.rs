@@ -125,3 +125,37 @@ fn the_installed_version_listens_while_the_update_rejects_its_settings() {
     while world.answer() {}
     assert_eq!(world.app.status().current_version.as_deref(), Some("2.0.0"));
 }
+
+#[test]
+fn an_automatic_update_that_is_approved_after_its_window_waits_for_the_next() {
+    use barbless_api::crd::ChangePhase;
+
+    let hours = |count: u64| Time(count * 3_600_000);
+    // A package asks when it is loaded, and a bare chart when it is rendered.
+    for asks_at in ["Load", "Render"] {
+        let update = json!({"versions": "*", "mode": "Auto", "windows": [{"from": "0:00", "to": "1:00"}]});
+        let input = input_of("1.0.0").edited(|it| it.spec.update = serde_json::from_value(update).unwrap());
+        let mut world = World::new();
+        world.observe(input.clone());
+        world.settle();
+        world.digest = "d2".into();
+        // The selection of a version leaves the generation as it is.
+        world.send(Event::Input(input.with_version("2.0.0").into()));
+        while !world.flying.values().any(|it| word(it) == asks_at) {
+            assert!(world.answer());
+        }
+        world.fail(AWAITING_APPROVAL);
+        world.take_log();
+
+        world.now = hours(12);
+        world.send(Event::CatalogueChanged);
+        while world.answer() {}
+        assert!(!world.take_log().contains(&"Apply".to_owned()), "{asks_at}");
+        let change = world.app.changes().unfinished().unwrap();
+        assert_eq!((change.phase, change.reason.as_deref()), (ChangePhase::Waiting, Some("WaitingForWindow")));
+        assert!(world.app.status().summary.message.ends_with("1970-01-02T00:00:00Z"), "{asks_at}");
+
+        world.settle();
+        assert_eq!((world.now, world.app.installed_version()), (hours(24), Some("2.0.0")), "{asks_at}");
+    }
+}
