@@ -10,10 +10,10 @@ use crate::patches::Patches;
 use crate::random::Random;
 use crate::snapshot::Snapshot;
 use crate::values::{Settings, Values};
-use crate::{ActionCall, Cause, Error, Plan, Release, Result, RevisionFailure, host, object};
+use crate::{Error, Plan, Release, Result, RevisionFailure, host, object};
 
 pub use crate::bindings::hooks::barbless::hooks::instance::Identity;
-pub use wit::{Change, WatchEventType};
+pub use wit::{ActionCall, Change, Trigger as Cause, WatchEventType};
 
 /// Everything that a hook can read and request.
 ///
@@ -24,8 +24,6 @@ pub struct Context {
     collector: host::Collector,
     /// Asked for once, because it does not change.
     instance: std::cell::OnceCell<Identity>,
-    #[allow(deprecated, reason = "it serves released code")]
-    trigger: std::cell::OnceCell<crate::Trigger>,
 }
 
 impl Context {
@@ -35,19 +33,12 @@ impl Context {
     pub const RELEASE: &'static str = "barbless:release";
 
     pub(crate) fn new(run: wit::Context, collector: host::Collector) -> Self {
-        Self { run, collector, instance: std::cell::OnceCell::new(), trigger: std::cell::OnceCell::new() }
+        Self { run, collector, instance: std::cell::OnceCell::new() }
     }
 
     /// What triggered the run. Give a `match` on it a wildcard arm, because it gains variants.
     pub fn cause(&self) -> &Cause {
         &self.run.trigger
-    }
-
-    /// What triggered the run, in the terms of contract 0.1.
-    #[deprecated(since = "0.1.3", note = "use `cause`: this reports newer bindings as schedules")]
-    #[allow(deprecated, reason = "it serves released code")]
-    pub fn trigger(&self) -> &crate::Trigger {
-        self.trigger.get_or_init(|| crate::Trigger::of(self.cause().clone()))
     }
 
     /// The request, in the run of an action.

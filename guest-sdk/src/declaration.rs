@@ -84,9 +84,6 @@ pub enum FailurePolicy {
     Retry,
     /// The run is only recorded.
     Ignore,
-    /// The application is not ready.
-    #[deprecated(since = "0.1.3", note = "readiness is `Binding::Readiness`")]
-    NotReady,
 }
 
 impl Binding {

@@ -84,7 +84,6 @@ pub mod snapshot;
 mod task;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod testing;
-mod trigger;
 pub mod values;
 pub mod webhook;
 
@@ -98,22 +97,17 @@ pub mod bindings;
 mod host;
 
 pub use barbless_sdk_macros::{assess_health, check_enabled, check_settings, filter, hook};
-pub use context::{Change, Context, Identity, WatchEventType};
+pub use context::{ActionCall, Cause, Change, Context, Identity, WatchEventType};
 pub use declaration::Hook;
 pub use error::{Error, Result, ResultExt};
 pub use release::{ChangeType, ObjectChange, Plan, Release, ReleaseAction, RevisionFailure};
 pub use task::Task;
-#[allow(deprecated, reason = "released code names it")]
-pub use trigger::Trigger;
-pub use trigger::{ActionCall, Cause};
 
 pub use serde;
 pub use serde_json;
 
 /// What a file with hooks needs.
 pub mod prelude {
-    #[allow(deprecated, reason = "released code names it")]
-    pub use crate::Trigger;
     pub use crate::declaration::Hook;
     pub use crate::optional::{Decision, Health, Selection, Status, Verdict};
     pub use crate::patches::{ObjectRef, Propagation, Subresource};

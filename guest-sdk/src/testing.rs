@@ -178,14 +178,6 @@ impl TestContext {
         self
     }
 
-    /// What triggers the run, in the terms of contract 0.1.
-    #[must_use]
-    #[deprecated(since = "0.1.5", note = "use `cause`")]
-    #[allow(deprecated, reason = "it serves released code")]
-    pub fn trigger(self, trigger: crate::Trigger) -> Self {
-        self.cause(trigger.into())
-    }
-
     /// A change of an object triggers the run. Several calls make one run with several changes. An object of another
     /// namespace is `<namespace>/<name>`.
     #[must_use]

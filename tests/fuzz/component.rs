@@ -37,12 +37,11 @@ const TEXTS: [&str; 6] = [
     "[{}]",
     "",
 ];
-const VERSION: &str = "0.2.0";
+const VERSION: &str = "0.2.2";
 
 static WORLD: LazyLock<(Resolve, WorldId)> = LazyLock::new(|| {
     let mut resolve = Resolve::default();
-    let (package, _) =
-        resolve.push_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../wit/released").join(VERSION)).unwrap();
+    let (package, _) = resolve.push_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../wit")).unwrap();
     let world = resolve.select_world(&[package], Some("hook-component")).unwrap();
     (resolve, world)
 });

@@ -5,6 +5,7 @@ mod changes;
 mod charts;
 mod controllers;
 mod interfaces;
+mod older_contract;
 mod stored;
 mod tasks;
 
@@ -20,13 +21,13 @@ use barbless_operator::controller::Operator;
 use clap::Parser as _;
 use serde_json::{Value, json};
 
-use crate::support::{TestOperator, barbless, condition, eventually, root, sandbox, text};
+use crate::support::{TestOperator, barbless, component, condition, eventually, root, sandbox, text};
 
 /// A folder of `tests/compat`.
 #[derive(Clone, Copy)]
 struct Release {
     version: &'static str,
-    /// Its folder in `wit/released`.
+    /// The version of its hook contract.
     contract: &'static str,
     /// The namespace of the operator that wrote its state.
     operator_namespace: &'static str,
@@ -44,20 +45,24 @@ impl Release {
     fn fixture(self, name: &str) -> PathBuf {
         root().join("tests/compat").join(self.version).join(name)
     }
+
+    /// Whether its components need a rebuild. The contracts of the others are in `wit/released`.
+    fn has_older_contract(self) -> bool {
+        self.contract.starts_with("0.1.")
+    }
 }
 
-/// The released component whose hook `token` generates `internal.token`, and the rest of its package.
+/// The component whose hook `token` generates `internal.token`, and the rest of its package.
 pub(crate) fn token_package() -> barbless_domain::package::PackageSource {
     let mut source = barbless_engine::bundle::read(&V0_1_0.fixture("package")).unwrap();
-    let component = std::fs::read(RecordedState::unpack(V0_1_0).path("compat-hooks.wasm")).unwrap();
-    source.insert("hooks/compat-hooks.wasm", component).unwrap();
+    source.insert("hooks/compat-hooks.wasm", component("tests/guests/rebuilt-0-1-0.wasm")).unwrap();
     source
 }
 
 /// Compiles the JavaScript interpreters of the releases into the shared cache. Beside other tests, the compiler would starve.
 pub(crate) async fn compile_interpreters() {
     let mut components = Vec::new();
-    for state in [V0_1_2, V0_1_3, V0_1_4, V0_1_5].map(RecordedState::unpack) {
+    for state in [V0_1_3, V0_1_4, V0_1_5].map(RecordedState::unpack) {
         for blob in std::fs::read_dir(state.path("packages/blobs/sha256")).unwrap() {
             let layer = flate2::read::GzDecoder::new(std::fs::File::open(blob.unwrap().path()).unwrap());
             // The blobs that are not archives fail.
@@ -127,6 +132,15 @@ struct RecordedCluster {
 
 impl RecordedCluster {
     async fn start(release: Release) -> Self {
+        let cluster = Self::start_without_rebuild(release).await;
+        if release.has_older_contract() {
+            cluster.publish_rebuilt_package("1.0.0");
+        }
+        cluster
+    }
+
+    /// With the upgrade steps, except the one that rebuilds the package.
+    async fn start_without_rebuild(release: Release) -> Self {
         let cluster = Self::start_as_recorded(release).await;
         cluster.let_demo_use_its_settings().await;
         cluster.provide_a_missing_key().await;

@@ -23,7 +23,7 @@ const IMPORTS: &[(&str, &str, &str, usize, &str)] = &[
 ];
 
 const WORLD: &str = "package test:limits;
-    world guest { include barbless:hooks/hook-component@0.1.2; include barbless:hooks/external@0.1.2; }";
+    world guest { include barbless:hooks/hook-component@0.2.2; include barbless:hooks/external@0.2.2; }";
 
 /// An address for the results of host calls.
 pub(crate) const RESULT: usize = 64;
@@ -31,7 +31,7 @@ const PAGE: usize = 64 * 1024;
 
 /// A component whose hooks `h0`, `h1`, … all run the same body before Helm.
 pub(crate) struct Guest {
-    /// The initial memory. The first bytes stay zero, which `run` returns as `ok`.
+    /// The initial memory. The first bytes stay zero, which `run` returns as `done`.
     memory: Vec<u8>,
     hooks: std::ops::Range<usize>,
     definitions: String,
@@ -77,13 +77,14 @@ impl Guest {
             declarations.extend([before_helm, 1].into_iter().chain([0; 10]));
         }
         let declarations = self.words(&declarations);
-        let describe = self.words(&[declarations, self.hooks.len()]);
+        // The zero is `ok`.
+        let describe = self.words(&[0, declarations, self.hooks.len()]);
         let body = format!("{body} (call $drop_patches (local.get $patches))");
         let imports = IMPORTS.iter().filter(|import| body.contains(import.0));
         let imports = String::from_iter(imports.map(|(name, interface, function, parameters, rest)| {
             let parameters = " i32".repeat(*parameters);
             format!(
-                r#"(import "barbless:hooks/{interface}@0.1.2" "{function}" (func {name} (param{parameters}) {rest}))"#
+                r#"(import "barbless:hooks/{interface}@0.2.2" "{function}" (func {name} (param{parameters}) {rest}))"#
             )
         }));
         let pages = self.memory.len().div_ceil(PAGE);
@@ -99,9 +100,10 @@ impl Guest {
             r#"(module {imports}
                 (memory (export "memory") {})
                 (func (export "cabi_realloc") (param i32 i32 i32 i32) (result i32) i32.const {})
-                (func (export "barbless:hooks/hooks@0.1.2#describe") (result i32) i32.const {describe})
-                (func (export "barbless:hooks/hooks@0.1.2#run")
-                    (param i32 i32 i32 i32 i32 i32 i32) (param $patches i32) (result i32) (local $i i32)
+                (func (export "barbless:hooks/hooks@0.2.2#describe") (result i32) i32.const {describe})
+                (func (export "barbless:hooks/hooks@0.2.2#bindings-for") (param i32 i32 i32 i32) (result i32) i32.const 0)
+                (func (export "barbless:hooks/hooks@0.2.2#run")
+                    (param i32 i32 i32 i32 i32 i32 i32 i32 i32 i32 i32 i32 i32) (param $patches i32) (result i32) (local $i i32)
                     {body} i32.const 0)
                 {}
                 (data (i32.const 0) "{data}"))"#,
@@ -111,7 +113,7 @@ impl Guest {
         );
         let mut module = wat::parse_str(module).unwrap();
         let mut resolve = Resolve::default();
-        resolve.push_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../wit/released/0.1.2")).unwrap();
+        resolve.push_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../wit")).unwrap();
         let package = resolve.push_str("guest.wit", WORLD).unwrap();
         let world = resolve.select_world(&[package], None).unwrap();
         embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8, false).unwrap();

@@ -10,7 +10,7 @@ use crate::{
     ActionCall, Cause, ChangeType, Error, ObjectChange, Plan, Release, ReleaseAction, Result, RevisionFailure,
 };
 
-/// Tests for 0.1.2 find an output in the values, under this prefix.
+/// A test keeps an output in the values, under this prefix.
 pub(crate) const OUTPUT_PREFIX: &str = "barbless:output:";
 
 impl TestContext {

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 
 use barbless_domain::grant::Interface;
 use barbless_domain::run::RunOutcome;
-use wasmtime::component::{HasSelf, Linker, LinkerInstance};
+use wasmtime::component::{HasSelf, Linker};
 
-use crate::contract::Contract;
 use crate::contract::barbless::hooks::types;
 use crate::state::State;
 
@@ -66,14 +65,6 @@ fn of(interface: Interface) -> Capability {
 
 impl types::Host for State {}
 
-/// The generated function that adds the host functions of an interface.
-type AddToLinker = fn(&mut LinkerInstance<'_, State>, fn(&mut State) -> &mut State) -> wasmtime::Result<()>;
-
-/// Links an interface under its name in each version of the contract.
-fn link(linker: &mut Linker<State>, interface: &str, add: AddToLinker) -> wasmtime::Result<()> {
-    Contract::ALL.iter().try_for_each(|it| add(&mut linker.instance(&it.name(interface))?, |state| state))
-}
-
 /// The interface whose grant an import needs.
 pub(crate) fn grant_of(import: &str) -> Option<Interface> {
     match import {
@@ -88,7 +79,7 @@ pub(crate) fn grant_of(import: &str) -> Option<Interface> {
 /// A linker that has these interfaces, those of [`GRANT_FREE`], and no other.
 pub(crate) fn linker(engine: &wasmtime::Engine, interfaces: &BTreeSet<Interface>) -> wasmtime::Result<Linker<State>> {
     let mut linker = Linker::new(engine);
-    link(&mut linker, "types", types::add_to_linker_instance::<State, HasSelf<State>>)?;
+    types::add_to_linker::<State, HasSelf<State>>(&mut linker, |state| state)?;
     credentials::link(&mut linker)?;
     script::link(&mut linker)?;
     for &interface in interfaces {

@@ -17,8 +17,8 @@ use crate::compile::transfer::{MachineCode, MachineCodeSource};
 use crate::compile::{Code, ComponentCompiler};
 use crate::config::Config;
 use crate::contract::{
-    self, AssessParams, AssessResults, CheckParams, CheckResults, Contract, EnabledResults, HookComponent,
-    ProjectParams, ProjectResults, controllers, v0_1,
+    self, AssessParams, AssessResults, CheckParams, CheckResults, EnabledResults, HookComponent, ProjectParams,
+    ProjectResults, controllers,
 };
 use crate::error::{LoadError, PrepareError, SandboxError};
 use crate::jq::Evaluator;
@@ -87,8 +87,6 @@ struct Loaded {
     process_names: Vec<String>,
     /// Also true if none of them has a binding.
     declares_hooks: bool,
-    /// See [`Scan::has_preconditions`](crate::inspect::Scan::has_preconditions).
-    has_preconditions: bool,
     describe_log: Vec<LogLine>,
     compiled: wasmtime::component::Component,
     _code: Code,
@@ -171,14 +169,10 @@ impl Component {
                 .any(|it| ["/crds@", "/task@", "/base-values@", "/run-state@"].iter().any(|name| it.contains(name)))
     }
 
-    /// Whether the `resourceVersion` of a replaced object is a precondition in the runs of a hook. A script has the contract of its
-    /// interpreter, whenever it was written, so only its controllers get that.
+    /// Whether the `resourceVersion` of a replaced object is a precondition in the runs of a hook. Of the hooks of a script, only
+    /// controllers get that.
     pub(crate) fn honours_resource_versions(&self, hook: &str) -> bool {
-        if self.0.script.is_empty() {
-            self.0.has_preconditions
-        } else {
-            self.0.hooks.iter().any(|it| it.name == hook && it.controller().is_some())
-        }
+        self.0.script.is_empty() || self.0.hooks.iter().any(|it| it.name == hook && it.controller().is_some())
     }
 
     pub(crate) fn process_names(&self) -> &[String] {
@@ -340,7 +334,6 @@ impl Sandbox {
             hooks: Vec::new(),
             process_names: Vec::new(),
             declares_hooks: false,
-            has_preconditions: made.scan.has_preconditions,
             describe_log: Vec::new(),
             compiled: made.compiled,
             _code: made.code,
@@ -425,9 +418,6 @@ impl Sandbox {
                         loaded.declares_hooks = !printed.is_empty();
                         process::declarations(&printed, &mut store.data_mut().memory.output)
                     })
-                } else if loaded.worlds.contains(&World::Hooks) && exports.contract == Contract::V0_1 {
-                    let describe = v0_1::Describe::new(&mut store, &instance).map_err(|error| misfit(&error))?;
-                    machine.drive(&clock, describe.call(&mut store)).await
                 } else if loaded.worlds.contains(&World::Hooks) {
                     let component = HookComponent::new(&mut store, &instance).map_err(|error| misfit(&error))?;
                     let described =
@@ -491,12 +481,11 @@ fn without_unbound(mut hooks: Vec<HookDeclaration>) -> Vec<HookDeclaration> {
 }
 
 fn exports(component: &wasmtime::component::Component) -> Exports {
-    let interface = |name| {
-        Contract::ALL.into_iter().find_map(|it| Some((it, component.get_export_index(None, it.name(name).as_str())?)))
+    let find = |interface: &str, function: &str| {
+        let interface = component.get_export_index(None, contract::full_name(interface).as_str())?;
+        component.get_export_index(Some(&interface), function)
     };
-    let find = |name, function: &str| component.get_export_index(Some(&interface(name)?.1), function);
     Exports {
-        contract: interface(World::Hooks.as_str()).map_or(Contract::Current, |(contract, _)| contract),
         bindings_for: find(World::Hooks.as_str(), "bindings-for"),
         run: find(World::Hooks.as_str(), "run"),
         controllers: find(controllers::INTERFACE, "describe"),

@@ -50,27 +50,26 @@ pub(crate) mod credentials {
 }
 
 pub(crate) mod controllers;
-pub(crate) mod v0_1;
 
 macro_rules! wit_files {
-    ($folder:literal $(, $more:literal)*) => {
-        wit_files!(@ $folder, "cluster", "credentials", "hooks", "host", "http", "optional", "patch-collector", "process",
-            "review", "snapshots", "types", "values", "world" $(, $more)*)
+    ($folder:literal) => {
+        wit_files!($folder: "cluster", "credentials", "hooks", "host", "http", "optional", "patch-collector", "process",
+            "release", "review", "snapshots", "types", "values", "world")
     };
-    (@ $folder:literal, $($name:literal),*) => {
+    ($folder:literal: $($name:literal),*) => {
         [$((concat!($name, ".wit"), include_str!(concat!($folder, $name, ".wit")))),*]
     };
 }
 
-/// The files of `wit/`, for tools that generate bindings.
-pub const WIT_FILES: [(&str, &str); 14] = wit_files!("../wit/", "release");
+/// The names and texts of the files of `wit/`, for tools that generate bindings.
+pub const WIT_FILES: [(&str, &str); 14] = wit_files!("../wit/");
 
-/// The files of contract 0.2.1, for sources that name its version.
-pub const WIT_0_2_1_FILES: [(&str, &str); 14] = wit_files!("../wit/released/0.2.1/", "release");
-/// The files of contract 0.2.0, for sources that name its version.
-pub const WIT_0_2_0_FILES: [(&str, &str); 14] = wit_files!("../wit/released/0.2.0/", "release");
-/// The files of contract 0.1.2, for sources that were written for it.
-pub const WIT_0_1_FILES: [(&str, &str); 13] = wit_files!("../wit/released/0.1.2/");
+/// The files of each version of the contract that this host runs, oldest first.
+pub const WIT_VERSIONS: [(&str, [(&str, &str); 14]); 3] = [
+    ("0.2.0", wit_files!("../wit/released/0.2.0/")),
+    ("0.2.1", wit_files!("../wit/released/0.2.1/")),
+    ("0.2.2", WIT_FILES),
+];
 
 /// What the handles of guests stand for. Nothing is stored behind them: a handle is a number.
 pub(crate) mod handles {
@@ -87,29 +86,12 @@ use exports::barbless::hooks::hooks as wit;
 /// Package of the contract.
 pub(crate) const PACKAGE: &str = "barbless:hooks";
 
-/// A minor version of the contract that this host speaks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Contract {
-    Current,
-    /// See [`v0_1`].
-    V0_1,
-}
+/// Version of the contract. Its imports only grow within a minor version, so components of earlier patches run too.
+pub(crate) const VERSION: semver::Version = semver::Version::new(0, 2, 2);
 
-impl Contract {
-    pub(crate) const ALL: [Self; 2] = [Self::Current, Self::V0_1];
-
-    /// Its newest version.
-    pub(crate) fn version(self) -> semver::Version {
-        match self {
-            Self::Current => semver::Version::new(0, 2, 2),
-            Self::V0_1 => semver::Version::new(0, 1, 2),
-        }
-    }
-
-    /// The full name of an interface. wasmtime also matches it with other patch versions.
-    pub(crate) fn name(self, interface: &str) -> String {
-        format!("{PACKAGE}/{interface}@{}", self.version())
-    }
+/// The full name of an interface. wasmtime also matches it with other patch versions.
+pub(crate) fn full_name(interface: &str) -> String {
+    format!("{PACKAGE}/{interface}@{VERSION}")
 }
 
 /// Answer of `check-settings`.

@@ -127,6 +127,14 @@ pub enum LoadError {
         /// Version of the contract of this host.
         host: String,
     },
+    /// It was built for a contract that the host no longer runs.
+    #[error("the component uses '{name}' of an older contract, and cannot run; this host supports {host}")]
+    OlderContract {
+        /// Import or export.
+        name: String,
+        /// Version of the contract of this host.
+        host: String,
+    },
     /// It exports nothing that the host could call.
     #[error("the component exports none of the interfaces of the contract")]
     NoWorld {
@@ -205,6 +213,7 @@ impl LoadError {
             Self::TooLarge { .. } => Code::ComponentTooLarge.as_str(),
             Self::UnknownImport { .. } => Code::ComponentUnknownImport.as_str(),
             Self::NewerContract { .. } => Code::ComponentNewerContract.as_str(),
+            Self::OlderContract { .. } => Code::ComponentOlderContract.as_str(),
             Self::NoWorld { .. } => Code::ComponentMissingExport.as_str(),
             Self::WrongContract { .. } => Code::ComponentWrongContract.as_str(),
             Self::CompileTime { .. } => Code::ComponentCompileTime.as_str(),
@@ -254,6 +263,10 @@ impl LoadError {
                     .to_owned()
             }
             Self::NewerContract { .. } => "update the host, or build the component with an older SDK".to_owned(),
+            Self::OlderContract { .. } => {
+                "rebuild the package with the current SDK and `barbless build --force`, and upgrade its releases to that build"
+                    .to_owned()
+            }
             Self::NoWorld { .. } => "build it with the SDK, or export `barbless:hooks/hooks`".to_owned(),
             Self::WrongContract { .. } => "build it against the WIT files of this host".to_owned(),
             Self::CompileTime { .. } | Self::CompilerDied { .. } => {

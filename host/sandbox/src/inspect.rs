@@ -3,6 +3,7 @@
 //!
 //! This runs in the host, so it is one pass over the headers of sections, and looks into no type and no function.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use barbless_domain::grant::Interface;
@@ -13,7 +14,7 @@ use wasmparser::{Chunk, Encoding, Parser, Payload};
 
 use crate::capability::{GRANT_FREE, SCRIPT, grant_of};
 use crate::component::World;
-use crate::contract::{self, Contract};
+use crate::contract;
 use crate::error::{FUNCTIONS, INITIAL_MEMORY, INITIAL_TABLES, LoadError};
 use crate::process;
 use crate::script;
@@ -41,8 +42,6 @@ pub(crate) struct Scan {
     /// Imports of an interpreter that its program may never call. Without a grant, each call is denied.
     pub(crate) optional: BTreeSet<Interface>,
     pub(crate) worlds: BTreeSet<World>,
-    /// Whether it exports `hooks` of 0.2.2 or later.
-    pub(crate) has_preconditions: bool,
     /// See [`trace`].
     pub(crate) source_lines: String,
 }
@@ -242,11 +241,10 @@ fn classify(imports: Vec<String>, exports: Vec<String>) -> Result<Scan, LoadErro
                 scan.worlds.extend(World::ALL.into_iter().find(|world| world.as_str() == name));
             }
             Some((_, Spoken::Newer)) => newer = Some(export),
-            Some((_, Spoken::Other)) | None => {}
+            Some((_, Spoken::Older)) => return Err(older_contract(export)),
+            Some((_, Spoken::Prerelease)) | None => {}
         }
     }
-    let hooks = exports.iter().filter_map(|it| parts(it)).find(|(_, name, _)| *name == World::Hooks.as_str());
-    scan.has_preconditions = hooks.is_some_and(|(_, _, version)| version >= Version::new(0, 2, 2));
     if scan.worlds.is_empty() {
         return Err(match newer {
             Some(name) => newer_contract(name),
@@ -269,7 +267,8 @@ fn import_interface(import: &str) -> Result<Option<Interface>, LoadError> {
             };
         }
         Some((_, Spoken::Newer)) => return Err(newer_contract(import)),
-        Some((_, Spoken::Other)) => return unknown(),
+        Some((_, Spoken::Older)) => return Err(older_contract(import)),
+        Some((_, Spoken::Prerelease)) => return unknown(),
         None => {}
     }
     let Some((package, _, version)) = parts(import) else { return unknown() };
@@ -279,7 +278,11 @@ fn import_interface(import: &str) -> Result<Option<Interface>, LoadError> {
 }
 
 fn newer_contract(name: &str) -> LoadError {
-    LoadError::NewerContract { name: shown(name, 256), host: Contract::Current.version().to_string() }
+    LoadError::NewerContract { name: shown(name, 256), host: contract::VERSION.to_string() }
+}
+
+fn older_contract(name: &str) -> LoadError {
+    LoadError::OlderContract { name: shown(name, 256), host: contract::VERSION.to_string() }
 }
 
 /// Version of the contract in a name, seen from this host.
@@ -288,8 +291,10 @@ enum Spoken {
     Ours,
     /// One that this host does not know yet.
     Newer,
-    /// One that it no longer knows.
-    Other,
+    /// An earlier minor version.
+    Older,
+    /// A prerelease of this minor version, which is compatible with no other.
+    Prerelease,
 }
 
 /// Interface and version of a name of the contract's package.
@@ -299,27 +304,17 @@ fn contract_name(name: &str) -> Option<(&str, Spoken)> {
         return None;
     }
 
-    let minor = |it: &Version| (it.major, it.minor);
-    let newest = Contract::ALL.map(Contract::version).into_iter().find(|it| minor(it) == minor(&version));
-    let spoken = if let Some(newest) = newest.filter(|_| version.pre.is_empty()) {
-        // A later patch of the same minor may use what this host does not have, under names that it knows.
-        let known = interface == "types"
-            || grant_of(interface).is_some()
-            || GRANT_FREE.contains(&interface)
-            || World::ALL.into_iter().any(|world| world.as_str() == interface);
-        match interface {
-            "cluster" | "http" | process::INTERFACE if version < Version::new(0, 1, 1) => Spoken::Other,
-            "release" | "outputs" | "crds" | "event-loop" if version < Version::new(0, 2, 0) => Spoken::Other,
-            "task" | "base-values" if version < Version::new(0, 2, 1) => Spoken::Other,
-            "run-state" | "server-side-apply" if version < Version::new(0, 2, 2) => Spoken::Other,
-            _ if GRANT_FREE.contains(&interface) && version < Version::new(0, 1, 2) => Spoken::Other,
-            _ if known || interface == process::INTERFACE || version <= newest => Spoken::Ours,
-            _ => Spoken::Newer,
-        }
-    } else if minor(&version) > minor(&Contract::Current.version()) {
-        Spoken::Newer
-    } else {
-        Spoken::Other
+    // A later patch of the same minor may use what this host does not have, under names that it knows.
+    let is_known = ["types", process::INTERFACE].contains(&interface)
+        || grant_of(interface).is_some()
+        || GRANT_FREE.contains(&interface)
+        || World::ALL.into_iter().any(|world| world.as_str() == interface);
+    let ours = contract::VERSION;
+    let spoken = match (version.major, version.minor).cmp(&(ours.major, ours.minor)) {
+        Ordering::Less => Spoken::Older,
+        Ordering::Equal if !version.pre.is_empty() => Spoken::Prerelease,
+        Ordering::Equal if is_known || version <= ours => Spoken::Ours,
+        Ordering::Equal | Ordering::Greater => Spoken::Newer,
     };
     Some((interface, spoken))
 }

@@ -18,8 +18,8 @@ use wasmtime::component::{ComponentExportIndex, ComponentNamedList, InstancePre,
 use crate::capability;
 use crate::component::Component;
 use crate::contract::{
-    self, AssessResults, BindingsResults, CheckResults, Contract, EnabledResults, ProjectResults, RunParams,
-    RunResults, WitDecision, WitHealthStatus, WitVerdict, v0_1,
+    self, AssessResults, BindingsResults, CheckResults, EnabledResults, ProjectResults, RunParams, RunResults,
+    WitDecision, WitHealthStatus, WitVerdict,
 };
 use crate::error::CallError;
 use crate::external::dispatcher::{Dispatcher, Message};
@@ -72,8 +72,6 @@ pub struct EndedRun {
 
 /// Places of the functions of the component.
 pub(crate) struct Exports {
-    /// The version of its export `hooks`.
-    pub(crate) contract: Contract,
     pub(crate) bindings_for: Option<ComponentExportIndex>,
     pub(crate) run: Option<ComponentExportIndex>,
     pub(crate) controllers: Option<ComponentExportIndex>,
@@ -265,12 +263,7 @@ impl Prepared {
             return Box::pin(process::run(store, &instance, run, component, input, self.process_options)).await;
         }
         let hook = declared_name(&input.hook);
-        if exports.contract == Contract::V0_1 {
-            return v0_1::run(store, &instance, run, hook, input).await;
-        }
-        let patches = &mut store.data_mut().patches;
-        patches.accepts_short_forms = true;
-        patches.honours_resource_versions = component.honours_resource_versions(hook);
+        store.data_mut().patches.honours_resource_versions = component.honours_resource_versions(hook);
         // Not by the generated bindings: they compare the types of all exports each time, `describe` included.
         let function = instance.get_typed_func::<RunParams<'_>, RunResults>(&mut *store, run)?;
         // `hooks/bindings/` can give a hook the binding, so only a declared schedule of that name is not readiness.

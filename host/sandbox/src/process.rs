@@ -92,9 +92,8 @@ pub(crate) async fn run(
     export: ComponentExportIndex,
     component: &Component,
     input: &RunInput,
-    mut options: ProcessOptions,
+    options: ProcessOptions,
 ) -> wasmtime::Result<RunEnd> {
-    options.has_root_values &= component.follows_addon_operator();
     let failed = |code: &str, message| {
         hook_error(HookError { code: code.to_owned(), message, hint: None, retry_after_ms: None })
     };

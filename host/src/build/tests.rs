@@ -249,11 +249,11 @@ fn module() -> Vec<u8> {
         r#"(module
             (memory (export "memory") 1)
             (func (export "cabi_realloc") (param i32 i32 i32 i32) (result i32) i32.const 8)
-            (func (export "barbless:hooks/assess-health@0.1.0#assess") (param i32 i32) (result i32) i32.const 64))"#,
+            (func (export "barbless:hooks/assess-health@0.2.2#assess") (param i32 i32) (result i32) i32.const 64))"#,
     )
     .expect("a module");
     let mut resolve = wit_parser::Resolve::default();
-    let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../wit/released/0.1.0");
+    let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../wit");
     let (package, _) = resolve.push_dir(&wit).expect("the contract");
     let world = resolve.select_world(&[package], Some("health-assessor")).expect("the world");
     wit_component::embed_component_metadata(&mut module, &resolve, world, wit_component::StringEncoding::UTF8, false)

@@ -183,7 +183,7 @@ fn the_wit_contract_does_not_change_without_a_new_version() {
         (resolve.packages[package].name.version.clone(), printer.output.to_string())
     };
     let current = read("wit");
-    for release in RELEASES {
+    for release in RELEASES.into_iter().filter(|it| !it.has_older_contract()) {
         let released = read(&format!("wit/released/{}", release.contract));
         assert!(current == released || current.0 > released.0, "wit/ changed: raise the version of its package");
     }

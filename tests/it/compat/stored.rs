@@ -2,15 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::older_contract::assert_advises_rebuild;
 use super::*;
 
 #[test]
-fn the_components_load() {
+fn components_of_the_contract_0_1_are_refused() {
+    for (release, component) in
+        [(V0_1_0, "compat-hooks.wasm"), (V0_1_1, "compat-hooks.wasm"), (V0_1_1, "compat-program.wasm")]
+    {
+        assert_advises_rebuild(&["debug", "inspect", &RecordedState::unpack(release).path(component)]);
+    }
+}
+
+#[test]
+fn components_of_the_contract_0_2_load() {
     for (release, component, hooks) in [
-        (V0_1_0, "compat-hooks.wasm", &["token", "index"][..]),
-        (V0_1_1, "compat-hooks.wasm", &["token", "index", "license", "ready"]),
-        (V0_1_1, "compat-program.wasm", &["program"]),
-        (V0_1_3, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet"]),
+        (V0_1_3, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet"][..]),
         (V0_1_4, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet", "backup"]),
         (V0_1_5, "compat-hooks.wasm", &["announce", "label", "review", "report", "greet", "backup", "order"]),
     ] {
@@ -23,7 +30,7 @@ fn the_components_load() {
 /// 0.1.2 are JavaScript, and those with a colon belong to attachments. 0.1.3 adds Rust hooks of the contract 0.2.0. The
 /// hook `backup` of 0.1.4 reads the inputs of the contract 0.2.1, and `order` of 0.1.5 is a controller.
 #[test]
-fn recorded_runs_are_listed_and_replay_identically() {
+fn recorded_runs_are_listed_and_replay_identically_or_advise_a_rebuild() {
     for (release, hooks) in [
         (V0_1_0, &["index", "token"][..]),
         (V0_1_1, &["index", "license", "program", "ready", "token"]),
@@ -80,9 +87,18 @@ fn recorded_runs_are_listed_and_replay_identically() {
         assert_superset(&serde_json::from_str(&listed).unwrap(), &recorded, "runs");
         let mut replayed = BTreeSet::new();
         for run in recorded["items"].as_array().unwrap() {
-            // A replay with a different outcome exits with 3.
-            stdout(&["replay", &run["run"].to_string(), "--data-dir", &data_dir]);
-            replayed.insert(run["hook"].as_str().unwrap());
+            let (id, hook) = (run["run"].to_string(), run["hook"].as_str().unwrap());
+            let shown = stdout(&["runs", &id, "--data-dir", &data_dir]);
+            assert!(shown.contains(hook), "{shown}");
+            let replay = ["replay", &id, "--data-dir", &data_dir];
+            // The script of an attachment runs on the interpreter of the host.
+            if release.has_older_contract() && !hook.contains(':') {
+                assert_advises_rebuild(&replay);
+            } else {
+                // A replay with a different outcome exits with 3.
+                stdout(&replay);
+            }
+            replayed.insert(hook);
         }
         assert_eq!(Vec::from_iter(replayed), hooks);
     }
@@ -121,7 +137,7 @@ async fn the_causes_of_revisions_are_read() {
 }
 
 /// UIDs by name, without the release records.
-async fn identities(cluster: &RecordedCluster) -> BTreeMap<String, Value> {
+pub(super) async fn identities(cluster: &RecordedCluster) -> BTreeMap<String, Value> {
     let mut objects = Vec::new();
     for kind in ["ConfigMap", "Secret"] {
         objects.extend(cluster.api.list(&Gvk::parse("v1", kind).unwrap(), Some("default"), "!owner").await.unwrap());

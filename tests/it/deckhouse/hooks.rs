@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::assert_run;
 use crate::modules::commands::folder;
-use crate::support::{TestApplication, TestEngine, barbless, component, nothing, package, stop, text};
+use crate::support::{TestApplication, TestEngine, barbless, component, nothing, package, text};
 
 const GUEST: &str = "tests/guests/program.wasm";
 const ENABLED: (&str, &str) = ("modules/values.yaml", "kioskEnabled: true");
@@ -17,17 +17,12 @@ fn config_map(name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}})
 }
 
-/// An application whose beforeHelm hook returns these operations. `contract` is the version of its export.
-fn application(permissions: &str, operations: &Value, contract: &str) -> PackageSource {
-    let mut wasm = component(GUEST);
-    let export = b"process-hooks@0.1.2";
-    while let Some(at) = wasm.windows(export.len()).position(|it| it == export).filter(|_| contract != "0.1.2") {
-        wasm[at..at + export.len()].copy_from_slice(format!("process-hooks@{contract}").as_bytes());
-    }
+/// An application whose beforeHelm hook returns these operations.
+fn application(permissions: &str, operations: &Value) -> PackageSource {
     let mut source = package("shop")
         .with("package.yaml", &format!("type: Application\nname: shop\nversion: 1.0.0\npermissions: {permissions}"))
         .with("values.yaml", &json!({"program": {"install": {"operations": operations.to_string()}}}).to_string());
-    source.insert("hooks/program.wasm", wasm).unwrap();
+    source.insert("hooks/program.wasm", component(GUEST)).unwrap();
     source
 }
 
@@ -37,30 +32,19 @@ async fn targets(running: &TestApplication) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_application_gets_the_name_prefix_and_an_installed_one_keeps_its_names() {
-    let operations = |prefix_name: bool| {
-        json!([
-            {"operation": "CreateIfNotExists", "object": config_map("state"), "prefixName": prefix_name},
-            {"operation": "DeleteInBackground", "kind": "ConfigMap", "name": "cache", "prefixName": prefix_name},
-            {"operation": "DeleteInBackground", "kind": "ConfigMap", "name": "d8a-new-full", "prefixName": prefix_name},
-            {"operation": "DeleteInBackground", "kind": "ConfigMap", "name": "by-client"},
-        ])
-    };
-    let (engine, rebuilt) = (TestEngine::new().await, application(ALL_ON_CONFIG_MAPS, &operations(true), "0.1.2"));
+async fn a_new_application_gets_the_name_prefix() {
+    let operations = json!([
+        {"operation": "CreateIfNotExists", "object": config_map("state"), "prefixName": true},
+        {"operation": "DeleteInBackground", "kind": "ConfigMap", "name": "cache", "prefixName": true},
+        {"operation": "DeleteInBackground", "kind": "ConfigMap", "name": "d8a-new-full", "prefixName": true},
+        {"operation": "DeleteInBackground", "kind": "ConfigMap", "name": "by-client"},
+    ]);
+    let engine = TestEngine::new().await;
     engine.cluster.apply_object("user", engine.namespace(), &config_map("cache")).await.unwrap();
-    let new = engine.install("new", rebuilt.clone(), nothing()).await;
+    let new = engine.install("new", application(ALL_ON_CONFIG_MAPS, &operations), nothing()).await;
     assert_eq!(targets(&new).await, ["d8a-new-state", "d8a-new-cache", "d8a-new-full", "by-client"]);
     let names = new.names("v1", "ConfigMap").await;
     assert!(["cache", "d8a-new-state"].iter().all(|name| names.iter().any(|it| it == name)), "{names:?}");
-
-    let old = engine.install("old", application(ALL_ON_CONFIG_MAPS, &operations(false), "0.1.1"), nothing()).await;
-    let before = targets(&old).await;
-    assert_eq!(before[0], "state");
-    stop(&old.handle).await;
-    old.set_package(rebuilt);
-    let (runs, upgraded) = (old.records().len(), engine.begin(&old.id, &old.bundles, Grants::AsAsked));
-    assert_eq!(targets(&upgraded).await, before);
-    assert!(upgraded.records().len() > runs);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,7 +53,7 @@ async fn a_denial_names_all_that_the_run_lacks_and_where() {
         {"operation": "CreateOrUpdate", "object": config_map("state")},
         {"operation": "DeleteInBackground", "kind": "Secret", "name": "old"},
     ]);
-    let (engine, source) = (TestEngine::new().await, application(ALL_ON_CONFIG_MAPS, &operations, "0.1.2"));
+    let (engine, source) = (TestEngine::new().await, application(ALL_ON_CONFIG_MAPS, &operations));
     let running = engine.install_with("shop", source, nothing(), Grants::Fixed(Grant::with(Vec::new()))).await;
     let failure = running.failure().await;
     assert_eq!(failure.reason, "NotGranted");

@@ -115,7 +115,7 @@ fn a_custom_command_runs_when_its_folder_changes() {
     let folder = tempfile::tempdir().unwrap();
     let sources = folder.path().join("hooks/own");
     let component = built("tests/guests/allocating.wasm");
-    let script = format!("test -f $BARBLESS_WIT/world.wit && cp {} $BARBLESS_OUTPUT", component.display());
+    let script = format!("grep -q hooks@0.2.2 $BARBLESS_WIT/world.wit && cp {} $BARBLESS_OUTPUT", component.display());
     write(&sources.join("barbless-build.yaml"), "command: [sh, src/make.sh]");
     write(&sources.join("src/make.sh"), script);
     let is_skipped = || succeeds("build", folder.path(), &[]).contains("up to date");
@@ -128,6 +128,11 @@ fn a_custom_command_runs_when_its_folder_changes() {
     let built = fs::read(folder.path().join("hooks/own.wasm")).unwrap();
     write(&sources.join("src/make.sh"), "echo broken >&2; exit 1");
     fails("build", folder.path(), &[], &["HookDoesNotCompile", "broken"]);
+    write(&sources.join("src/make.sh"), "grep ^package $BARBLESS_WIT/world.wit >&2; exit 1");
+    write(&sources.join("barbless-build.yaml"), "{command: [sh, src/make.sh], contract: 0.2.0}");
+    fails("build", folder.path(), &[], &["barbless:hooks@0.2.0"]);
+    write(&sources.join("barbless-build.yaml"), "{command: [sh, src/make.sh], contract: 0.1.2}");
+    fails("build", folder.path(), &[], &["the contract 0.1.2 is not supported"]);
     write(&sources.join("barbless-build.yaml"), "command: [no-such-compiler]");
     fails("build", folder.path(), &[], &["GuestToolchainMissing", "no-such-compiler"]);
     assert_eq!(fs::read(folder.path().join("hooks/own.wasm")).unwrap(), built);

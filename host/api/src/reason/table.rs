@@ -358,6 +358,8 @@ reasons! {
         ComponentNotLinked(Failed, "The component cannot be linked, although all its imports are granted."),
         ComponentNotLoaded(Failed, "The engine cannot load the compiled component."),
         ComponentNotWasm(Failed, "The file is not WebAssembly."),
+        ComponentOlderContract(Failed, "The component was built for a WIT contract that this host no longer runs.")
+            .fix("Rebuild the package with the current SDK and `barbless build --force`, and upgrade its releases to that build."),
         ComponentTooLarge(Failed, "The component exceeds a limit on its size or structure."),
         ComponentTruncated(Failed, "The component file ends unexpectedly.").fix("Rebuild it, or copy it again."),
         ComponentUnknownImport(Failed,

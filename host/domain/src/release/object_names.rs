@@ -1,7 +1,7 @@
 //! Whether the application hooks of module-sdk get Deckhouse's prefix `d8a-<instance>-` in the names of their objects.
 //!
-//! Components for contract 0.1.1 have no prefix. If a rebuilt one added it, the hooks of an installed application would
-//! lose their objects and act on others. So the first component of a release decides, and the release keeps that.
+//! Releases that 0.1.1 installed have no prefix. If their rebuilt hooks added it, they would lose their objects and act on others.
+//! So a release keeps the names that it began with.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,14 +21,14 @@ pub enum ObjectNames {
 }
 
 impl ObjectNames {
-    /// The state after a package is loaded. `of_package` is what its components would decide for a new release.
+    /// The state after a package is loaded. `has_programs` says whether it has a `process-hooks` component.
     #[must_use]
-    pub fn after_loading(self, of_package: Self, is_installed_version: bool) -> Self {
-        match (self, of_package) {
-            (Self::Undecided, _) => of_package,
-            (Self::Unknown, Self::Undecided) if is_installed_version => Self::Undecided,
-            (Self::Unknown, _) => Self::AsWritten,
-            (Self::AsWritten | Self::Prefixed, _) => self,
+    pub fn after_loading(self, has_programs: bool, is_installed_version: bool) -> Self {
+        match self {
+            Self::Undecided if has_programs => Self::Prefixed,
+            Self::Unknown if is_installed_version && !has_programs => Self::Undecided,
+            Self::Unknown => Self::AsWritten,
+            Self::Undecided | Self::AsWritten | Self::Prefixed => self,
         }
     }
 }
@@ -38,17 +38,18 @@ mod tests {
     use super::ObjectNames::{AsWritten, Prefixed, Undecided, Unknown};
 
     #[test]
-    fn the_first_component_decides_and_an_unknown_past_keeps_the_names() {
-        for (stored, of_package, is_installed_version, expected) in [
-            (Undecided, Prefixed, false, Prefixed),
-            (Undecided, AsWritten, false, AsWritten),
-            (AsWritten, Prefixed, false, AsWritten),
-            (Prefixed, AsWritten, false, Prefixed),
-            (Unknown, Prefixed, true, AsWritten),
-            (Unknown, Undecided, false, AsWritten),
-            (Unknown, Undecided, true, Undecided),
+    fn the_first_program_gets_the_prefix_and_an_unknown_past_keeps_the_names() {
+        for (stored, has_programs, is_installed_version, expected) in [
+            (Undecided, true, false, Prefixed),
+            (Undecided, false, false, Undecided),
+            (AsWritten, true, false, AsWritten),
+            (Prefixed, false, false, Prefixed),
+            (Unknown, true, true, AsWritten),
+            (Unknown, true, false, AsWritten),
+            (Unknown, false, false, AsWritten),
+            (Unknown, false, true, Undecided),
         ] {
-            assert_eq!(stored.after_loading(of_package, is_installed_version), expected, "{stored:?} {of_package:?}");
+            assert_eq!(stored.after_loading(has_programs, is_installed_version), expected, "{stored:?} {has_programs}");
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::contract::barbless::hooks::clock;
 use crate::state::State;
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "clock", clock::add_to_linker_instance::<State, HasSelf<State>>),
+    link: |linker| clock::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
     record: |_, _| {},
 };
 

@@ -9,10 +9,8 @@ use super::Capability;
 use crate::contract::external::barbless::hooks::cluster::{self as wit, ReadError};
 use crate::state::State;
 
-pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "cluster", wit::add_to_linker_instance::<State, HasSelf<State>>),
-    record: |_, _| {},
-};
+pub(super) const CAPABILITY: Capability =
+    Capability { link: |linker| wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state), record: |_, _| {} };
 
 type Read<T> = Result<std::result::Result<T, ReadError>>;
 

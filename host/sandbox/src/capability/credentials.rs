@@ -27,8 +27,8 @@ const ARGUMENT_BYTES: usize = 256 << 10;
 type Answer<T> = Result<std::result::Result<T, HookError>>;
 
 pub(super) fn link(linker: &mut Linker<State>) -> Result<()> {
-    super::link(linker, "certificates", wit::add_to_linker_instance::<State, HasSelf<State>>)?;
-    super::link(linker, "password-hashes", wit_hashes::add_to_linker_instance::<State, HasSelf<State>>)
+    wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state)?;
+    wit_hashes::add_to_linker::<State, HasSelf<State>>(linker, |state| state)
 }
 
 /// What one call takes from the run to another thread.

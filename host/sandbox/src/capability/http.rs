@@ -11,7 +11,7 @@ use crate::state::State;
 pub(super) const CAPABILITY: Capability = Capability {
     link: |linker| {
         super::event_loop::link(linker)?;
-        super::link(linker, "http", wit::add_to_linker_instance::<State, HasSelf<State>>)
+        wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state)
     },
     record: |_, _| {},
 };

@@ -9,7 +9,7 @@ use crate::outcome::Stop;
 use crate::state::{Access, State};
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "instance", instance::add_to_linker_instance::<State, HasSelf<State>>),
+    link: |linker| instance::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
     record: |_, _| {},
 };
 

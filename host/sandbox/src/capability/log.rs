@@ -22,7 +22,7 @@ const LINE_OVERHEAD: u64 = 32;
 const FIELDS_MAX: usize = 64;
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "log", log::add_to_linker_instance::<State, HasSelf<State>>),
+    link: |linker| log::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
     record: |state, outcome| outcome.log = state.take_log(),
 };
 

@@ -12,7 +12,7 @@ use crate::outcome::Stop;
 use crate::state::State;
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "metrics", metrics::add_to_linker_instance::<State, HasSelf<State>>),
+    link: |linker| metrics::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
     record: |state, outcome| outcome.metrics = state.metrics.take(),
 };
 

@@ -21,7 +21,7 @@ use crate::text::shown;
 
 pub(super) const CAPABILITY: Capability = Capability {
     link: |linker| {
-        super::link(linker, "patch-collector", wit::add_to_linker_instance::<State, HasSelf<State>>)?;
+        wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state)?;
         server_side_apply::add_to_linker::<State, HasSelf<State>>(linker, |state| state)
     },
     record,
@@ -47,8 +47,6 @@ pub(crate) struct Patches {
     malformed: Option<String>,
     count: u32,
     bytes: u64,
-    /// Whether short kinds and YAML are accepted. Contract 0.1 has neither.
-    pub(crate) accepts_short_forms: bool,
     /// Whether the `resourceVersion` of an object is a precondition.
     pub(crate) honours_resource_versions: bool,
 }
@@ -152,19 +150,17 @@ impl State {
 
     /// The outer error ends the run. The inner one says why the operation is malformed.
     fn read_operation(&mut self, mut asked: Asked) -> Result<Result<Operation, String>, Stop> {
-        if self.patches.accepts_short_forms {
-            if let Some(target) = &mut asked.target {
-                match full_kind(&target.api_version, &target.kind) {
-                    Ok(full) => (target.api_version, target.kind) = full,
-                    Err(why) => return Ok(Err(why)),
-                }
+        if let Some(target) = &mut asked.target {
+            match full_kind(&target.api_version, &target.kind) {
+                Ok(full) => (target.api_version, target.kind) = full,
+                Err(why) => return Ok(Err(why)),
             }
-            let verb = asked.act.verb();
-            if let Some(text) = asked.act.document_mut().filter(|it| it.starts_with('"'))
-                && let Ok(yaml) = serde_json::from_str::<String>(text)
-            {
-                *text = self.yaml_as_json(verb, &yaml)?;
-            }
+        }
+        let verb = asked.act.verb();
+        if let Some(text) = asked.act.document_mut().filter(|it| it.starts_with('"'))
+            && let Ok(yaml) = serde_json::from_str::<String>(text)
+        {
+            *text = self.yaml_as_json(verb, &yaml)?;
         }
         let operation = asked.read(&mut self.memory.output);
         self.memory.output.check()?;

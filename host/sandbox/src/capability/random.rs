@@ -14,7 +14,7 @@ use crate::state::{Access, State};
 const RANDOM_MAX: u32 = 4096;
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "random", random::add_to_linker_instance::<State, HasSelf<State>>),
+    link: |linker| random::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
     record: |_, _| {},
 };
 

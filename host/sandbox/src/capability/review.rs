@@ -15,10 +15,8 @@ use crate::outcome::Stop;
 use crate::state::{Access, State};
 use crate::text::shown;
 
-pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "review", review::add_to_linker_instance::<State, HasSelf<State>>),
-    record,
-};
+pub(super) const CAPABILITY: Capability =
+    Capability { link: |linker| review::add_to_linker::<State, HasSelf<State>>(linker, |state| state), record };
 
 /// Runs last: a webhook run must not leave operations or values behind.
 fn record(state: &mut State, outcome: &mut RunOutcome) {

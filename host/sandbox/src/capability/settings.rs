@@ -8,7 +8,7 @@ use crate::contract::barbless::hooks::settings;
 use crate::state::State;
 
 pub(super) const CAPABILITY: Capability = Capability {
-    link: |linker| super::link(linker, "settings", settings::add_to_linker_instance::<State, HasSelf<State>>),
+    link: |linker| settings::add_to_linker::<State, HasSelf<State>>(linker, |state| state),
     record: |_, _| {},
 };
 

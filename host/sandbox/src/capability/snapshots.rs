@@ -26,7 +26,7 @@ pub(super) const CAPABILITY: Capability = Capability {
         super::crds::link(linker)?;
         super::task::link(linker)?;
         super::run_state::link(linker)?;
-        super::link(linker, "snapshots", snapshots::add_to_linker_instance::<State, HasSelf<State>>)
+        snapshots::add_to_linker::<State, HasSelf<State>>(linker, |state| state)
     },
     record: |_, _| {},
 };

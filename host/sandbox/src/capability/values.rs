@@ -28,7 +28,7 @@ pub(super) const CAPABILITY: Capability = Capability {
     link: |linker| {
         outputs::add_to_linker::<State, HasSelf<State>>(linker, |state| state)?;
         super::base_values::link(linker)?;
-        super::link(linker, "values", wit::add_to_linker_instance::<State, HasSelf<State>>)
+        wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state)
     },
     record: |state, outcome| outcome.values = state.values.take_changes(),
 };

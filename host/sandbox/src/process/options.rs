@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::INTERFACE;
 use crate::component::Component;
-use crate::contract::v0_1;
 use crate::prepared::Prepared;
 
 /// What a `process-hooks` component has to know about its package and release. A replay needs the same.
@@ -34,21 +33,10 @@ impl Prepared {
 }
 
 impl Component {
-    /// Whether it exports `process-hooks` of contract 0.1.1. Such a component keeps the behaviour of that release.
-    #[must_use]
-    pub fn has_first_process_contract(&self) -> bool {
-        self.process_version() == Some("0.1.1")
-    }
-
-    /// Whether it exports a later `process-hooks`, and was not written with the JavaScript SDK of 0.1.2.
+    /// Whether it exports `process-hooks`.
     #[must_use]
     pub fn follows_addon_operator(&self) -> bool {
-        self.process_version().is_some() && !self.has_first_process_contract() && !v0_1::is_javascript(self.imports())
-    }
-
-    fn process_version(&self) -> Option<&str> {
-        self.exports()
-            .iter()
-            .find_map(|it| it.strip_prefix("barbless:hooks/")?.strip_prefix(INTERFACE)?.strip_prefix('@'))
+        let mut interfaces = self.exports().iter().filter_map(|it| it.strip_prefix("barbless:hooks/")?.split_once('@'));
+        interfaces.any(|(name, _)| name == INTERFACE)
     }
 }

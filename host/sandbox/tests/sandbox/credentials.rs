@@ -16,7 +16,7 @@ fn log(at: usize) -> String {
 }
 
 fn run(guest: &Guest, input: RunInput, cpu_ms: u64) -> RunOutcome {
-    let component = load(guest.clone().current().component()).unwrap();
+    let component = load(guest.clone().component()).unwrap();
     let mut grant = Grant::none();
     grant.interfaces.insert(Interface::Log);
     let prepared = sandbox().prepare(&component, &application(), &grant).unwrap();

@@ -208,7 +208,7 @@ fn waiting_runs_of_the_largest_kind_leave_instances_for_others() {
     }
     const WAITING: usize = 32;
     let sandbox = Sandbox::new(config(Compiler::InProcess)).unwrap();
-    let mut wasm = Guest::run("i32.const 64 call $api_versions").current().component();
+    let mut wasm = Guest::run("i32.const 64 call $api_versions").component();
     // A nested component with 46 core instances, and one instance of that. The SDK's adapters have the other three.
     let nested =
         wat::parse_str(format!("(component (core module $m) {})", "(core instance (instantiate $m))".repeat(46)))

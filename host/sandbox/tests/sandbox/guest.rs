@@ -81,15 +81,18 @@ const IMPORTS: &[(&str, &str, &str, &str)] = &[
     ("verify_hash", "password-hashes", "verify", "(param i32 i32 i32 i32 i32)"),
 ];
 
-/// A world with all imports of the current contract.
-const CURRENT: &str = "
+/// The version in the names of imports and exports.
+pub(crate) const VERSION: &str = "0.2.2";
+
+/// A world with the optional imports too.
+const HOOK: &str = "
 package test:guests;
 
-world current {
-    include barbless:hooks/hook-component@0.1.2;
-    include barbless:hooks/external@0.1.2;
-    include barbless:hooks/credentials@0.1.2;
-    include barbless:hooks/interpreter@0.1.2;
+world hook {
+    include barbless:hooks/hook-component@0.2.2;
+    include barbless:hooks/external@0.2.2;
+    include barbless:hooks/credentials@0.2.2;
+    include barbless:hooks/interpreter@0.2.2;
 }
 ";
 
@@ -98,7 +101,7 @@ const WASI: &str = r#"
 package test:guests;
 
 world wasi-hook {
-    include barbless:hooks/hook-component@0.1.0;
+    include barbless:hooks/hook-component@0.2.2;
     import wasi:cli/stdout@0.2.3;
     import wasi:cli/exit@0.2.3;
     import wasi:cli/environment@0.2.3;
@@ -181,7 +184,7 @@ impl Guest {
     /// collector. What the body leaves is ignored: the hook returns well.
     pub(crate) fn run(body: &str) -> Self {
         Self {
-            world: "hook-component",
+            world: "hook",
             pages: 1,
             // A borrowed handle must be given back before the call returns.
             body: format!("{body} local.get $patches call $drop_patches i32.const 16"),
@@ -199,11 +202,6 @@ impl Guest {
     /// The same with WASI in its world.
     pub(crate) fn wasi(self) -> Self {
         Self { world: "wasi-hook", ..self }
-    }
-
-    /// The same for the current contract, with the interfaces that 0.1.0 lacks.
-    pub(crate) fn current(self) -> Self {
-        Self { world: "current", ..self }
     }
 
     /// The body gives the address of the result itself.
@@ -224,7 +222,7 @@ impl Guest {
         self
     }
 
-    /// Body of `describe`, which gives the address of address and length of the list.
+    /// Body of `describe`, which gives the address of its result: 0 for `ok`, then address and length of the list.
     pub(crate) fn describe(mut self, body: &str) -> Self {
         body.clone_into(&mut self.describe);
         self
@@ -265,16 +263,18 @@ impl Guest {
             {
                 let module = match interface.contains(':') {
                     true => (*interface).to_owned(),
-                    false => format!("barbless:hooks/{interface}@0.1.0"),
+                    false => format!("barbless:hooks/{interface}@{VERSION}"),
                 };
                 let _ = writeln!(imports, r#"(import "{module}" "{function}" (func ${name} {signature}))"#);
             }
         }
-        let hooks = if matches!(self.world, "hook-component" | "wasi-hook" | "current") {
+        let hooks = if matches!(self.world, "hook" | "wasi-hook") {
             format!(
-                r#"(func (export "barbless:hooks/hooks@0.1.0#describe") (result i32) {describe})
-                (func (export "barbless:hooks/hooks@0.1.0#run")
+                r#"(func (export "barbless:hooks/hooks@{VERSION}#describe") (result i32) {describe})
+                (func (export "barbless:hooks/hooks@{VERSION}#bindings-for") (param i32 i32 i32 i32) (result i32) i32.const 0)
+                (func (export "barbless:hooks/hooks@{VERSION}#run")
                     (param $hook i32) (param $hook_len i32) (param $trigger i32) (param $t1 i32) (param $t2 i32)
+                    (param i32 i32 i32 i32 i32 i32) ;; the rest of the longest trigger, an action
                     (param $attempt i32) (param $dry i32) (param $patches i32) (result i32)
                     (local $i i32) (local $n i32) (local $x i64)
                     {body})"#
@@ -305,7 +305,7 @@ impl Guest {
 
     /// The core module.
     pub(crate) fn module(&self) -> Vec<u8> {
-        let wat = if self.world == "current" { self.wat().replace("@0.1.0", "@0.1.2") } else { self.wat() };
+        let wat = self.wat();
         wat::parse_str(&wat).unwrap_or_else(|error| panic!("{error}\n{wat}"))
     }
 
@@ -319,13 +319,11 @@ impl Guest {
 /// Wraps a core module as a component of a world of the contract.
 pub(crate) fn component(module: &[u8], world: &str) -> Vec<u8> {
     let mut resolve = Resolve::default();
-    // The released contract, so that these tests also show that its components keep running.
-    let wit = if world == "current" { "../../wit/released/0.1.2" } else { "../../wit/released/0.1.0" };
-    let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join(wit);
+    let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wit");
     let (package, _) = resolve.push_dir(wit).expect("the contract parses");
     let package = match world {
         "wasi-hook" => resolve.push_str("wasi.wit", WASI).expect("the part of WASI parses"),
-        "current" => resolve.push_str("current.wit", CURRENT).expect("the world parses"),
+        "hook" => resolve.push_str("hook.wit", HOOK).expect("the world parses"),
         _ => package,
     };
     let world = resolve.select_world(&[package], Some(world)).expect("the world is there");

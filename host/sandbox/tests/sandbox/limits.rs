@@ -141,7 +141,7 @@ fn calls_and_their_bytes_are_bounded() {
     ends(&Guest::run("i32.const 4097 i32.const 64 call $random_bytes"), "HookDenied: denied: 'random.bytes' of 4097");
     ends(&Guest::run("i32.const -1 i32.const 64 call $random_bytes"), "HookDenied");
     let result = Guest::run("").raw(
-        "(i32.store8 (i32.const 64) (i32.const 1)) (i32.store (i32.const 72) (i32.const 0))
+        "(i32.store8 (i32.const 64) (i32.const 2)) (i32.store (i32.const 72) (i32.const 0))
          (i32.store (i32.const 76) (i32.const 2097152)) local.get $patches call $drop_patches i32.const 64",
     );
     ends(&result.pages(40), "HookBadOutput");

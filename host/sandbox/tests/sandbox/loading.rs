@@ -30,23 +30,23 @@ fn what_is_wrong_with_a_component_has_a_name() {
     }
     let nested = format!("(component {})", "(component)".repeat(1000));
     let functions = format!("(component (core module {}))", "(func)".repeat(1001));
-    let no_function = r#"(component (instance $i) (export "barbless:hooks/filter@0.1.0" (instance $i)))"#;
+    let no_function = r#"(component (instance $i) (export "barbless:hooks/filter@0.2.2" (instance $i)))"#;
     let wrong_hooks = r#"(component
         (core module $m (func (export "f") (result i32) i32.const 0)) (core instance $c (instantiate $m))
         (func $f (result u32) (canon lift (core func $c "f")))
         (instance $i (export "describe" (func $f)) (export "run" (func $f)))
-        (export "barbless:hooks/hooks@0.1.0" (instance $i)))"#;
+        (export "barbless:hooks/hooks@0.2.2" (instance $i)))"#;
     let wrong_filter = r#"(component
         (core module $m (func (export "f") (result i32) i32.const 0)) (core instance $c (instantiate $m))
         (func $f (result u32) (canon lift (core func $c "f")))
         (instance $i (export "project" (func $f)))
-        (export "barbless:hooks/filter@0.1.0" (instance $i)))"#;
+        (export "barbless:hooks/filter@0.2.2" (instance $i)))"#;
     let wrong_import = r#"(component
-        (import "barbless:hooks/clock@0.1.0" (instance (export "now-unix-ms" (func (result string)))))
+        (import "barbless:hooks/clock@0.2.2" (instance (export "now-unix-ms" (func (result string)))))
         (core module $m (func (export "f") (result i32) i32.const 0)) (core instance $c (instantiate $m))
         (func $f (result u32) (canon lift (core func $c "f")))
         (instance $i (export "project" (func $f)))
-        (export "barbless:hooks/filter@0.1.0" (instance $i)))"#;
+        (export "barbless:hooks/filter@0.2.2" (instance $i)))"#;
     for (what, wasm, reason) in [
         ("hooks of other types", text(wrong_hooks), "ComponentWrongContract"),
         ("a filter of other types", text(wrong_filter), "ComponentWrongContract"),
@@ -77,14 +77,16 @@ fn what_is_wrong_with_a_component_has_a_name() {
         ),
         ("an interface without its function", text(no_function), "ComponentWrongContract"),
         ("an unknown package", importing("acme:files/disk@1.0.0"), "ComponentUnknownImport"),
-        ("an unknown interface", importing("barbless:hooks/cluster@0.1.0"), "ComponentUnknownImport"),
-        ("an old contract", importing("barbless:hooks/log@0.0.9"), "ComponentUnknownImport"),
+        ("an unknown interface", importing("barbless:hooks/files@0.2.0"), "ComponentUnknownImport"),
+        ("an import of 0.1", importing("barbless:hooks/log@0.1.2"), "ComponentOlderContract"),
+        ("an export of 0.1", text(&no_function.replace("@0.2.2", "@0.1.0")), "ComponentOlderContract"),
+        ("a prerelease", importing("barbless:hooks/log@0.2.3-rc.1"), "ComponentUnknownImport"),
         ("a function at the top", text(r#"(component (import "f" (func)))"#), "ComponentUnknownImport"),
         ("the http of WASI", importing("wasi:http/types@0.2.3"), "ComponentUnknownImport"),
         ("WASI 0.3", importing("wasi:io/poll@0.3.0"), "ComponentUnknownImport"),
         ("a newer minor", importing("barbless:hooks/log@0.3.0"), "ComponentNewerContract"),
         ("a newer major", importing("barbless:hooks/log@1.0.0"), "ComponentNewerContract"),
-        ("a newer patch with something new", importing("barbless:hooks/files@0.1.7"), "ComponentNewerContract"),
+        ("a newer patch with something new", importing("barbless:hooks/files@0.2.7"), "ComponentNewerContract"),
     ] {
         let error = load(wasm).expect_err(what);
         assert_eq!(error.reason(), reason, "{what}: {error} ({error:?})");
@@ -127,7 +129,7 @@ fn features_that_are_switched_off_are_malformed() {
         "(func (param v128) (drop (i8x16.relaxed_swizzle (local.get 0) (local.get 0))))",
     ] {
         let wat = format!(
-            r#"(component (core module {module}) (instance $i) (export "barbless:hooks/filter@0.1.0" (instance $i)))"#
+            r#"(component (core module {module}) (instance $i) (export "barbless:hooks/filter@0.2.2" (instance $i)))"#
         );
         let error = load(text(&wat)).expect_err(module);
         assert_eq!(error.reason(), "ComponentMalformed", "{module}: {error:?}");
@@ -141,7 +143,7 @@ fn a_component_is_described() {
         (i32.store (i32.const 136) (i32.const 256)) (i32.store (i32.const 140) (i32.const 1))
         (i32.store8 (i32.const 256) (i32.const 1)) (i32.store (i32.const 260) (i32.const 10))
         i32.const 1 {name} i32.const 0 i32.const 0 call $log
-        (i32.store (i32.const 64) (i32.const 128)) (i32.store (i32.const 68) (i32.const 1)) i32.const 64";
+        (i32.store (i32.const 68) (i32.const 128)) (i32.store (i32.const 72) (i32.const 1)) i32.const 64";
     let wasm = Guest::run("").describe(describe).text("name", "check").component();
     let component = load(wasm.clone()).expect("it loads");
     assert_eq!(component.hooks().len(), 1);
@@ -152,11 +154,11 @@ fn a_component_is_described() {
     assert_eq!(component.size(), wasm.len() as u64);
     assert!(component.digest().starts_with("sha256:") && component.digest().len() == 71);
     assert!(component.has(World::Hooks) && !component.has(World::Filter));
-    assert!(component.imports().contains(&"barbless:hooks/log@0.1.0".to_owned()));
+    assert!(component.imports().contains(&"barbless:hooks/log@0.2.2".to_owned()));
     assert_eq!(component.interfaces(), &BTreeSet::from([Interface::Log, Interface::PatchCollector]));
-    assert_eq!(component.exports(), ["barbless:hooks/hooks@0.1.0"]);
+    assert_eq!(component.exports(), ["barbless:hooks/hooks@0.2.2"]);
 
-    let twice = describe.replace("(i32.const 68) (i32.const 1)", "(i32.const 68) (i32.const 1000000)");
+    let twice = describe.replace("(i32.const 72) (i32.const 1)", "(i32.const 72) (i32.const 1000000)");
     let flood = Guest::run("").describe(&twice).text("name", "check");
     assert_eq!(load(flood.component()).expect_err("too many").reason(), "ComponentDescribeFailed");
     let bad = Guest::run("").describe(describe).text("name", "a b c");
@@ -187,7 +189,7 @@ fn an_import_that_is_not_granted_is_named_with_its_grant() {
     let error = sandbox().prepare(&component, &application(), &Grant::none()).expect_err("nothing is granted");
     assert_eq!(error.reason(), "InterfaceNotGranted");
     let PrepareError::NotGranted { import, denial } = &error else { panic!("{error:?}") };
-    assert_eq!(import, "barbless:hooks/clock@0.1.0");
+    assert_eq!(import, "barbless:hooks/clock@0.2.2");
     assert_eq!(denial.reason, "InterfaceNotGranted");
     assert!(error.hint().contains("extraInterfaces: [clock]"), "{}", error.hint());
     let clock = Grant { interfaces: BTreeSet::from([Interface::PatchCollector, Interface::Clock]), ..Grant::none() };
@@ -238,8 +240,8 @@ fn every_interface_of_the_contract_has_a_policy() {
 }
 
 #[test]
-fn a_later_patch_of_the_contract_is_the_same_contract() {
-    let later = |version: &str| {
+fn another_patch_of_the_contract_is_the_same_contract() {
+    let of_version = |version: &str| {
         text(&format!(
             r#"(component
             (import "barbless:hooks/clock@{version}" (instance $c (export "now-unix-ms" (func (result u64)))))
@@ -254,8 +256,8 @@ fn a_later_patch_of_the_contract_is_the_same_contract() {
             (export "barbless:hooks/filter@{version}" (instance $e)))"#
         ))
     };
-    for version in ["0.1.0", "0.1.7"] {
-        let component = load(later(version)).unwrap_or_else(|error| panic!("{version}: {error:?}"));
+    for version in ["0.2.0", "0.2.1", "0.2.2", "0.2.7"] {
+        let component = load(of_version(version)).unwrap_or_else(|error| panic!("{version}: {error:?}"));
         assert!(component.has(World::Filter));
         let grant = Grant::with(Vec::new());
         assert!(sandbox().prepare(&component, &application(), &grant).is_ok(), "{version}");

@@ -65,7 +65,7 @@ fn a_hook_that_returns_well_has_succeeded_and_its_operations_are_in_order() {
 fn a_hook_error_is_bounded_and_safe_to_show() {
     let guest = Guest::run("")
         .raw(
-            "(i32.store8 (i32.const 64) (i32.const 1))
+            "(i32.store8 (i32.const 64) (i32.const 2))
              (i32.store (i32.const 72) {&code}) (i32.store (i32.const 76) (i32.const 8))
              (i32.store (i32.const 80) {&message}) (i32.store (i32.const 84) (i32.const 9000))
              (i32.store8 (i32.const 88) (i32.const 1))
@@ -299,7 +299,7 @@ fn the_same_input_has_the_same_outcome() {
 #[test]
 fn the_context_tells_why_and_how_often() {
     let guest = Guest::run("").raw(&format!(
-        "(if (i32.ne (local.get $trigger) (i32.const 7)) (then unreachable))
+        "(if (i32.ne (local.get $trigger) (i32.const 12)) (then unreachable))
          (if (i32.ne (local.get $t2) (i32.const 1)) (then unreachable))
          (if (i32.ne (local.get $attempt) (i32.const 3)) (then unreachable))
          (if (i32.ne (local.get $dry) (i32.const 1)) (then unreachable))

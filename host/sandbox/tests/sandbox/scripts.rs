@@ -18,7 +18,7 @@ const LOG_SOURCE: &str = "(call $source (i32.const 128))
     (call $log (i32.const 1) (i32.load (i32.const 128)) (i32.load (i32.const 132)) (i32.const 0) (i32.const 0))";
 
 fn interpreter(body: &str) -> Vec<u8> {
-    Guest::run(&format!("{LOG_SOURCE} {body}")).describe(&format!("{LOG_SOURCE} i32.const 0")).current().component()
+    Guest::run(&format!("{LOG_SOURCE} {body}")).describe(&format!("{LOG_SOURCE} i32.const 0")).component()
 }
 
 /// A sandbox whose compiler adds a line to the file `compiled` each time it starts.
@@ -118,7 +118,7 @@ fn an_interpreter_links_without_a_grant_for_cluster_and_each_call_is_denied() {
     let denied = response(&grant);
     assert!(matches!(&denied, Response::Denied(why) if why.contains("extraInterfaces: [cluster]")), "{denied:?}");
 
-    let compiled = load(Guest::run(call).current().component()).unwrap();
+    let compiled = load(Guest::run(call).component()).unwrap();
     assert_eq!(sandbox().prepare(&compiled, &application(), &grant).unwrap_err().reason(), "InterfaceNotGranted");
 
     grant.interfaces.insert(Interface::Cluster);

@@ -6,12 +6,12 @@ use barbless_domain::run::RunEnd;
 use barbless_sandbox::{AssessedStatus, CallError, Health, Verdict, World};
 use serde_json::json;
 
-use crate::guest::Guest;
+use crate::guest::{Guest, VERSION};
 use crate::host::{instance, prepare, wait};
 
 pub(crate) fn checker(body: &str) -> Guest {
     let extra = format!(
-        r#"(func (export "barbless:hooks/check-settings@0.1.0#check") (param $settings i32) (param $len i32) (result i32)
+        r#"(func (export "barbless:hooks/check-settings@{VERSION}#check") (param $settings i32) (param $len i32) (result i32)
             {body} i32.const 64)"#
     );
     Guest::of("settings-checker", &extra)
@@ -19,7 +19,7 @@ pub(crate) fn checker(body: &str) -> Guest {
 
 pub(crate) fn filter(body: &str) -> Guest {
     let extra = format!(
-        r#"(func (export "barbless:hooks/filter@0.1.0#project")
+        r#"(func (export "barbless:hooks/filter@{VERSION}#project")
             (param $hook i32) (param $hook_len i32) (param $binding i32) (param $binding_len i32)
             (param $object i32) (param $len i32) (result i32) {body} i32.const 64)"#
     );
@@ -28,7 +28,7 @@ pub(crate) fn filter(body: &str) -> Guest {
 
 fn assessor(body: &str) -> Guest {
     let extra = format!(
-        r#"(func (export "barbless:hooks/assess-health@0.1.0#assess") (param $object i32) (param $len i32) (result i32)
+        r#"(func (export "barbless:hooks/assess-health@{VERSION}#assess") (param $object i32) (param $len i32) (result i32)
             {body} i32.const 64)"#
     );
     Guest::of("health-assessor", &extra)
@@ -58,7 +58,7 @@ fn a_module_is_enabled_or_disabled_with_a_reason_or_undecided() {
         let stores =
             words.iter().zip((64..).step_by(4)).map(|(word, at)| format!("(i32.store (i32.const {at}) ({word}))"));
         let export = format!(
-            r#"(func (export "barbless:hooks/check-enabled@0.1.0#check") (param $values i32) (param $len i32) (result i32)
+            r#"(func (export "barbless:hooks/check-enabled@{VERSION}#check") (param $values i32) (param $len i32) (result i32)
                 {} i32.const 64)"#,
             stores.collect::<String>()
         );

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use barbless_sandbox::{WIT_0_1_FILES, WIT_0_2_0_FILES, WIT_0_2_1_FILES, WIT_FILES};
+use barbless_sandbox::{WIT_FILES, WIT_VERSIONS};
 use serde::Deserialize;
 
 use super::{BUILD_FILE, Job, Report, folders_below};
@@ -13,36 +13,24 @@ use crate::build::{BuildError, ProgramProblem};
 #[serde(deny_unknown_fields)]
 struct BuildFile {
     command: Vec<String>,
-    #[serde(default)]
-    contract: Contract,
+    /// The version of the WIT files that the command gets. The default is the current one.
+    contract: Option<String>,
 }
 
-/// The version of the WIT files that the command gets.
-#[derive(Default, Deserialize)]
-enum Contract {
-    /// A file without the key was written for it.
-    #[default]
-    #[serde(rename = "0.1.2")]
-    V0_1,
-    #[serde(rename = "0.2.0")]
-    V0_2_0,
-    #[serde(rename = "0.2.1")]
-    V0_2_1,
-    #[serde(rename = "0.2.2")]
-    V0_2_2,
-}
-
-impl Contract {
-    fn write(&self, folder: &Path) -> std::io::Result<()> {
-        let files: &[_] = match self {
-            Self::V0_1 => &WIT_0_1_FILES,
-            Self::V0_2_0 => &WIT_0_2_0_FILES,
-            Self::V0_2_1 => &WIT_0_2_1_FILES,
-            Self::V0_2_2 => &WIT_FILES,
-        };
-        std::fs::create_dir(folder)?;
-        files.iter().try_for_each(|(name, text)| std::fs::write(folder.join(name), text))
+impl BuildFile {
+    fn wit_files(&self) -> Result<Vec<(&'static str, &'static str)>, String> {
+        let Some(wanted) = &self.contract else { return Ok(WIT_FILES.into()) };
+        let found = WIT_VERSIONS.iter().find(|(version, _)| version == wanted);
+        found.map(|(_, files)| files.to_vec()).ok_or_else(|| {
+            let supported = WIT_VERSIONS.map(|(version, _)| version).join(", ");
+            format!("the contract {wanted} is not supported; write the hook for one of {supported}")
+        })
     }
+}
+
+fn write_all(folder: &Path, files: &[(&str, &str)]) -> std::io::Result<()> {
+    std::fs::create_dir(folder)?;
+    files.iter().try_for_each(|(name, text)| std::fs::write(folder.join(name), text))
 }
 
 pub(super) fn build(job: &Job<'_>) -> Result<(Vec<u8>, Report), BuildError> {
@@ -56,7 +44,8 @@ pub(super) fn build(job: &Job<'_>) -> Result<(Vec<u8>, Report), BuildError> {
     let mut command = Command::new(if program.contains('/') { job.folder().join(program) } else { program.into() });
     command.args(arguments).current_dir(job.folder());
     let wit = job.work.join("contract");
-    file.contract.write(&wit).map_err(|source| BuildError::Write { path: wit.clone(), source })?;
+    let files = file.wit_files().map_err(|why| failed(&why))?;
+    write_all(&wit, &files).map_err(|source| BuildError::Write { path: wit.clone(), source })?;
     command.env("BARBLESS_WIT", wit).env("BARBLESS_OUTPUT", job.work.join("component.wasm"));
     job.run(&mut command, "install the program that barbless-build.yaml names")?;
     let bytes = job.output("component.wasm").map_err(|_| failed("the command did not write $BARBLESS_OUTPUT"))?;

@@ -95,7 +95,7 @@ export class PatchCollector {
   */
   createOrUpdate(object: string, options: Options): void;
   /**
-  * Server-side apply: sets only the specified fields, under a field manager of this application's hooks.
+  * Server-side apply: sets only the specified fields, under the hook's own field manager.
   * Conflicts with other managers are errors.
   */
   apply(object: string, options: Options): void;

@@ -14,7 +14,7 @@ export interface Ownership {
    */
   force: boolean,
   /**
-   * A field manager beside the one that the application's hooks share: up to 40 letters, digits, `-`, `_` or `.`.
+   * A field manager in place of the hook's own: up to 40 letters, digits, `-`, `_` or `.`.
    */
   fieldManager?: string,
 }

@@ -4,8 +4,8 @@
 //! the value `/internal/color` at the root of the hook's input.
 
 wit_bindgen::generate!({
-    path: "../../../wit/released/0.1.2",
-    inline: "package test:program; world program { export barbless:hooks/process-hooks@0.1.2; }",
+    path: "../../../wit",
+    inline: "package test:program; world program { export barbless:hooks/process-hooks@0.2.2; }",
     world: "test:program/program",
     generate_all,
 });

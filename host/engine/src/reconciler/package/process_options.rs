@@ -27,7 +27,8 @@ pub(super) fn apply(
     let deployed = history.iter().rfind(|it| it.status == ReleaseStatus::Deployed).map(|it| &it.package.1);
     let installed = deployed.or(suspended.and_then(|it| it.version.as_ref()));
     let manifest = &loaded.package.manifest;
-    loaded.object_names = earlier.after_loading(names_of(loaded), installed == Some(&manifest.version.to_string()));
+    let has_programs = loaded.components.values().any(|it| it.prepared.component().follows_addon_operator());
+    loaded.object_names = earlier.after_loading(has_programs, installed == Some(&manifest.version.to_string()));
     let is_module = manifest.package_type == PackageType::Module;
     let options = ProcessOptions {
         has_root_values: is_module && loaded.package.source.manifest_file() == Some(MANIFEST),
@@ -37,16 +38,5 @@ pub(super) fn apply(
         let LinkedComponent { path, digest, prepared } = &**component;
         let prepared = prepared.with_process_options(options);
         *component = Arc::new(LinkedComponent { path: path.clone(), digest: digest.clone(), prepared });
-    }
-}
-
-fn names_of(package: &LoadedPackage) -> ObjectNames {
-    let components = || package.components.values().map(|it| it.prepared.component());
-    if components().any(barbless_sandbox::Component::has_first_process_contract) {
-        ObjectNames::AsWritten
-    } else if components().any(barbless_sandbox::Component::follows_addon_operator) {
-        ObjectNames::Prefixed
-    } else {
-        ObjectNames::Undecided
     }
 }
