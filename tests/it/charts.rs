@@ -12,6 +12,7 @@ mod exact_plans;
 mod for_git;
 mod helm_flags;
 mod helm_meaning;
+mod hook_checks;
 mod hook_input;
 mod listing;
 mod network;

@@ -10,7 +10,8 @@
 //! | `package` | loads the package and its attachments, and computes its values |
 //! | `templates` | renders a chart |
 //! | `bindings` | watches, schedules and snapshots |
-//! | `hooks` | runs a hook and applies its operations |
+//! | `hook_run` | runs a hook and checks its output |
+//! | `hooks` | the runs of the lifecycle, of a dry run and of a render, and their writers |
 //! | `webhooks` | registers and serves a module's webhooks |
 //! | `health` | watches the release's objects |
 //! | `release` | plans, applies, rolls back and removes the release |
@@ -21,6 +22,7 @@ mod control;
 mod environment;
 mod gate;
 mod health;
+mod hook_run;
 mod hooks;
 mod package;
 mod records;
@@ -52,8 +54,9 @@ pub use environment::registrar::Registrar;
 pub use environment::seed::Seed;
 pub use environment::services::Services;
 pub use environment::{cluster_failure, into_failure};
-pub use hooks::external::read_cluster;
-pub use hooks::preview::{DryRunHook, PredictedResult};
+pub use hook_run::external::read_cluster;
+pub use hooks::predicting::PredictedResult;
+pub use hooks::preview::DryRunHook;
 pub use package::jq::Filters;
 pub use package::settings::latest_settings;
 pub use records::signing_name;

@@ -289,7 +289,7 @@ async fn run_all(bench: &mut Bench, files: &[File], wanted: impl Fn(&Case) -> bo
         let begun = Instant::now();
         let base = trial.with_subcharts(prepared.values.without_hooks());
         let responder = external::CaseResponder::new(case, &prepared.input, &base, &bench.services.cluster);
-        let tried = trial.run_with(&prepared.input, &prepared.values, &responder).await?;
+        let tried = Box::pin(trial.run(&prepared.input, &prepared.values, &responder)).await?;
         let seconds = begun.elapsed().as_secs_f64();
         let actual = actual_of(tried);
         ran.push(Ran {
@@ -316,7 +316,7 @@ fn actual_of(tried: HookTestResult) -> Actual {
         }
         error
     });
-    let error = shown::error(&outcome.end).or(refused);
+    let error = refused.or_else(|| shown::error(&outcome.end));
     let changes: &[_] = if error.is_none() { &outcome.values } else { &[] };
     Actual {
         answer: outcome.reply.as_ref().map(|reply| reply.document()).unwrap_or_default(),

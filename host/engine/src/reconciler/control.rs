@@ -17,7 +17,7 @@ use super::environment::services::Services;
 use super::environment::{Environment, inbox};
 use super::gate::Gate;
 use super::health::HealthMonitor;
-use super::hooks::HookRunner;
+use super::hook_run::HookRunner;
 use super::package::Packages;
 use super::release::Release;
 use super::webhooks::Webhooks;

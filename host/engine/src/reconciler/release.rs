@@ -17,7 +17,7 @@ use self::planning::Planned;
 use super::environment::{Environment, cluster_failure, locked};
 use super::gate::Gate;
 use super::health::HealthMonitor;
-use super::hooks::HookRunner;
+use super::hook_run::HookRunner;
 use super::package::Packages;
 
 mod adoption;

@@ -20,7 +20,7 @@ use self::serve::ConcurrencyLimiter;
 use super::environment::registrar::ADMISSION;
 use super::environment::{Environment, cluster_failure, denied, locked};
 use super::gate::permissions;
-use super::hooks::HookRunner;
+use super::hook_run::HookRunner;
 use super::package::LoadedPackage;
 
 mod run;

@@ -17,7 +17,7 @@ use super::profile::Profile;
 use super::status::{persist_deletion, persist_suspension};
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::gate::clear_approval;
-use crate::reconciler::hooks::ValueStorage;
+use crate::reconciler::hooks::live::ValueStorage;
 use crate::reconciler::package::requirements::{check_enabled, check_requirements};
 use crate::reconciler::package::values::{configure, configure_accepted};
 use crate::reconciler::package::{hold, load, settings_bindings, unrecorded};

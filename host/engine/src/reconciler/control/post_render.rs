@@ -13,7 +13,8 @@ use barbless_domain::values::digest;
 use super::dry_run::{DryRunLoop, Goal};
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
-use crate::reconciler::hooks::after_render::{Editable, RenderInput};
+use crate::reconciler::hooks::after_render::RenderInput;
+use crate::reconciler::hooks::render::Editable;
 use crate::reconciler::release::after_render;
 
 /// The objects after the patches and `afterRender` hooks.

@@ -8,37 +8,35 @@ use std::sync::Arc;
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::attachment::hidden::has_placeholder;
 use barbless_domain::event::Failure;
-use barbless_domain::external::Request;
 use barbless_domain::grant::Scope;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, RENDERED_SNAPSHOT, Stage, Trigger};
 use barbless_domain::identity::Gvk;
 use barbless_domain::json;
-use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::operation::Operation;
 use barbless_domain::package::Problem;
 use barbless_domain::pipeline::Order;
-use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
-use barbless_domain::run::{self, RunInput, RunOutcome, Snapshot, SnapshotState, ValuesChange};
+use barbless_domain::run::{self, RunInput, RunOutcome, Snapshot, SnapshotState};
 use barbless_domain::snapshot::Projected;
-use barbless_domain::values::{Computed, Patches, Values, derived, effective_settings};
-use barbless_sandbox::{PendingResponse, Recorded, Responder};
+use barbless_domain::values::{Computed, Patches, Values, effective_settings};
+use barbless_sandbox::Responder;
 use serde_json::Value;
 
 use super::Parts;
 use super::dry_run::{DryRunLoop, Goal};
+use crate::reconciler::bindings;
 use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
-use crate::reconciler::gate::permissions;
-use crate::reconciler::hooks::after_render::{self, CrdsOnly, Editable, View};
-use crate::reconciler::hooks::external::Granted;
-use crate::reconciler::hooks::placeholders::check_independence;
-use crate::reconciler::package::jq::JqPatches;
+use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::hook_run::view::{self, View};
+use crate::reconciler::hook_run::{self, Call, Callee, Ran, Refusal, Writer};
+use crate::reconciler::hooks::render::{Editable, RenderWriter};
+use crate::reconciler::hooks::reply::ReplyWriter;
+use crate::reconciler::hooks::test_case::CaseWriter;
 use crate::reconciler::package::values::with_global;
 use crate::reconciler::package::{LoadedPackage, settings_bindings, subcharts};
 use crate::reconciler::templates::read_crds;
-use crate::reconciler::{bindings, hooks};
-use crate::report;
 
 /// A package that is loaded for one application.
 pub struct HookTestRunner {
@@ -52,7 +50,7 @@ pub struct HookTestResult {
     pub outcome: RunOutcome,
     /// What would be carried out, or would have been if nothing had been refused; with their namespaces.
     pub operations: Vec<Operation>,
-    /// Why the host would refuse what the hook gave back.
+    /// Why the host would refuse what the hook gave back. `None` if the hook has failed by itself.
     pub refused: Option<Failure>,
     /// The values afterwards: as before, if the run failed.
     pub values: Arc<Value>,
@@ -131,135 +129,65 @@ impl HookTestRunner {
         subcharts::with_defaults(&self.parts.packages, documents).values
     }
 
-    /// Runs a hook, and judges what it gives back.
+    /// Runs a hook, and judges what it gives back. `case` stands in for the cluster and the network, and the grant applies to
+    /// the requests. The cases of one package run one at a time.
     ///
     /// # Errors
     /// If no component has the hook.
-    pub async fn run(&self, input: &Arc<RunInput>, values: &Values) -> Result<HookTestResult, Failure> {
-        self.run_with(input, values, &Recorded::default()).await
-    }
-
-    /// The same, with a stand-in for the cluster and the network. The grant applies to the requests.
-    ///
-    /// # Errors
-    /// If no component has the hook.
-    pub async fn run_with(
+    pub async fn run(
         &self,
-        input: &Arc<RunInput>,
+        input: &RunInput,
         values: &Values,
-        responder: &dyn Responder,
+        case: &dyn Responder,
     ) -> Result<HookTestResult, Failure> {
-        let hook = &input.hook;
-        let package = &self.package.owner_of(hook);
-        let env = package.environment(&self.parts.env);
-        let component = package.component(hook)?;
-        let (input, view) = &as_seen_by(env, package, input);
-        if let Some((rendered, view)) = view
-            && input.trigger != Trigger::Lifecycle(Stage::BeforeApply)
-        {
-            let crds = if env.id.is_module() { Vec::new() } else { read_crds(&self.package.package)?.0 };
-            let given =
-                rendered.items.iter().map(|it| Rendered { object: it.projection.clone(), source: String::new() });
-            let objects = Editable::new(crds, given.collect());
-            let responder = AfterRenderCase { crds: CrdsOnly(objects.crds()), case: responder };
-            let (outcome, exchanges) = component.prepared.run_with(input, &responder).await;
-            let misuse = Box::pin(check_independence(env, package, input, &exchanges, &outcome)).await.err();
-            let operations = if outcome.end.is_ok() { outcome.operations.clone() } else { Vec::new() };
-            let mut results = operations.iter().map(|it| (it.clone(), OperationResult::Skipped)).collect();
-            let edits =
-                Box::pin(after_render::edit(&self.parts.runner, package, hook, &outcome, view, &objects, &mut results));
-            let refused = misuse.or(edits.await.err().map(Failure::from));
-            return Ok(HookTestResult { outcome, operations, refused, values: Arc::clone(&values.computed().values) });
+        let Parts { packages, runner, .. } = &*self.parts;
+        let (hook, package) = (input.hook.as_str(), self.package.owner_of(&input.hook));
+        let runner = &runner.of_package(&package);
+        packages.data().values = Some(values.clone());
+        let mut call = Call::of_case(Callee { runner, package: &package, hook }, input.clone(), case)?;
+        let given = match input.snapshots.get(RENDERED_SNAPSHOT) {
+            Some(SnapshotState::Ready(rendered)) => Some(rendered),
+            _ => None,
+        };
+        let view = view_of(&runner.env, &package, given.cloned().unwrap_or_default());
+        if given.is_some() {
+            call.input.snapshots.insert(RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::clone(&view.snapshot)));
         }
-        let responder = Granted { test_case: Some(responder), ..Granted::new(env, package) };
-        let (outcome, _) = component.prepared.run_with(input, &responder).await;
-        let effects = outcome.effects(hook);
-        let mut operations = Vec::new();
-        let mut refused: Option<Failure> = None;
-        for operation in effects.operations {
-            match self.check(package, operation).await {
-                Ok(checked) => operations.push(checked),
-                Err(failure) => {
-                    operations.push(operation.clone());
-                    refused.get_or_insert(failure);
-                }
-            }
+        let is_render = input.trigger == Trigger::Lifecycle(Stage::AfterRender);
+        let crds =
+            if is_render && !runner.env.id.is_module() { read_crds(&self.package.package)?.0 } else { Vec::new() };
+        let rendered = given.iter().flat_map(|it| &it.items);
+        let rendered = rendered.map(|it| Rendered { object: it.projection.clone(), source: String::new() }).collect();
+        let objects = Editable::new(crds, rendered);
+        call.crds = objects.crds();
+        let (mut of_render, mut of_reply) = (RenderWriter::new(&objects, &view), ReplyWriter::default());
+        let mut of_case = CaseWriter::default();
+        let writer: &mut dyn Writer = match input.trigger {
+            Trigger::Lifecycle(Stage::AfterRender) => &mut of_render,
+            Trigger::Review(_) => &mut of_reply,
+            _ => &mut of_case,
+        };
+        let Ran { guest, verdict, .. } = *Box::pin(hook_run::run(call, writer, &Stop::default())).await;
+        let (outcome, CaseWriter { mut operations, refused }) = (guest.outcome, of_case);
+        if operations.is_empty() && outcome.end.is_ok() {
+            operations.clone_from(&outcome.operations);
         }
-        if refused.is_none() {
-            let jq = JqPatches::new(&self.parts.packages);
-            refused = Box::pin(hooks::check_discarded(env, package, hook, &outcome, &jq)).await.err();
-        }
-        if let Some(failure) = refused.as_mut().filter(|it| it.reason == Code::NotGranted) {
-            let all = hooks::denial::of_run(env, package, hook, &operations, Vec::new()).await;
-            failure.hint = all.and_then(|it| it.hint).or(failure.hint.take());
-        }
-        let mut after = Arc::clone(&values.computed().values);
-        if effects.failure.is_none() && refused.is_none() {
-            let absolute =
-                self.package.subchart_defaults.as_ref().and_then(|_| derived::absolute(&input.values, effects.values));
-            match self.after(values, hook, absolute.as_deref().unwrap_or(effects.values)) {
-                Ok(changed) => after = changed,
-                Err(failure) => refused = Some(failure),
-            }
-        }
-        Ok(HookTestResult { outcome, operations, refused, values: after })
-    }
-
-    fn after(&self, values: &Values, hook: &str, changes: &[ValuesChange]) -> Result<Arc<Value>, Failure> {
-        let changed = values
-            .apply_hook_changes(hook, changes, self.package.owner_of(hook).follows_addon_operator(hook))
-            .map_err(|problems| report::failure_of(&problems))?;
-        Ok(Arc::new(changed.with_outputs()))
-    }
-
-    /// Asks the grant. A kind that the cluster of the trial does not serve, such as one of a definition of somebody else,
-    /// is judged as one that lives in namespaces.
-    async fn check(&self, package: &LoadedPackage, operation: &Operation) -> Result<Operation, Failure> {
-        let env = package.environment(&self.parts.env);
-        if env.cluster.resolve(&operation.target.gvk).await.is_ok() {
-            return hooks::check(env, package, operation).await;
-        }
-        permissions::check_operation(env, &package.grant, &package.requested, operation, Scope::Namespaced)?;
-        Ok(operation.clone().in_namespace(env.id.namespace()))
+        let after = packages.data().values.as_ref().filter(|_| verdict.is_ok() && !is_render).map(Values::with_outputs);
+        let refused = match (verdict, refused) {
+            (Ok(_) | Err(Refusal::Run(_)), _) => None,
+            // Its hint names all that is missing.
+            (Err(Refusal::Denied(all)), Some(first)) => Some(Failure { hint: all.hint, ..first }),
+            (Err(refusal), first) => first.or(Some(refusal.into_failure())),
+        };
+        let values = after.map_or_else(|| Arc::clone(&values.computed().values), Arc::new);
+        Ok(HookTestResult { outcome, operations, refused, values })
     }
 }
 
-/// Passes on to the case only what a real run could ask for.
-struct AfterRenderCase<'a> {
-    crds: CrdsOnly<'a>,
-    case: &'a dyn Responder,
-}
-
-impl Responder for AfterRenderCase<'_> {
-    fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
-        match request {
-            Request::BaseValue(_) | Request::Task | Request::RunState => self.case.respond(request),
-            _ => self.crds.respond(request),
-        }
+/// Hides the secrets of rendered objects as a real run does. In a saved run, they are hidden already.
+fn view_of(env: &Environment, package: &LoadedPackage, rendered: Arc<Snapshot>) -> View {
+    if package.attached.is_none() || rendered.items.iter().any(|it| has_placeholder(&it.projection)) {
+        return View { snapshot: rendered, hidden: None };
     }
-
-    fn missing_grant(&self, request: &Request) -> Option<String> {
-        self.crds.missing_grant(request)
-    }
-}
-
-/// Hides the secrets of rendered objects as a real run does. Also returns the given objects, and what the hook sees of them.
-fn as_seen_by(
-    env: &Environment,
-    package: &LoadedPackage,
-    input: &Arc<RunInput>,
-) -> (Arc<RunInput>, Option<(Arc<Snapshot>, View)>) {
-    let Some(SnapshotState::Ready(rendered)) = input.snapshots.get(RENDERED_SNAPSHOT) else {
-        return (Arc::clone(input), None);
-    };
-    let objects = || rendered.items.iter().map(|it| &it.projection);
-    // In a saved run, they are hidden already.
-    if package.attached.is_none() || objects().any(has_placeholder) {
-        let view = View { snapshot: Arc::clone(rendered), hidden: None };
-        return (Arc::clone(input), Some((Arc::clone(rendered), view)));
-    }
-    let view = after_render::view(env, package, objects());
-    let mut seen = RunInput::clone(input);
-    seen.snapshots.insert(RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::clone(&view.snapshot)));
-    (Arc::new(seen), Some((Arc::clone(rendered), view)))
+    view::of(env, package, rendered.items.iter().map(|it| &it.projection))
 }

@@ -4,7 +4,7 @@ use barbless_domain::action::{ActionProgress, outcome_unknown};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
 
-use super::HookRunner;
+use crate::reconciler::hook_run::HookRunner;
 use crate::reconciler::package::LoadedPackage;
 use crate::reconciler::package::unrecorded::{self, actions};
 

@@ -7,7 +7,7 @@ use barbless_domain::operation::OperationResult;
 use barbless_domain::pipeline::NOT_SYNCHRONISED;
 use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
 
-use super::HookRunner;
+use crate::reconciler::hook_run::HookRunner;
 use crate::reconciler::package::LoadedPackage;
 
 pub(crate) mod finalizers;

@@ -14,10 +14,9 @@ use barbless_domain::operation::{Action, Operation};
 use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::scope::{GuardedWrite, PlanScope};
 
-use super::{HookRunner, check};
 use crate::reconciler::environment::{Environment, cluster_failure};
-use crate::reconciler::gate::{self, policy};
-use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::gate;
+use crate::reconciler::hook_run::HookRunner;
 use crate::reconciler::package::jq::JqPatches;
 
 /// What happens if a run destroys data. A delete hook has the rule of its removal.
@@ -121,22 +120,10 @@ impl PreviewCheck {
         Self { rule, writes: BTreeSet::new(), refusal: None }
     }
 
-    /// Examines the operations before the first is predicted, so that the request for approval is that of a real run.
-    pub(super) async fn examine(
-        &mut self,
-        runner: &HookRunner,
-        package: &LoadedPackage,
-        hook: &str,
-        wanted: &[&Operation],
-    ) {
-        let mut granted = Vec::new();
-        for operation in wanted {
-            granted.extend(check(&runner.env, package, operation).await.ok());
-        }
-        let writer = policy::hook_writer(&runner.gate, package.origin(), runner.packages.hook_managers(hook));
-        let deleted = writer.endangered_by(&granted, &JqPatches::new(&runner.packages)).await;
+    /// Examines what a run deletes before its first operation is predicted, so that the request for approval is that of a real run.
+    pub(super) async fn examine(&mut self, env: &Environment, hook: &str, deleted: BTreeMap<ObjectRef, String>) {
         self.writes.extend(deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }));
-        let refusal = decide(&runner.env, hook, self.rule, deleted).await.err();
+        let refusal = decide(env, hook, self.rule, deleted).await.err();
         self.refusal = self.refusal.take().or(refusal);
     }
 }

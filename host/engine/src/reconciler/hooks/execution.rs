@@ -3,57 +3,16 @@
 use barbless_cluster::{Cluster, HookWrite, HookWriter};
 use barbless_domain::event::Failure;
 use barbless_domain::gate::AdmittedOperations;
-use barbless_domain::limits::{SETTLING, SETTLING_GRACE};
+use barbless_domain::limits::SETTLING_GRACE;
 use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
 use futures::future::BoxFuture;
-use tokio::time::Instant;
 
-use super::{HookRunner, foreground, skipped};
-use crate::reconciler::environment::stop::Stop;
+use super::foreground;
+use crate::reconciler::hook_run::{HookRunner, Interruption, Results, Until, skipped};
 use crate::reconciler::package::jq::JqPatches;
 
 #[cfg(test)]
 mod tests;
-
-pub(super) type Results = Vec<(Operation, OperationResult)>;
-
-/// Why the settling of a run ends before it is done.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Interruption {
-    /// Its time is up.
-    Late,
-    /// The application is removed or suspended.
-    Stopped(&'static str),
-}
-
-/// How long settling may go on.
-pub(super) struct Until<'a> {
-    pub(super) deadline: Instant,
-    pub(super) stop: &'a Stop,
-}
-
-impl<'a> Until<'a> {
-    pub(super) fn from_now(stop: &'a Stop) -> Self {
-        Self { deadline: Instant::now() + SETTLING, stop }
-    }
-
-    /// Waits for the end.
-    pub(super) async fn reached(&self) -> Interruption {
-        tokio::select! {
-            biased;
-            () = self.stop.operations.cancelled() => Interruption::Stopped(self.stop.operations_why()),
-            () = tokio::time::sleep_until(self.deadline) => Interruption::Late,
-        }
-    }
-
-    /// Whether it is there already.
-    pub(super) fn is_reached(&self) -> Option<Interruption> {
-        if self.stop.operations.is_cancelled() {
-            return Some(Interruption::Stopped(self.stop.operations_why()));
-        }
-        (Instant::now() >= self.deadline).then_some(Interruption::Late)
-    }
-}
 
 /// Carries out the operations of one run.
 pub(super) trait Perform: Sync {

@@ -2,46 +2,36 @@
 //! It passes the same checks as a new run.
 
 use barbless_domain::action::{ActionProgress, outcome_unknown};
-use barbless_domain::values::digest;
 use barbless_domain::values::unfinished::UnfinishedRun;
-use serde_json::json;
 
 use super::data_loss::OperationRules;
-use super::settlement::{ReturnedRun, settle};
-use super::{HookRunner, Refusal, ValueStorage};
+use super::live::{LiveWriter, ValueStorage, input_digest};
 use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::hook_run::{Callee, HookRunner, Output, Refusal};
+use crate::reconciler::package::unrecorded;
 use crate::reconciler::package::values::note_written;
-use crate::reconciler::package::{LoadedPackage, unrecorded};
 use crate::run_store::shown;
 
 pub(super) const HINT: &str = "an interrupted run of the hook has to be finished first; to discard it and its values, change the hook or \
                     the settings";
 
-/// See [`UnfinishedRun::input_digest`].
-pub(super) fn input_digest(runner: &HookRunner, package: &LoadedPackage, hook: &str) -> String {
-    let code = package.components.get(hook).map(|it| &it.digest);
-    digest(&json!([code, runner.packages.documents().settings_digest]))
-}
-
 /// Whether a run that cannot be finished is discarded. The user has changed what made it.
-pub(super) fn is_outdated(runner: &HookRunner, package: &LoadedPackage, run: &UnfinishedRun) -> bool {
-    run.input_digest != input_digest(runner, package, &run.hook)
+pub(super) fn is_outdated(callee: Callee<'_>, run: &UnfinishedRun) -> bool {
+    run.input_digest != input_digest(callee)
 }
 
 /// Returns whether values have changed.
 pub(super) async fn finish(
-    runner: &HookRunner,
-    package: &LoadedPackage,
+    callee: Callee<'_>,
     run: &UnfinishedRun,
     rules: &OperationRules,
     stop: &Stop,
 ) -> Result<bool, Refusal> {
-    let HookRunner { env, packages, .. } = runner;
-    let hook = run.hook.as_str();
+    let Callee { runner: HookRunner { env, packages, .. }, hook, .. } = callee;
     env.instance.redactor.add_found(&shown::secrets(false, &run.operations, &run.values, &[]));
     tracing::info!(application = %env.id, hook, operations = run.operations.len(), "finishing an interrupted run");
-    let returned = ReturnedRun { hook, outcome: &run.outcome(), derived: run.derived.as_ref(), action: None };
-    let (results, verdict) = settle(runner, package, returned, rules, ValueStorage::StoredRun, stop).await;
+    let (outcome, mut writer) = (run.outcome(), LiveWriter { rules, storage: ValueStorage::StoredRun, action: None });
+    let (results, verdict) = Output::new(callee, &outcome, run.derived.as_ref(), stop).settle(&mut writer).await;
     for (operation, result) in &results {
         env.progress(format!("interrupted run of hook '{hook}': {operation}: {result}"));
     }
@@ -52,7 +42,7 @@ pub(super) async fn finish(
             Ok(values_changed)
         }
         Err(Refusal::Output(mut failure) | Refusal::Denied(mut failure) | Refusal::Operation(mut failure))
-            if is_outdated(runner, package, run) =>
+            if is_outdated(callee, run) =>
         {
             if let Some(id) = &run.action {
                 unrecorded::actions::set_progress(packages, id, ActionProgress::Failed(outcome_unknown(id)));

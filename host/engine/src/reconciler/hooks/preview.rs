@@ -1,30 +1,25 @@
 //! Runs a hook for a dry run: its values are kept, and its operations are checked and tried, but not applied.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
-use barbless_cluster::ForeseenOperation;
 use barbless_domain::event::Failure;
 use barbless_domain::external::{Request, Response};
 use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::operation::{AfterFailure, Operation, OperationResult};
-use barbless_domain::run::facts::{RunState, RunTask};
-use barbless_domain::run::{LogLine, PreviewMemory, RunEnd, RunInput};
+use barbless_domain::operation::{AfterFailure, Operation};
+use barbless_domain::run::facts::RunTask;
+use barbless_domain::run::{LogLine, PreviewMemory, RunEnd};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use super::data_loss::PreviewCheck;
-use super::external::Granted;
-use super::placeholders::check_placeholders;
-use super::{HookRunner, check, generated, interrupted};
-use super::{RunInputs, RunValues, input_with};
+use super::interrupted;
+use super::predicting::{PredictedResult, PredictingWriter};
 use crate::reconciler::bindings::listing;
-use crate::reconciler::gate::policy;
-use crate::reconciler::package::jq::JqPatches;
-use crate::reconciler::package::values::{commit_values, note_run, note_written};
-use crate::reconciler::package::{LoadedPackage, Packages, provisional, unrecorded};
+use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::hook_run::{self, Call, Callee, HookRunner, Output, Ran, Refusal};
+use crate::reconciler::package::values::note_written;
+use crate::reconciler::package::{Packages, provisional, unrecorded};
 use crate::redaction::hook_values::mentioned;
-use crate::redaction::secrets::output::{RunOutput, told, told_of_responses};
 
 /// The ID of the change or request in a dry run.
 pub(crate) const PLAN_ID: &str = "plan";
@@ -65,21 +60,6 @@ pub(crate) fn withhold_provisional(packages: &Packages, runs: &mut [DryRunHook])
     }
 }
 
-/// What would come of an operation.
-#[derive(Debug)]
-pub enum PredictedResult {
-    /// It is carried out.
-    Foreseen(Box<ForeseenOperation>),
-    /// It is not allowed.
-    Denied(Failure),
-}
-
-impl PredictedResult {
-    fn is_failure(&self) -> bool {
-        matches!(self, Self::Foreseen(it) if matches!(it.result, OperationResult::Failed { .. }))
-    }
-}
-
 /// Runs a hook, keeps its values, and foresees its operations.
 pub(crate) async fn run(
     runner: &HookRunner,
@@ -90,177 +70,89 @@ pub(crate) async fn run(
     memory: &mut PreviewMemory,
 ) -> Result<DryRunHook, Failure> {
     let (runner, package) = runner.of_hook(hook)?;
-    let (runner, component) = (&runner, package.component(hook)?);
-    let before = runner.packages.documents().values;
-    let outputs = runner.packages.patches().outputs();
-    let mut operations = Box::pin(finish_interrupted(runner, &package, hook, data_check, memory)).await?;
+    let runner = &runner;
+    let callee = Callee { runner, package: &package, hook };
+    let limit = runner.env.services.sandbox.overrides().output_bytes(package.component(hook)?.prepared.limits());
+    let (before, outputs) = (runner.packages.documents().values, runner.packages.patches().outputs());
+    let writer = PredictingWriter::new(data_check, memory, limit, |it| it.message().is_some());
+    let mut operations = Box::pin(finish_interrupted(callee, writer)).await?;
     Box::pin(listing::follow_predicted_writes(&runner.bindings, &package, hook)).await?;
+    let mut call = Call::new(callee, trigger.clone(), attempt).await?;
+    call.input.dry_run = true;
     // Not the seed of the run that follows, but the same in each plan: a plan that is made twice is the same twice.
-    let seed = Sha256::digest(format!("plan of {}, hook {hook}, {}", runner.env.id, trigger.as_str())).into();
-    let values = RunValues::new(runner, &package, hook, &trigger).await?;
-    let input = RunInput {
-        dry_run: true,
-        seed,
-        ..input_with(runner, &package, hook, (trigger.clone(), attempt), values.documents()).0
-    };
-    let input = Arc::new(input);
-    let responder = Granted { dry_run: true, ..Granted::new(&runner.env, &package) };
-    let task = RunTask::of(&trigger, PLAN_ID, runner.env.instance.now()).filter(|_| !runner.env.id.is_module());
+    call.input.seed = Sha256::digest(format!("plan of {}, hook {hook}, {}", runner.env.id, trigger.as_str())).into();
+    call.task = RunTask::of(&trigger, PLAN_ID, runner.env.instance.now()).filter(|_| !runner.env.id.is_module());
     // No suspension has a preview.
-    let is_application_deleting =
+    call.state.is_application_deleting =
         matches!(trigger, Trigger::Lifecycle(Stage::BeforeDeleteHelm | Stage::AfterDeleteHelm));
-    let state = RunState { is_application_deleting, last_failure: None };
-    let inputs = RunInputs::new(&runner.packages, &package, task, &responder).with_state(state);
-    let (outcome, exchanges) = component.prepared.run_with(&input, &inputs).await;
-    let mut outcome = Cow::Owned(outcome);
-    let derived = Box::pin(values.finish(&input, &exchanges, &mut outcome)).await;
-    let adjusted = Box::pin(generated::with_kept_values(runner, component, &input, &exchanges, &outcome)).await;
-    let outcome = adjusted.unwrap_or_else(|| outcome.into_owned());
-    let mut said = RunOutput::of(&outcome);
-    let mut effects = outcome.effects(hook);
-    let jq = JqPatches::new(&runner.packages);
-    if let Err(failure) = Box::pin(super::check_discarded(&runner.env, &package, hook, &outcome, &jq)).await {
-        effects.operations.clear();
-        effects.failure = Some(failure);
-    }
-    Box::pin(data_check.examine(runner, &package, hook, &effects.operations)).await;
-    operations.extend(Box::pin(predict_all(runner, &package, hook, &effects.operations, memory)).await?);
-    let is_refused = derived.is_err();
-    // The release goes on without the values of this run, so the plan does too.
+    // The release goes on without the values of such a run, so the plan does too.
+    let continues = matches!(trigger, Trigger::Synchronization(_))
+        && AfterFailure::of(&package.package.source, hook) == AfterFailure::Continue;
+    let drops_values: fn(&PredictedResult) -> bool = if continues { PredictedResult::is_failure } else { |_| false };
+    let mut writer = PredictingWriter::new(data_check, memory, limit, drops_values);
+    let ran = Box::pin(hook_run::run(call, &mut writer, &Stop::default())).await;
+    operations.extend(writer.into_operations()?);
     if let Trigger::Synchronization(bindings) = &trigger
-        && AfterFailure::of(&package.package.source, hook) == AfterFailure::Continue
-        && operations.iter().any(|(_, it)| it.is_failure())
+        && operations.iter().any(|(_, it)| drops_values(it))
     {
         runner.packages.data().failed_synchronizations.insert(hook, bindings);
-        effects.values = &[];
     }
-    let mut failure = derived.clone().err().or(effects.failure).or_else(|| {
-        let checked = check_placeholders(&runner.env, &package, hook, &outcome);
-        checked.and_then(|()| commit_values(&runner.packages, hook, effects.values, derived?.as_ref()).map(drop)).err()
-    });
-    if failure.is_none() {
-        note_run(&runner.packages, &input, &outcome);
-    }
-    // A request that only a real run sends does not end the plan, if the plan does not depend on it or has to be confirmed first.
-    let awaits_review = package.attached.as_ref().is_some_and(|it| !it.reviewed_hosts.is_empty());
-    let is_late = matches!(trigger, Trigger::Lifecycle(Stage::BeforeApply) | Trigger::Action(_));
-    let lacks_request = (is_late || awaits_review)
-        && exchanges.iter().any(|it| matches!((&it.request, &it.response), (Request::Http(_), Response::Denied(_))));
-    let waiting =
-        failure.take_if(|_| !is_refused && (outcome.end.is_not_yet() || lacks_request)).map(|it| match lacks_request {
-            true => format!("hook '{hook}' needs the response to an HTTP request that this plan does not send"),
-            false => it.message,
-        });
-    for (_, fate) in &operations {
-        match fate {
-            PredictedResult::Denied(failure) => said.add(&failure.message),
-            PredictedResult::Foreseen(foreseen) => {
-                if let OperationResult::Failed { message, .. } = &foreseen.result {
-                    said.add(message);
-                }
-            }
-        }
-    }
-    let told = [told(&input, package.declaration(hook), &said), told_of_responses(&exchanges, &said)].concat();
+    let told = ran.told(operations.iter().filter_map(|(_, it)| it.message()));
+    let waiting = waiting(callee, &ran);
     let after = runner.packages.documents().values;
     if before != after {
-        memory.keep_values(hook, &after, output_limit(runner, &package, hook)?)?;
+        memory.keep_values(hook, &after, limit)?;
     }
-    let changes_values = before != after || outputs != runner.packages.patches().outputs();
-    let hook = hook.to_owned();
+    let Ran { guest, verdict, .. } = *ran;
     Ok(DryRunHook {
-        hook,
+        hook: hook.to_owned(),
         trigger,
-        failure,
+        failure: verdict.err().filter(|_| waiting.is_none()).map(Refusal::into_failure),
         waiting,
-        log: outcome.log,
+        log: guest.outcome.log,
+        changes_values: before != after || outputs != runner.packages.patches().outputs(),
         before,
         after,
-        changes_values,
         operations,
         told,
     })
 }
 
+/// What a hook waits for, if its failure does not end the plan.
+fn waiting(Callee { package, hook, .. }: Callee<'_>, ran: &Ran<'_>) -> Option<String> {
+    let Err(Refusal::Run(failure)) = &ran.verdict else { return None };
+    // A request that only a real run sends does not end the plan, if the plan does not depend on it or has to be confirmed first.
+    let awaits_review = package.attached.as_ref().is_some_and(|it| !it.reviewed_hosts.is_empty());
+    let is_late = matches!(ran.input.trigger, Trigger::Lifecycle(Stage::BeforeApply) | Trigger::Action(_));
+    let mut exchanges = ran.guest.exchanges.iter();
+    if (is_late || awaits_review)
+        && exchanges.any(|it| matches!((&it.request, &it.response), (Request::Http(_), Response::Denied(_))))
+    {
+        return Some(format!("hook '{hook}' needs the response to an HTTP request that this plan does not send"));
+    }
+    ran.guest.outcome.end.is_not_yet().then(|| failure.message.clone())
+}
+
 /// Predicts the operations of an interrupted run of the hook, and keeps its values if they would succeed.
 async fn finish_interrupted(
-    runner: &HookRunner,
-    package: &LoadedPackage,
-    hook: &str,
-    data_check: &mut PreviewCheck,
-    memory: &mut PreviewMemory,
+    callee: Callee<'_>,
+    mut writer: PredictingWriter<'_>,
 ) -> Result<Vec<(Operation, PredictedResult)>, Failure> {
+    let Callee { runner, hook, .. } = callee;
     let Some(run) = unrecorded::interrupted_run(&runner.packages, hook) else { return Ok(Vec::new()) };
     unrecorded::end_run(&runner.packages, hook);
-    let outcome = run.outcome();
-    let wanted = Vec::from_iter(&outcome.operations);
-    data_check.examine(runner, package, hook, &wanted).await;
-    let mut operations = predict_all(runner, package, hook, &wanted, memory).await?;
-    let succeeds = |it: &PredictedResult| matches!(it, PredictedResult::Foreseen(_)) && !it.is_failure();
-    if operations.iter().all(|(_, it)| succeeds(it))
-        && commit_values(&runner.packages, hook, &run.values, run.derived.as_ref()).is_ok()
-    {
+    let (outcome, stop) = (run.outcome(), Stop::default());
+    let (_, verdict) = Output::new(callee, &outcome, run.derived.as_ref(), &stop).settle(&mut writer).await;
+    let mut operations = writer.into_operations()?;
+    if verdict.is_ok() && operations.iter().all(|(_, it)| it.message().is_none()) {
         note_written(&runner.packages, &run.operations);
-    } else if interrupted::is_outdated(runner, package, &run) {
+    } else if interrupted::is_outdated(callee, &run) {
         runner.env.progress(format!(
             "an interrupted run of hook '{hook}' cannot be finished, and is discarded with its values"
         ));
-        operations.retain(|(_, it)| succeeds(it));
+        operations.retain(|(_, it)| it.message().is_none());
     } else {
         runner.env.progress(format!("hook '{hook}': {}", interrupted::HINT));
     }
     Ok(operations)
-}
-
-/// Predicts the operations in order. Fails as soon as the plan would keep too much of them.
-async fn predict_all(
-    runner: &HookRunner,
-    package: &LoadedPackage,
-    hook: &str,
-    wanted: &[&Operation],
-    memory: &mut PreviewMemory,
-) -> Result<Vec<(Operation, PredictedResult)>, Failure> {
-    let limit = output_limit(runner, package, hook)?;
-    let jq = JqPatches::new(&runner.packages);
-    let mut operations = Vec::new();
-    for operation in wanted {
-        let (operation, result) = fate(runner, package, hook, operation, &jq).await;
-        let states = match &result {
-            PredictedResult::Foreseen(it) => [it.before.as_ref(), it.after.as_ref()],
-            PredictedResult::Denied(_) => [None, None],
-        };
-        memory.keep_operation(hook, &operation, states.into_iter().flatten(), limit)?;
-        operations.push((operation, result));
-    }
-    Ok(operations)
-}
-
-fn output_limit(runner: &HookRunner, package: &LoadedPackage, hook: &str) -> Result<u64, Failure> {
-    Ok(runner.env.services.sandbox.overrides().output_bytes(package.component(hook)?.prepared.limits()))
-}
-
-/// What would come of an operation.
-async fn fate(
-    runner: &HookRunner,
-    package: &LoadedPackage,
-    hook: &str,
-    operation: &Operation,
-    jq: &JqPatches<'_>,
-) -> (Operation, PredictedResult) {
-    let checked = match check(&runner.env, package, operation).await {
-        Ok(checked) => checked,
-        Err(failure) => return (operation.clone(), PredictedResult::Denied(failure)),
-    };
-    // An invalid program fails a real run even if its object is missing.
-    let foreseen = match jq.check(&checked).await {
-        Ok(()) => {
-            policy::hook_writer(&runner.gate, package.origin(), runner.packages.hook_managers(hook))
-                .foresee(&checked, jq)
-                .await
-        }
-        Err(Failure { reason, message, .. }) => {
-            ForeseenOperation { result: OperationResult::Failed { reason, message }, before: None, after: None }
-        }
-    };
-    (checked, PredictedResult::Foreseen(Box::new(foreseen)))
 }

@@ -127,16 +127,6 @@ impl<'a> JqPatches<'a> {
         }
     }
 
-    /// The first operation that fails [`Self::check`].
-    pub(crate) async fn first_invalid<'o>(&self, operations: &[&'o Operation]) -> Option<(&'o Operation, Failure)> {
-        for &operation in operations {
-            if let Err(failure) = self.check(operation).await {
-                return Some((operation, failure));
-            }
-        }
-        None
-    }
-
     async fn program(&self, text: &str) -> Result<JqFilter, JqError> {
         // Whole whatever happens while the lock is held.
         let known = self.programs.lock().unwrap_or_else(PoisonError::into_inner).get(text).cloned();

@@ -10,7 +10,8 @@ use barbless_domain::hook::Stage;
 use barbless_domain::reason::Code;
 
 use super::Release;
-use crate::reconciler::hooks::after_render::{self, EditError, Editable, RenderInput};
+use crate::reconciler::hooks::after_render::{self, EditError, RenderInput};
+use crate::reconciler::hooks::render::Editable;
 use crate::reconciler::package::LoadedPackage;
 
 /// One editor of the rendered objects.

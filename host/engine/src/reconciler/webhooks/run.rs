@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use barbless_domain::event::Failure;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Trigger};
-use barbless_domain::limits::{GuestLimits, WEBHOOK_LIST_AGE, WEBHOOK_LOG_BYTES};
+use barbless_domain::limits::{WEBHOOK_LIST_AGE, WEBHOOK_LOG_BYTES};
 use barbless_domain::reason::Code;
-use barbless_domain::run::{InputOutline, LogLevel, LogLine, SnapshotState};
+use barbless_domain::run::{LogLevel, LogLine, SnapshotState};
 use barbless_domain::webhook::{Reply, Review, WebhookKind};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
@@ -17,8 +17,9 @@ use super::Webhooks;
 use crate::progress::Notice;
 use crate::reconciler::bindings::listing::listed;
 use crate::reconciler::environment::locked;
-use crate::reconciler::hooks;
-use crate::reconciler::hooks::external::Granted;
+use crate::reconciler::environment::stop::Stop;
+use crate::reconciler::hook_run::{self, Callee};
+use crate::reconciler::hooks::reply::ReplyWriter;
 use crate::reconciler::package::LoadedPackage;
 use crate::run_store::shown;
 
@@ -37,43 +38,37 @@ pub(crate) struct Call<'a> {
 
 impl Call<'_> {
     pub(crate) async fn run(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
-        timeout_at(self.deadline + GRACE, self.recorded(hook, review)).await.unwrap_or_else(|_| {
+        timeout_at(self.deadline + GRACE, Box::pin(self.recorded(hook, review))).await.unwrap_or_else(|_| {
             Err(Code::HookTimedOut.failure(format!("hook '{hook}': did not finish in time")).hint("try again"))
         })
     }
 
     async fn recorded(&self, hook: &str, review: Arc<Review>) -> Result<Reply, Failure> {
         let Self { webhooks, package, deadline } = *self;
-        let Some((declaration, component)) = package.declaration(hook).zip(package.components.get(hook)) else {
+        let Some(declaration) = package.declaration(hook) else {
             return Err(Code::InternalError.failure(format!("no component has a hook '{hook}'")));
         };
         let kind = review.kind;
-        let (mut input, outline) = hooks::input(&webhooks.runner, package, hook, Trigger::Review(review), 1);
+        let callee = Callee { runner: &webhooks.runner, package, hook };
+        let mut call = hook_run::Call::new(callee, Trigger::Review(review), 1).await?;
         for binding in declaration.kubernetes() {
-            let watched = input.snapshots.remove(&binding.name);
-            input.snapshots.insert(binding.name.clone(), self.snapshot(kind, declaration, binding, watched).await);
+            let watched = call.input.snapshots.remove(&binding.name);
+            let snapshot = self.snapshot(kind, declaration, binding, watched).await;
+            call.input.snapshots.insert(binding.name.clone(), snapshot);
         }
-        let (outline, input) = (InputOutline::of(&input, outline.values, outline.settings), Arc::new(input));
-        let usual = component.prepared.limits();
         let left = u64::try_from(deadline.duration_since(Instant::now()).as_millis()).unwrap_or(u64::MAX);
-        let limits = GuestLimits { wall_ms: usual.wall_ms.min(left), log_bytes: WEBHOOK_LOG_BYTES, ..usual.clone() };
-        let responder = Granted::new(&webhooks.env, package);
-        let (mut outcome, exchanges) = component.prepared.with_limits(&limits).run_with(&input, &responder).await;
+        call.limits.wall_ms = call.limits.wall_ms.min(left);
+        call.limits.log_bytes = WEBHOOK_LOG_BYTES;
+        let mut writer = ReplyWriter::default();
+        let mut ran = Box::pin(hook_run::run(call, &mut writer, &Stop::default())).await;
 
-        let (end, logged) = (outcome.end.clone(), !outcome.log.is_empty());
-        let mut reply = outcome.reply.take().filter(|_| end.is_ok());
+        let (outcome, mut reply) = (&mut ran.guest.outcome, writer.reply);
+        let logged = !outcome.log.is_empty();
         let line = |reply: &Reply| LogLine { level: LogLevel::Info, message: reply.to_string(), fields: Vec::new() };
         outcome.log.extend(reply.as_ref().map(line));
         outcome.values.clear();
-        let record = hooks::record(
-            &webhooks.runner,
-            (package, component),
-            (&input, exchanges),
-            outline,
-            end,
-            outcome,
-            Vec::new(),
-        );
+        ran.results.clear();
+        let (record, _) = ran.record();
         if logged || reply.is_none() {
             webhooks.env.notice(Notice::Ran(Arc::clone(&record)));
         }

@@ -10,7 +10,8 @@ use barbless_domain::operation::OperationResult;
 
 use super::{DryRunPerformer, Goal};
 use crate::reconciler::hooks::data_loss::{self, PreviewCheck};
-use crate::reconciler::hooks::preview::{self, DryRunHook, PredictedResult};
+use crate::reconciler::hooks::predicting::PredictedResult;
+use crate::reconciler::hooks::preview::{self, DryRunHook};
 
 /// How many objects of one controller a plan shows.
 const OBJECTS_MAX: usize = 20;

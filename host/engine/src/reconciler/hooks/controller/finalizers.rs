@@ -12,7 +12,7 @@ use barbless_domain::request::SKIP_DELETE_HOOKS;
 use serde_json::json;
 
 use crate::reconciler::environment::{Environment, cluster_failure};
-use crate::reconciler::hooks::{HookRunner, check};
+use crate::reconciler::hook_run::{HookRunner, denial};
 
 const OBJECTS_NAMED: usize = 5;
 
@@ -49,7 +49,7 @@ async fn add(runner: &HookRunner, change: &FinalizerChange) -> Result<(), Failur
         ignore_missing_object: true,
         on_failure: false,
     };
-    let patch = check(env, &package, &patch).await?;
+    let patch = denial::check(env, &package, &patch).await?;
     FinalizerWriter::new(&env.cluster, &env.id).add(change, &patch, &env.release_access()).await
 }
 

@@ -12,7 +12,8 @@ use barbless_domain::reason::Code;
 use super::finalizers::{leave_if_skipped, names, remove};
 use crate::reconciler::bindings::listing;
 use crate::reconciler::environment::stop::Stop;
-use crate::reconciler::hooks::{self, HookRunner, RunOptions};
+use crate::reconciler::hook_run::HookRunner;
+use crate::reconciler::hooks::{self, RunOptions};
 use crate::reconciler::package::LoadedPackage;
 
 /// With skipped delete hooks a failure is only a warning, so the step is not retried as a whole.

@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use barbless_domain::effect::Cause;
 use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_domain::limits::SETTLING;
 use barbless_domain::operation::{Action, Propagation};
+use tokio::time::Instant;
 
 use super::*;
+use crate::reconciler::environment::stop::Stop;
 
 fn operations(names: &[&str]) -> Vec<Operation> {
     let delete = |name: &&str| Operation {

@@ -35,7 +35,7 @@ pub(super) fn check_placeholders(
 
 /// Fails if an attachment has computed its output from a placeholder. No search would find one that is encoded or hashed, so the
 /// run is repeated with other placeholders.
-pub(crate) async fn check_independence(
+pub(super) async fn check_independence(
     env: &Environment,
     package: &LoadedPackage,
     input: &RunInput,

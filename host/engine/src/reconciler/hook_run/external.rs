@@ -11,6 +11,7 @@ use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Interface, Scope};
 use barbless_domain::limits::Limit;
 use barbless_domain::outage::is_outage;
+use barbless_domain::release::Rendered;
 use barbless_domain::run::{Clock, RunEnd};
 use barbless_sandbox::{PendingResponse, Responder};
 use serde_json::json;
@@ -37,26 +38,31 @@ fn is_delayed_by_read(end: &RunEnd, read_ms: u64) -> bool {
 }
 
 /// Checks each request, and passes it on.
-pub(crate) struct Granted<'a> {
-    pub(crate) env: &'a Environment,
-    pub(crate) package: &'a LoadedPackage,
-    pub(crate) dry_run: bool,
+pub(super) struct Granted<'a> {
+    env: &'a Environment,
+    package: &'a LoadedPackage,
+    dry_run: bool,
     /// Stands in for the cluster and the network.
-    pub(crate) test_case: Option<&'a dyn Responder>,
+    test_case: Option<&'a dyn Responder>,
     /// The permissions that its reads lacked.
-    pub(crate) denied_reads: Mutex<Vec<MissingPermission>>,
+    pub(super) denied_reads: Mutex<Vec<MissingPermission>>,
     /// Whether its last read is still pending, or has met an outage of the API server.
-    pub(crate) is_read_unanswered: AtomicBool,
-    pub(crate) longest_read_ms: AtomicU64,
+    is_read_unanswered: AtomicBool,
+    longest_read_ms: AtomicU64,
 }
 
 impl<'a> Granted<'a> {
-    pub(crate) fn new(env: &'a Environment, package: &'a LoadedPackage) -> Self {
+    pub(super) fn new(
+        env: &'a Environment,
+        package: &'a LoadedPackage,
+        dry_run: bool,
+        test_case: Option<&'a dyn Responder>,
+    ) -> Self {
         Self {
             env,
             package,
-            dry_run: false,
-            test_case: None,
+            dry_run,
+            test_case,
             denied_reads: Mutex::default(),
             is_read_unanswered: AtomicBool::default(),
             longest_read_ms: AtomicU64::default(),
@@ -65,7 +71,7 @@ impl<'a> Granted<'a> {
 
     /// Whether the API server is the likely cause of a failed run. A read on a dead connection is repeated and succeeds, but can
     /// leave the hook too little time.
-    pub(crate) fn has_met_outage(&self, end: &RunEnd) -> bool {
+    pub(super) fn has_met_outage(&self, end: &RunEnd) -> bool {
         self.is_read_unanswered.load(Ordering::Relaxed)
             || is_delayed_by_read(end, self.longest_read_ms.load(Ordering::Relaxed))
     }
@@ -224,5 +230,22 @@ impl Responder for Granted<'_> {
     fn missing_grant(&self, request: &Request) -> Option<String> {
         let Request::Http(http) = request else { return None };
         Some(self.http_denial(http::destination(&http::parse(http).ok()?).ok()?))
+    }
+}
+
+/// Answers with the objects of `crds/`, and denies every other request: its result would depend on the moment.
+pub(super) struct CrdsOnly<'a>(pub(super) &'a [Rendered]);
+
+impl Responder for CrdsOnly<'_> {
+    fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
+        Box::pin(std::future::ready(match request {
+            Request::Crds => Response::Objects(self.0.iter().map(|it| it.object.clone()).collect()),
+            _ => Response::Denied(self.missing_grant(request).unwrap_or_default()),
+        }))
+    }
+
+    fn missing_grant(&self, _: &Request) -> Option<String> {
+        let remedy = "read it in a beforeHelm hook, and pass it on in the values";
+        Some(format!("an afterRender hook cannot read the cluster or send HTTP requests; {remedy}"))
     }
 }

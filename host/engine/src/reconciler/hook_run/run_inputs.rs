@@ -11,31 +11,37 @@ use crate::reconciler::package::values::visible_to;
 use crate::reconciler::package::{LoadedPackage, Packages, subcharts};
 
 /// Passes all other requests on.
-pub(crate) struct RunInputs<'a> {
+pub(super) struct RunInputs<'a> {
     packages: &'a Packages,
     package: &'a LoadedPackage,
     task: Option<RunTask>,
     state: Option<RunState>,
+    /// Answers in place of the above.
+    test_case: Option<&'a dyn Responder>,
     others: &'a dyn Responder,
     base: OnceLock<Option<Arc<Value>>>,
 }
 
 impl<'a> RunInputs<'a> {
-    pub(crate) fn new(
+    pub(super) fn new(
         packages: &'a Packages,
         package: &'a LoadedPackage,
         task: Option<RunTask>,
         others: &'a dyn Responder,
     ) -> Self {
-        Self { packages, package, task, state: None, others, base: OnceLock::new() }
+        Self { packages, package, task, state: None, test_case: None, others, base: OnceLock::new() }
     }
 
-    pub(crate) fn with_state(self, state: RunState) -> Self {
+    pub(super) fn with_state(self, state: RunState) -> Self {
         Self { state: Some(state), ..self }
     }
 
+    pub(super) fn or_of_case(self, test_case: Option<&'a dyn Responder>) -> Self {
+        Self { test_case, ..self }
+    }
+
     /// The base values, as the hook may see them.
-    pub(crate) fn base(&self) -> Option<&Value> {
+    fn base(&self) -> Option<&Value> {
         let compute = || {
             let base = self.packages.data().values.as_ref()?.without_hooks();
             Some(visible_to(self.packages, self.package, subcharts::with_defaults(self.packages, base)).values)
@@ -47,6 +53,9 @@ impl<'a> RunInputs<'a> {
 impl Responder for RunInputs<'_> {
     fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
         Box::pin(std::future::ready(match (request, &self.state) {
+            (Request::Task | Request::RunState | Request::BaseValue(_), _) if let Some(case) = self.test_case => {
+                return case.respond(request);
+            }
             (Request::Task, _) => Response::Task(self.task.clone()),
             (Request::RunState, Some(state)) => Response::RunState(state.clone()),
             (Request::BaseValue(pointer), _) => {

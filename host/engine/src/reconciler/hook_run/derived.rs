@@ -15,7 +15,7 @@ use barbless_sandbox::Recorded;
 use serde_json::Value;
 
 use super::run_inputs::RunInputs;
-use super::{HookRunner, input_with};
+use super::{Callee, HookRunner, input};
 use crate::reconciler::package::values::visible_to;
 use crate::reconciler::package::{LinkedComponent, LoadedPackage, subcharts};
 
@@ -51,17 +51,19 @@ fn hooks_at(application: &Arc<LoadedPackage>, stage: Stage) -> Vec<String> {
 }
 
 impl<'a> RunValues<'a> {
-    pub(super) async fn new(
-        runner: &'a HookRunner,
-        package: &'a LoadedPackage,
-        hook: &'a str,
-        trigger: &Trigger,
-    ) -> Result<Self, Failure> {
-        let mut this = Self { runner, package, component: package.component(hook)?, hook, derivation: None };
+    /// A run that sees all values.
+    pub(super) fn new(callee: Callee<'a>) -> Result<Self, Failure> {
+        let Callee { runner, package, hook } = callee;
+        Ok(Self { runner, package, component: callee.component()?, hook, derivation: None })
+    }
+
+    /// Hides what this hook and later ones have derived, if a run with this trigger can derive values.
+    pub(super) async fn hide_derived(&mut self, trigger: &Trigger) -> Result<(), Failure> {
+        let Self { runner, package, hook, .. } = *self;
         let mut stages = [Stage::BeforeHelm, Stage::OnStartup].into_iter();
         let stage = stages.find(|it| package.declaration(hook).is_some_and(|own| own.order_at(*it).is_some()));
         let keeps_all = runner.env.id.is_module() || package.follows_addon_operator(hook);
-        let Some(stage) = stage.filter(|it| *trigger == Trigger::Lifecycle(*it) && !keeps_all) else { return Ok(this) };
+        let Some(stage) = stage.filter(|it| *trigger == Trigger::Lifecycle(*it) && !keeps_all) else { return Ok(()) };
         let application = runner.packages.current()?;
         let mut earlier = hooks_at(&application, stage);
         let mut hidden = earlier.split_off(earlier.iter().position(|it| it == hook).unwrap_or_default());
@@ -70,13 +72,13 @@ impl<'a> RunValues<'a> {
         }
         let unclassified = runner.packages.data().values.as_ref().and_then(|it| it.without_unclassified(hook));
         if let Some(values) = unclassified {
-            this.derivation =
+            self.derivation =
                 Some(Box::new(Derivation { seen: values.without_derived(&hidden), earlier: earlier.clone() }));
-            Box::pin(this.classify_stored(trigger)).await;
+            Box::pin(self.classify_stored(trigger)).await;
         }
         let seen = runner.packages.data().values.as_ref().map(|it| it.without_derived(&hidden));
-        this.derivation = seen.map(|seen| Box::new(Derivation { seen, earlier }));
-        Ok(this)
+        self.derivation = seen.map(|seen| Box::new(Derivation { seen, earlier }));
+        Ok(())
     }
 
     /// The documents that the run starts from.
@@ -86,8 +88,8 @@ impl<'a> RunValues<'a> {
 
     /// Classifies what an earlier version has stored, by a run without it. All stays state if that run needs responses.
     async fn classify_stored(&self, trigger: &Trigger) {
-        let input =
-            Arc::new(input_with(self.runner, self.package, self.hook, (trigger.clone(), 1), self.documents()).0);
+        let callee = Callee { runner: self.runner, package: self.package, hook: self.hook };
+        let input = Arc::new(input::of(callee, trigger.clone(), 1, self.documents()).0);
         let (outcome, exchanges) = self.component.prepared.run_with(&input, &Recorded::default()).await;
         let derived = if exchanges.is_empty() {
             self.classify(&input, &[], &outcome).await.unwrap_or_default()
@@ -107,8 +109,6 @@ impl<'a> RunValues<'a> {
         outcome: &mut Cow<'_, RunOutcome>,
     ) -> Result<Option<Derived>, Failure> {
         let packages = &self.runner.packages;
-        Box::pin(super::placeholders::check_independence(&self.runner.env, self.package, input, exchanges, outcome))
-            .await?;
         if !outcome.end.is_ok() {
             return Ok(None);
         }

@@ -1,0 +1,85 @@
+//! Collects what goes into a run.
+
+use std::collections::BTreeMap;
+
+use barbless_domain::hook::{RENDERED_SNAPSHOT, Stage, Trigger};
+use barbless_domain::package::Package;
+use barbless_domain::run::facts::RunFact as _;
+use barbless_domain::run::{RunInput, SnapshotState};
+use barbless_domain::values::Computed;
+
+use super::{Callee, HookRunner, view};
+use crate::reconciler::package::values::visible_to;
+use crate::reconciler::package::{LoadedPackage, subcharts};
+
+/// Those of the documents in an input, for its record.
+#[derive(Default)]
+pub(super) struct Digests {
+    pub(super) values: String,
+    pub(super) settings: String,
+}
+
+/// The input of a run with these values and settings.
+pub(super) fn of(
+    Callee { runner, package, hook }: Callee<'_>,
+    trigger: Trigger,
+    attempt: u32,
+    computed: Computed,
+) -> (RunInput, Digests) {
+    // An attachment is told the package that it is attached to.
+    let host = runner.packages.current().ok().filter(|_| package.attached.is_some());
+    let host = host.as_ref().map_or(&package.package, |it| &it.package);
+    let mut snapshots = runner.bindings.snapshots_for(package, hook, &trigger);
+    if let Trigger::Lifecycle(stage) = trigger
+        && !runner.env.id.is_module()
+    {
+        snapshots.extend(of_stage(runner, package, stage, host, &computed));
+    }
+    let computed = visible_to(&runner.packages, package, subcharts::with_defaults(&runner.packages, computed));
+    let mut seed = [0u8; 32];
+    // The system's generator has no failure that a program could do anything about; a seed of zeros would be worse
+    // than a panic, which ends this run only.
+    getrandom::fill(&mut seed).expect("the system's random number generator answers");
+    let input = RunInput {
+        hook: hook.to_owned(),
+        trigger,
+        attempt,
+        dry_run: false,
+        instance: runner.env.instance.identity(host),
+        values: computed.values,
+        settings: computed.settings,
+        snapshots,
+        now_unix_ms: runner.env.instance.now().0,
+        seed,
+    };
+    (input, Digests { values: computed.digest, settings: computed.settings_digest })
+}
+
+/// The entries for `RunInput::snapshots`. `owner` has the hook, and `package` is that of the application.
+fn of_stage(
+    runner: &HookRunner,
+    owner: &LoadedPackage,
+    stage: Stage,
+    package: &Package,
+    computed: &Computed,
+) -> Vec<(String, SnapshotState)> {
+    let name = runner.env.id.name();
+    let data = runner.packages.data();
+    match (stage, &data.next_revision) {
+        (Stage::BeforeApply, Some((revision, plan))) => {
+            let hooks = BTreeMap::from_iter(plan.hooks.values().flatten().map(|it| (&it.target, &it.object)));
+            let objects = plan.objects.iter().map(|it| &it.object).chain(hooks.into_values());
+            let rendered = view::of(&runner.env, owner, objects).snapshot;
+            vec![
+                revision.entry(name),
+                data.transition.before(revision.action).entry(name),
+                (RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(rendered)),
+            ]
+        }
+        (Stage::OnFailure, _) => data.failed_revision.iter().map(|it| it.entry(name)).collect(),
+        _ if stage.knows_release() => {
+            vec![data.transition.describe(&package.manifest.version.to_string(), &computed.settings_digest).entry(name)]
+        }
+        _ => Vec::new(),
+    }
+}
