@@ -50,6 +50,7 @@ fn input(action: &str, words: &[Value]) -> RunInput {
         values: Arc::new(json!({"action": action, "internal": {"old": 1, "kept": "x"}})),
         settings: Arc::new(json!({"action": action})),
         snapshots: [("inputs".to_owned(), snapshot)].into(),
+        facts: Default::default(),
         now_unix_ms: 0,
         seed: [1; 32],
     }

@@ -91,8 +91,8 @@ pub(crate) fn run(input: &[u8]) -> Option<&'static str> {
         // Only the time can differ between two runs.
         if ![&first, &second].iter().any(|it| matches!(it.end, RunEnd::TimedOut { .. })) {
             assert_eq!(
-                (&first.end, &first.operations, &first.values),
-                (&second.end, &second.operations, &second.values)
+                (&first.end, &first.operations, &first.values, &first.outputs),
+                (&second.end, &second.operations, &second.values, &second.outputs)
             );
         }
         Some(first.end.reason())
@@ -117,6 +117,7 @@ fn run_input() -> RunInput {
         values: Arc::new(json!({"a": [{}], "c": []})),
         settings: Arc::new(json!({})),
         snapshots: Default::default(),
+        facts: Default::default(),
         now_unix_ms: 0,
         seed: [0; 32],
     }

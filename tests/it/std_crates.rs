@@ -27,6 +27,7 @@ async fn run(settings: Value, seed: u8) -> RunOutcome {
         values: Arc::new(json!({})),
         settings: Arc::new(settings),
         snapshots: Default::default(),
+        facts: Default::default(),
         now_unix_ms: NOW_MS,
         seed: [seed; 32],
     };

@@ -19,10 +19,6 @@ pub use policy::{FailurePolicy, QueuedBinding, READINESS};
 
 /// Queue of a hook that names none.
 pub const DEFAULT_QUEUE: &str = "main";
-/// The snapshot with the rendered objects, in a run at [`Stage::AfterRender`]. No binding can have this name.
-pub const RENDERED_SNAPSHOT: &str = "barbless:rendered";
-/// The snapshot whose one item says whether a lifecycle run belongs to an installation, an upgrade or a rollback.
-pub const RELEASE_SNAPSHOT: &str = "barbless:release";
 
 /// A moment in the life of an application at which hooks run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -65,7 +61,7 @@ impl Stage {
         Self::OnFailure,
     ];
 
-    /// Whether a run of an application's hook has [`RELEASE_SNAPSHOT`]. An `afterRender` run must not depend on it.
+    /// Whether a run of an application's hook is told the change of its release. An `afterRender` run must not depend on it.
     #[must_use]
     pub fn knows_release(self) -> bool {
         matches!(self, Self::OnStartup | Self::BeforeHelm | Self::BeforeApply | Self::AfterHelm)

@@ -17,6 +17,7 @@ mod delta;
 mod effects;
 pub mod facts;
 mod preview_memory;
+pub mod stored;
 
 pub use delta::{ItemChange, SnapshotDelta};
 pub use effects::RunEffects;
@@ -58,6 +59,8 @@ pub struct RunInput {
     pub settings: Arc<Value>,
     /// Snapshots by kubernetes binding of this hook.
     pub snapshots: BTreeMap<String, SnapshotState>,
+    /// The release, its plan, its failure and its objects.
+    pub facts: facts::RunFacts,
     /// The moment that the guest's clock shows, in milliseconds since the epoch.
     pub now_unix_ms: u64,
     /// Seed of the guest's random numbers.
@@ -227,6 +230,8 @@ pub struct RunOutcome {
     pub operations: Vec<Operation>,
     /// How it changed the values document, in order. To be dropped if the run failed.
     pub values: Vec<ValuesChange>,
+    /// How it changed `status.outputs`, in order. To be dropped if the run failed.
+    pub outputs: Vec<OutputChange>,
     /// Log lines in order, output of standard streams included.
     pub log: Vec<LogLine>,
     /// Measurements. To be dropped if the run failed.
@@ -431,6 +436,15 @@ pub struct ValuesChange {
     pub value: Option<Value>,
 }
 
+/// One change of `status.outputs`.
+#[derive(Debug, Clone, PartialEq)]
+pub struct OutputChange {
+    /// The name of the output.
+    pub name: String,
+    /// The commit refuses anything but a string. Absent or `null` for a removal.
+    pub value: Option<Value>,
+}
+
 /// A field that is there has a value, even if that is `null`.
 fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
     Value::deserialize(deserializer).map(Some)
@@ -586,7 +600,7 @@ pub struct RunRecord {
     /// Operations with what became of them.
     #[serde(default)]
     pub operations: Vec<(Operation, OperationResult)>,
-    /// Values changes.
+    /// The changes of the values, and the [`stored`] ones of the outputs.
     #[serde(default)]
     pub values: Vec<ValuesChange>,
     /// Measurements.
@@ -627,7 +641,7 @@ pub struct InputOutline {
     pub values: String,
     /// SHA-256 of the effective settings, `sha256:…`.
     pub settings: String,
-    /// Snapshots by binding.
+    /// Snapshots by binding, and the [`stored`] facts.
     pub snapshots: BTreeMap<String, SnapshotOutline>,
     /// Seed of the random numbers, in hexadecimal digits.
     pub seed: String,
@@ -677,7 +691,7 @@ impl InputOutline {
             instance: input.instance.clone(),
             values,
             settings,
-            snapshots: input.snapshots.iter().map(|(name, state)| (name.clone(), outline(state))).collect(),
+            snapshots: input.stored_snapshots().into_iter().map(|(name, state)| (name, outline(&state))).collect(),
             seed: hex::encode(input.seed),
         }
     }

@@ -173,7 +173,7 @@ impl Review {
     /// What is wrong with a run that returned well.
     #[must_use]
     pub fn misfit(&self, outcome: &RunOutcome) -> Option<String> {
-        if !outcome.operations.is_empty() || !outcome.values.is_empty() {
+        if !outcome.operations.is_empty() || !outcome.values.is_empty() || !outcome.outputs.is_empty() {
             return Some("a webhook run cannot request operations or change values".to_owned());
         }
         let kind = self.kind.as_str();

@@ -516,7 +516,7 @@ fn write_all(disk: &mut Disk, inbox: &Receiver<Job>, inputs_waiting: &AtomicUsiz
 
 /// How many bytes an input has as JSON text; nothing if it has more than this. No more of it is looked at.
 fn size_within(input: &RunInput, max: usize) -> Option<usize> {
-    let snapshots = input.snapshots.values().map(|state| match state {
+    let snapshots = input.stored_snapshots().into_values().map(|state| match state {
         SnapshotState::Ready(snapshot) => snapshot.sum().bytes,
         SnapshotState::NotSynchronised(reason) => reason.len(),
     });

@@ -70,7 +70,8 @@ fn snapshots(
     inspection: &Inspection,
     secrets: &Secrets,
 ) -> BTreeMap<String, Vec<SnapshotProjection>> {
-    let bindings = input.snapshots.iter().filter_map(|(binding, state)| {
+    let stored = input.stored_snapshots();
+    let bindings = stored.iter().filter_map(|(binding, state)| {
         let SnapshotState::Ready(snapshot) = state else { return None };
         let items = snapshot.items.iter().take(SNAPSHOT_OBJECTS).map(|item| {
             let projection = match inspection.kind_of(record, binding) {

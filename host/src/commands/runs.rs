@@ -251,9 +251,7 @@ fn description(run: &Run) -> String {
         None => "",
     };
     line("input", &format!("{}{replay}", header.input_digest));
-    for (binding, snapshot) in
-        run.snapshots.iter().filter(|(name, _)| barbless_domain::run::facts::name_of(name).is_none())
-    {
+    for (binding, snapshot) in run.snapshots.iter().filter(|(name, _)| !barbless_domain::run::stored::is_fact(name)) {
         let what = match &snapshot.not_synchronised {
             None => format!("{} objects, {} bytes", snapshot.objects.unwrap_or(0), snapshot.bytes.unwrap_or(0)),
             Some(why) => format!("not synchronised: {why}"),

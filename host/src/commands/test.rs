@@ -317,10 +317,10 @@ fn actual_of(tried: HookTestResult) -> Actual {
         error
     });
     let error = refused.or_else(|| shown::error(&outcome.end));
-    let changes: &[_] = if error.is_none() { &outcome.values } else { &[] };
+    let changes = if error.is_none() { outcome.stored_changes() } else { Default::default() };
     Actual {
         answer: outcome.reply.as_ref().map(|reply| reply.document()).unwrap_or_default(),
-        changed: save::excerpt(&values, changes),
+        changed: save::excerpt(&values, &changes),
         metrics: if error.is_none() { shown::measurements(&outcome.metrics) } else { Vec::new() },
         error,
         operations: operations.iter().map(shown::operation).collect(),

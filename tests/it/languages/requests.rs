@@ -156,6 +156,7 @@ fn input(settings: Value) -> Arc<RunInput> {
         values: Arc::new(json!({})),
         settings: Arc::new(settings),
         snapshots: Default::default(),
+        facts: Default::default(),
         now_unix_ms: 0,
         seed: [0; 32],
     })

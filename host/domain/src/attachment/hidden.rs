@@ -167,6 +167,7 @@ pub fn with_other_placeholders(value: &Value) -> Value {
 pub fn dependent_place(first: &RunOutcome, second: &RunOutcome) -> Option<String> {
     let outputs = |run: &RunOutcome| {
         let values = run.values.iter().map(|it| (format!("the value {}", it.pointer), json!(it.value)));
+        let values = values.chain(run.outputs.iter().map(|it| (format!("the output {}", it.name), json!(it.value))));
         let operations = run.operations.iter().map(|it| (it.target.to_string(), json!(it.action)));
         Vec::from_iter(values.chain(operations).map(|(place, it)| (place, it.to_string().replace(SUFFIX, ""))))
     };

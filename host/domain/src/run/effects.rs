@@ -1,5 +1,7 @@
 //! Decides what the outcome of a run leads to. The operator, `plan`, `test` and `replay` all use this one rule.
 
+use std::borrow::Cow;
+
 use super::{Clock, Measurement, RunEnd, RunOutcome, Usage, ValuesChange};
 use crate::failure::Failure;
 use crate::limits::Limit;
@@ -11,8 +13,8 @@ use crate::reason::{Code, ExitClass};
 pub struct RunEffects<'a> {
     /// The operations to apply, in order.
     pub operations: Vec<&'a Operation>,
-    /// The changes to commit to the values.
-    pub values: &'a [ValuesChange],
+    /// The changes to commit. A release stores the outputs with the values of their hook.
+    pub values: Cow<'a, [ValuesChange]>,
     /// The metrics to export.
     pub metrics: &'a [Measurement],
     /// The failure to report, if the hook did not succeed.
@@ -23,8 +25,8 @@ impl RunOutcome {
     /// An outcome without any output.
     #[must_use]
     pub fn new(end: RunEnd, usage: Usage) -> Self {
-        let (operations, values, log, metrics, reply) = Default::default();
-        Self { end, operations, values, log, metrics, reply, usage }
+        let (operations, values, outputs, log, metrics, reply) = Default::default();
+        Self { end, operations, values, outputs, log, metrics, reply, usage }
     }
 
     /// A successful run takes full effect. Of a failed run, only the operations marked `on_failure` are applied. Of one
@@ -33,7 +35,7 @@ impl RunOutcome {
     pub fn effects(&self, hook: &str) -> RunEffects<'_> {
         if self.end.is_ok() {
             let operations = self.operations.iter().collect();
-            return RunEffects { operations, values: &self.values, metrics: &self.metrics, failure: None };
+            return RunEffects { operations, values: self.stored_changes(), metrics: &self.metrics, failure: None };
         }
         let (reason, retry_after_ms) = match &self.end {
             RunEnd::HookError(error) => (error.code.as_str(), error.retry_after_ms),
@@ -50,7 +52,7 @@ impl RunOutcome {
                 .iter()
                 .filter(|operation| operation.on_failure || self.end.is_not_yet())
                 .collect(),
-            values: &[],
+            values: Cow::Borrowed(&[]),
             metrics: &[],
             failure: Some(Failure { reason: reason.to_owned(), message, hint: self.end.hint(), retry_after_ms }),
         }
@@ -153,6 +155,7 @@ mod tests {
             end,
             operations: vec![operation("work", false), operation("status", true)],
             values: vec![ValuesChange { pointer: "/a".to_owned(), value: Some(json!(1)) }],
+            outputs: Vec::new(),
             log: Vec::new(),
             metrics: vec![Measurement { name: "m".to_owned(), kind: MetricKind::Gauge, value: 1.0, labels: vec![] }],
             reply: None,

@@ -1,38 +1,25 @@
-//! What a lifecycle run knows about its release. `RunInput` and stored runs keep each fact as a reserved snapshot.
+//! What a run knows about its release and its task.
 
 use std::sync::Arc;
 
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::{RunInput, Snapshot, SnapshotItem, SnapshotState};
-use crate::hook::RELEASE_SNAPSHOT;
+use super::Snapshot;
 use crate::hook::{Stage, Trigger};
 use crate::queue::Time;
 
-/// A part of the input of a run.
-pub trait RunFact: Serialize + DeserializeOwned {
-    /// The snapshot that holds it. No binding can have this name.
-    const SNAPSHOT: &'static str;
-
-    /// The entry for `RunInput::snapshots`.
-    fn entry(&self, application: &str) -> (String, SnapshotState) {
-        let item = SnapshotItem::new(String::new(), application.to_owned(), json!(self), None);
-        (Self::SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::new(Snapshot::new(vec![Arc::new(item)]))))
-    }
-
-    /// The fact, if a run has it.
-    fn of(input: &RunInput) -> Option<Self> {
-        let SnapshotState::Ready(snapshot) = input.snapshots.get(Self::SNAPSHOT)? else { return None };
-        Self::deserialize(&snapshot.items.first()?.projection).ok()
-    }
-}
-
-/// What users call the fact that a snapshot holds, if it holds one.
-#[must_use]
-pub fn name_of(snapshot: &str) -> Option<&str> {
-    snapshot.strip_prefix("barbless:")
+/// What a lifecycle run is told about its release. Its stage decides which of them it has.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct RunFacts {
+    /// See [`Stage::knows_release`].
+    pub release: Option<ReleaseChange>,
+    /// In `beforeApply`.
+    pub plan: Option<RevisionPlan>,
+    /// In `onFailure`.
+    pub failure: Option<RevisionFailure>,
+    /// The rendered objects, in `afterRender` and `beforeApply`.
+    pub rendered: Option<Arc<Snapshot>>,
 }
 
 /// The change, request or scheduled time that a run is a part of.
@@ -162,16 +149,4 @@ pub struct RevisionFailure {
     pub reason: String,
     /// The cause.
     pub message: String,
-}
-
-impl RunFact for ReleaseChange {
-    const SNAPSHOT: &'static str = RELEASE_SNAPSHOT;
-}
-
-impl RunFact for RevisionPlan {
-    const SNAPSHOT: &'static str = "barbless:plan";
-}
-
-impl RunFact for RevisionFailure {
-    const SNAPSHOT: &'static str = "barbless:failure";
 }

@@ -76,8 +76,7 @@ pub fn absolute(document: &Value, changes: &[ValuesChange]) -> Option<Vec<Values
     let mut document = document.clone();
     let mut result: Vec<ValuesChange> = Vec::new();
     for change in changes {
-        let stored =
-            if change.is_output() { Some(change.clone()) } else { super::apply(&mut document, change).ok()? };
+        let stored = super::apply(&mut document, change).ok()?;
         // A loop that appends would otherwise leave a copy of the list for each item.
         if let Some(stored) = stored.as_ref().filter(|it| it.value.is_some()) {
             result.retain(|it| it.pointer != stored.pointer);

@@ -1,6 +1,6 @@
-//! `status.outputs`. A hook publishes one as a change of the values with a reserved pointer.
+//! `status.outputs`. A release stores each as a change of the values with a reserved pointer.
 //!
-//! It is stored, restored and dropped with the hook's other changes, and is never part of the document.
+//! It is restored and dropped with the hook's other changes, and is never part of the document.
 
 use std::collections::BTreeMap;
 
@@ -11,14 +11,13 @@ use crate::package::Problem;
 use crate::reason::Code;
 use crate::run::ValuesChange;
 
-const PREFIX: &str = "/barbless:output:";
 const OUTPUTS_MAX: usize = 32;
 const NAME_BYTES_MAX: usize = 63;
 const VALUE_BYTES_MAX: usize = 1024;
 
 /// The name of the output that a change sets or removes.
 pub(super) fn name(change: &ValuesChange) -> Option<&str> {
-    change.pointer.strip_prefix(PREFIX)
+    ValuesChange::output_name(&change.pointer)
 }
 
 fn invalid(why: impl Into<String>) -> Problem {
@@ -37,26 +36,6 @@ pub(super) fn refuse(name: &str, value: Option<&Value>, is_module: bool) -> Opti
         None | Some(Value::Null) => None,
         Some(Value::String(text)) if text.len() <= VALUE_BYTES_MAX => None,
         Some(_) => Some(invalid(format!("output '{name}' is too long, or is not a string"))),
-    }
-}
-
-impl ValuesChange {
-    /// The pointer under which an output is kept.
-    #[must_use]
-    pub fn output_pointer(name: &str) -> String {
-        format!("{PREFIX}{name}")
-    }
-
-    /// The name of the output that a pointer stands for.
-    #[must_use]
-    pub fn output_name(pointer: &str) -> Option<&str> {
-        pointer.strip_prefix(PREFIX)
-    }
-
-    /// Whether it sets or removes an output.
-    #[must_use]
-    pub fn is_output(&self) -> bool {
-        name(self).is_some()
     }
 }
 
@@ -88,8 +67,8 @@ impl Values {
     pub fn with_outputs(&self) -> Value {
         let mut document = Value::clone(&self.computed().values);
         if let Some(root) = document.as_object_mut() {
-            let key = PREFIX.trim_start_matches('/');
-            root.extend(self.patches.outputs().into_iter().map(|(name, text)| (format!("{key}{name}"), text.into())));
+            let key = |name: &str| ValuesChange::output_pointer(name).split_off(1);
+            root.extend(self.patches.outputs().into_iter().map(|(name, text)| (key(&name), text.into())));
         }
         document
     }

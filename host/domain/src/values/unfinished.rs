@@ -38,11 +38,10 @@ impl UnfinishedRun {
             }
             _ => operation.clone(),
         };
-        RunOutcome {
-            operations: self.operations.iter().map(repeatable).collect(),
-            values: self.values.clone(),
-            ..RunOutcome::new(RunEnd::Ok, Usage::default())
-        }
+        let mut outcome = RunOutcome::new(RunEnd::Ok, Usage::default());
+        outcome.operations = self.operations.iter().map(repeatable).collect();
+        outcome.add_stored_changes(self.values.clone());
+        outcome
     }
 
     /// Drops the first operations as far as these results say that they are applied.

@@ -94,8 +94,7 @@ fn an_answer_has_to_fit_its_request() {
     let secret =
         json!({"apiVersion": "v1", "kind": "Secret", "type": "Opaque", "metadata": {"name": "a", "labels": {}}});
     let misfit = |kind, reply| {
-        let (operations, values, log, metrics) = Default::default();
-        let outcome = RunOutcome { end: RunEnd::Ok, operations, values, log, metrics, reply, usage: Usage::default() };
+        let outcome = RunOutcome { reply, ..RunOutcome::new(RunEnd::Ok, Usage::default()) };
         let request = json!({"object": secret, "desiredAPIVersion": "v2"});
         Review { kind, binding: String::new(), request }.misfit(&outcome).unwrap_or_default()
     };

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use barbless_domain::limits::LimitOverrides;
+use barbless_domain::run::facts::RunFacts;
 use barbless_domain::run::{RunInput, RunRecord, Snapshot, SnapshotOutline, SnapshotState};
 use barbless_domain::values;
 use redb::{ReadTransaction, ReadableDatabase as _};
@@ -162,7 +163,7 @@ pub(super) fn input_of(
     record: &RunRecord,
     values: Arc<Value>,
     settings: Arc<Value>,
-    snapshots: BTreeMap<String, SnapshotState>,
+    mut snapshots: BTreeMap<String, SnapshotState>,
 ) -> Option<RunInput> {
     Some(RunInput {
         hook: record.hook.clone(),
@@ -172,6 +173,7 @@ pub(super) fn input_of(
         instance: record.input.instance.clone(),
         values,
         settings,
+        facts: RunFacts::take_stored(&mut snapshots),
         snapshots,
         now_unix_ms: record.started_unix_ms,
         seed: record.input.seed()?,

@@ -235,9 +235,10 @@ impl Uses {
                 return Ok(());
             }
         }
+        let snapshots = input.stored_snapshots();
         for (binding, outline) in &new.outline.snapshots {
             let (SnapshotOutline::Ready { sha256, .. }, Some(SnapshotState::Ready(snapshot))) =
-                (outline, input.snapshots.get(binding))
+                (outline, snapshots.get(binding))
             else {
                 continue;
             };

@@ -34,8 +34,8 @@ pub struct Recording {
 impl Recording {
     /// Reads a run. `None` if its input is not kept.
     pub fn read(archive: &Archive, record: RunRecord) -> Result<Option<Self>, RunsError> {
-        let Some(RunInput { values, settings, snapshots, .. }) = archive.input(&record)? else { return Ok(None) };
-        let snapshots = snapshots.into_iter().filter_map(|(binding, state)| match state {
+        let Some(input) = archive.input(&record)? else { return Ok(None) };
+        let snapshots = input.stored_snapshots().into_iter().filter_map(|(binding, state)| match state {
             SnapshotState::Ready(snapshot) => Some((binding, snapshot)),
             SnapshotState::NotSynchronised(_) => None,
         });
@@ -45,8 +45,8 @@ impl Recording {
             process_options: archive.process_options(&record)?,
             component: archive.component(&record.component)?.map(|bytes| STANDARD.encode(bytes)),
             snapshots: snapshots.collect(),
-            values,
-            settings,
+            values: input.values,
+            settings: input.settings,
             record,
         }))
     }

@@ -193,6 +193,7 @@ fn input(objects: usize, value: &str) -> RunInput {
             ("objects".to_owned(), SnapshotState::Ready(Arc::new(Snapshot::new(items.collect())))),
             ("others".to_owned(), SnapshotState::NotSynchronised("no list".to_owned())),
         ]),
+        facts: Default::default(),
         now_unix_ms: 1,
         seed: [7; 32],
     }

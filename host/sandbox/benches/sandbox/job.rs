@@ -103,6 +103,7 @@ fn input(hook: &str, trigger: Trigger, pods: Vec<Value>) -> RunInput {
         values: Arc::new(json!({"replicas": 1})),
         settings: Arc::new(json!({})),
         snapshots: BTreeMap::from([("pods".to_owned(), SnapshotState::Ready(Arc::new(snapshot)))]),
+        facts: Default::default(),
         now_unix_ms: 1_800_000_000_000,
         seed: [7; 32],
     }

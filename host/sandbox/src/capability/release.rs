@@ -1,8 +1,6 @@
 //! `release`: the release, the plan and the failure of a lifecycle run. It is linked with `snapshots`.
 
-use barbless_domain::run::facts::{
-    ChangeType, ObjectChange, ReleaseChange, RevisionAction, RevisionFailure, RevisionPlan, RunFact as _,
-};
+use barbless_domain::run::facts::{ChangeType, ObjectChange, RevisionAction};
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Linker};
 
@@ -15,7 +13,7 @@ pub(super) fn link(linker: &mut Linker<State>) -> Result<()> {
 
 impl wit::Host for State {
     fn current(&mut self) -> Result<Option<wit::Transition>> {
-        Ok(ReleaseChange::of(self.run("release.current")?).map(|it| wit::Transition {
+        Ok(self.run("release.current")?.facts.release.clone().map(|it| wit::Transition {
             action: action(it.action),
             applied: it.applied,
             previous_version: it.previous_version,
@@ -24,7 +22,7 @@ impl wit::Host for State {
     }
 
     fn plan(&mut self) -> Result<Option<wit::RevisionPlan>> {
-        Ok(RevisionPlan::of(self.run("release.plan")?).map(|it| wit::RevisionPlan {
+        Ok(self.run("release.plan")?.facts.plan.clone().map(|it| wit::RevisionPlan {
             action: action(it.action),
             revision: it.revision,
             version: it.version,
@@ -33,7 +31,7 @@ impl wit::Host for State {
     }
 
     fn failure(&mut self) -> Result<Option<wit::RevisionFailure>> {
-        Ok(RevisionFailure::of(self.run("release.failure")?).map(|it| wit::RevisionFailure {
+        Ok(self.run("release.failure")?.facts.failure.clone().map(|it| wit::RevisionFailure {
             revision: it.revision,
             version: it.version,
             reason: it.reason,

@@ -1,10 +1,10 @@
 //! `snapshots`: handles to shared objects. A handle is a number; nothing is copied until a guest asks for it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::hook::RENDERED_SNAPSHOT;
 use barbless_domain::limits::Limit;
-use barbless_domain::run::{Snapshot, SnapshotItem, SnapshotState};
+use barbless_domain::run::{Snapshot, SnapshotItem, SnapshotState, stored};
 use serde::Serialize;
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Resource};
@@ -36,6 +36,8 @@ pub(super) const CAPABILITY: Capability = Capability {
 pub(crate) struct Snapshots {
     /// The objects of the changes that led to the run, once the guest has asked for them.
     changed: Option<Arc<Snapshot>>,
+    /// The facts of the run, once the guest has opened one by its reserved name.
+    facts: Option<BTreeMap<String, SnapshotState>>,
     /// By the number of their handles.
     opened: Vec<Arc<Snapshot>>,
 }
@@ -93,22 +95,24 @@ impl std::io::Write for Bounded {
 
 impl snapshots::Host for State {
     fn open(&mut self, binding: String) -> Result<Result<Resource<SnapshotHandle>, snapshots::SnapshotError>> {
-        let input = self.run("snapshots.open")?;
-        let snapshot = match input.snapshots.get(&binding) {
+        let input = Arc::clone(self.run("snapshots.open")?);
+        let all = match stored::is_fact(&binding) {
+            true => &*self.snapshots.facts.get_or_insert_with(|| input.facts.to_stored(&input.instance.name)),
+            false => &input.snapshots,
+        };
+        let snapshot = match all.get(&binding) {
             None => return Ok(Err(snapshots::SnapshotError::NoSuchBinding)),
             Some(SnapshotState::NotSynchronised(why)) => {
                 return Ok(Err(snapshots::SnapshotError::NotSynchronised(why.clone())));
             }
             Some(SnapshotState::Ready(snapshot)) => Arc::clone(snapshot),
         };
-        if snapshot.items.len() > INDEX_MASK as usize {
-            return Err(Stop::Denied(format!("snapshot '{binding}' has too many objects for a guest")).into());
-        }
         self.open_snapshot(snapshot).map(Ok)
     }
 
     fn rendered(&mut self) -> Result<Option<Resource<SnapshotHandle>>> {
-        Ok(self.open(RENDERED_SNAPSHOT.to_owned())?.ok())
+        let rendered = self.run("snapshots.rendered")?.facts.rendered.clone();
+        rendered.map(|it| self.open_snapshot(it)).transpose()
     }
 
     fn changed(&mut self) -> Result<Resource<SnapshotHandle>> {
@@ -121,6 +125,9 @@ impl snapshots::Host for State {
 
 impl State {
     fn open_snapshot(&mut self, snapshot: Arc<Snapshot>) -> Result<Resource<SnapshotHandle>> {
+        if snapshot.items.len() > INDEX_MASK as usize {
+            return Err(Stop::Denied("a snapshot has too many objects for a guest".to_owned()).into());
+        }
         let index = match self.snapshots.opened.iter().position(|opened| Arc::ptr_eq(opened, &snapshot)) {
             Some(index) => index,
             None if self.snapshots.opened.len() >= OPENED_MAX => {

@@ -30,7 +30,7 @@ pub(super) const CAPABILITY: Capability = Capability {
         super::base_values::link(linker)?;
         wit::add_to_linker::<State, HasSelf<State>>(linker, |state| state)
     },
-    record: |state, outcome| outcome.values = state.values.take_changes(),
+    record: |state, outcome| outcome.add_stored_changes(state.values.take_changes()),
 };
 
 /// The values document of a run.

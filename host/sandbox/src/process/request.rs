@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::hook::{HookDeclaration, Projection, RELEASE_SNAPSHOT, RENDERED_SNAPSHOT, Stage, Trigger};
-use barbless_domain::run::{RunInput, SnapshotItem, SnapshotState};
+use barbless_domain::hook::{HookDeclaration, Projection, Stage, Trigger};
+use barbless_domain::run::{RunInput, SnapshotItem, SnapshotState, stored};
 use barbless_domain::values::GLOBAL;
 use barbless_domain::webhook::WebhookKind;
 use serde_json::{Value, json};
@@ -45,8 +45,8 @@ impl Request {
         let mut snapshots = Vec::new();
         // The release is in the binding context: a hook may iterate over its snapshots.
         let is_shown =
-            |binding: &str| binding != RELEASE_SNAPSHOT && input.trigger != Trigger::Lifecycle(Stage::OnStartup);
-        for (binding, state) in input.snapshots.iter().filter(|(binding, _)| is_shown(binding)) {
+            |binding: &str| binding != stored::RELEASE && input.trigger != Trigger::Lifecycle(Stage::OnStartup);
+        for (binding, state) in input.stored_snapshots().iter().filter(|(binding, _)| is_shown(binding)) {
             let items = match state {
                 SnapshotState::Ready(snapshot) => &snapshot.items,
                 SnapshotState::NotSynchronised(why) => {
@@ -77,7 +77,7 @@ impl Request {
 }
 
 fn is_whole(hook: &HookDeclaration, binding: &str) -> bool {
-    binding == RENDERED_SNAPSHOT || hook.kubernetes().any(|it| it.name == binding && it.filter == Projection::Whole)
+    binding == stored::RENDERED || hook.kubernetes().any(|it| it.name == binding && it.filter == Projection::Whole)
 }
 
 /// The object and the result of the filter.
@@ -115,8 +115,8 @@ fn contexts(hook: &HookDeclaration, input: &RunInput) -> Vec<Value> {
     let mut contexts = match &input.trigger {
         Trigger::Lifecycle(stage) => {
             let mut context = json!({"binding": stage.as_str()});
-            if let Some(SnapshotState::Ready(release)) = input.snapshots.get(RELEASE_SNAPSHOT) {
-                context["release"] = json!(release.items.first().map(|it| &it.projection));
+            if let Some(release) = &input.facts.release {
+                context["release"] = json!(release);
             }
             vec![context]
         }

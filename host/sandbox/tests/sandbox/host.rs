@@ -89,6 +89,7 @@ pub(crate) fn input() -> RunInput {
         values: Arc::new(json!({"replicas": 1})),
         settings: Arc::new(json!({"size": "small"})),
         snapshots: BTreeMap::new(),
+        facts: Default::default(),
         now_unix_ms: 1_800_000_000_000,
         seed: [7; 32],
     }

@@ -28,10 +28,13 @@ fn repeatable(log: &[LogLine]) -> Vec<LogLine> {
 
 impl Trace {
     pub(super) fn of_record(record: &RunRecord) -> Self {
+        // An earlier release has recorded outputs in between the values.
+        let mut values = record.values.clone();
+        values.sort_by_key(ValuesChange::is_output);
         Self {
             end: record.end_of_hook().clone(),
             operations: record.operations.iter().map(|(operation, _)| operation.clone()).collect(),
-            values: record.values.clone(),
+            values,
             metrics: record.metrics.clone(),
             log: repeatable(&record.log),
         }
@@ -61,7 +64,7 @@ impl Trace {
         Self {
             end: outcome.end.clone(),
             operations,
-            values: outcome.values.clone(),
+            values: outcome.stored_changes().into_owned(),
             metrics: outcome.metrics.clone(),
             log: repeatable(&outcome.log),
         }

@@ -1,27 +1,26 @@
-//! `rendered`, `release`, `plan` and `failure` of a test case. A saved run has them as reserved snapshots.
+//! `rendered`, `release`, `plan` and `failure` of a test case. A case can also have them in their stored form, as snapshots.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::hook::{RENDERED_SNAPSHOT, Stage, Trigger};
+use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::package::Problem;
 use barbless_domain::package::document::{Document, join};
 use barbless_domain::reason::Code;
-use barbless_domain::run::facts::{ReleaseChange, RevisionFailure, RevisionPlan, RunFact};
+use barbless_domain::run::facts::{ReleaseChange, RevisionFailure, RevisionPlan, RunFacts};
 use barbless_domain::run::{Instance, Snapshot, SnapshotItem, SnapshotState};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::case::{Case, Given};
 
-/// The reserved snapshots of a run with this trigger.
-pub(super) fn snapshots(
+/// The facts of a run with this trigger.
+pub(super) fn of_case(
     case: &Case,
     document: &Document,
     trigger: &Trigger,
     instance: &Instance,
     problems: &mut Vec<Problem>,
-) -> BTreeMap<String, SnapshotState> {
+) -> RunFacts {
     let stage = if let Trigger::Lifecycle(stage) = trigger { Some(*stage) } else { None };
     let mut reader = FactReader { case, document, trigger, problems };
     let plan = reader.read("plan", stage == Some(Stage::BeforeApply), RevisionPlan::default());
@@ -29,22 +28,22 @@ pub(super) fn snapshots(
     let release =
         ReleaseChange { action: plan.as_ref().map(|it| it.action).unwrap_or_default(), ..ReleaseChange::default() };
     let release = reader.read("release", stage.is_some_and(Stage::knows_release) && !instance.is_module, release);
-    let rendered = reader.read("rendered", matches!(stage, Some(Stage::AfterRender | Stage::BeforeApply)), Vec::new());
+    let rendered =
+        reader.read("rendered", matches!(stage, Some(Stage::AfterRender | Stage::BeforeApply)), Vec::<Value>::new());
+    let facts =
+        RunFacts { release, plan, failure, rendered: rendered.map(|objects| snapshot(objects.iter().map(item))) };
 
-    let mut all =
-        BTreeMap::from_iter(rendered.map(|objects| (RENDERED_SNAPSHOT.to_owned(), ready(objects.iter().map(item)))));
-    all.extend(plan.map(|it| it.entry(&instance.name)));
-    all.extend(failure.map(|it| it.entry(&instance.name)));
-    all.extend(release.map(|it| it.entry(&instance.name)));
-    for (name, state) in &mut all {
+    let mut stored = facts.to_stored(&instance.name);
+    for (name, state) in &mut stored {
         *state = match case.snapshots.get(name) {
-            Some(Given::Objects(objects)) => ready(objects.iter().map(item)),
-            Some(Given::Projections(items)) => ready(items.iter().cloned()),
+            Some(Given::Objects(objects)) => SnapshotState::Ready(snapshot(objects.iter().map(item))),
+            Some(Given::Projections(items)) => SnapshotState::Ready(snapshot(items.iter().cloned())),
             Some(Given::NotSynchronised(reason)) => SnapshotState::NotSynchronised(reason.clone()),
             None => continue,
         };
     }
-    all
+    // One that is not valid is lost here, and then reported like the snapshot of an unknown binding.
+    RunFacts::take_stored(&mut stored)
 }
 
 struct FactReader<'a> {
@@ -85,6 +84,6 @@ fn item(object: &Value) -> SnapshotItem {
     SnapshotItem::new(namespace, name, object.clone(), None)
 }
 
-fn ready(items: impl Iterator<Item = SnapshotItem>) -> SnapshotState {
-    SnapshotState::Ready(Arc::new(Snapshot::new(items.map(Arc::new).collect())))
+fn snapshot(items: impl Iterator<Item = SnapshotItem>) -> Arc<Snapshot> {
+    Arc::new(Snapshot::new(items.map(Arc::new).collect()))
 }

@@ -14,6 +14,7 @@ use barbless_domain::json::{KeyOrder, SelectorMatch, SelectorRequirement, TreeDi
 use barbless_domain::package::document::{Document, join};
 use barbless_domain::package::{Problem, nearest};
 use barbless_domain::reason::Code;
+use barbless_domain::run::facts::RunFacts;
 use barbless_domain::run::{RunInput, Snapshot, SnapshotItem, SnapshotState, ValuesChange};
 use barbless_domain::values::Values;
 use barbless_engine::reconciler::HookTestRunner;
@@ -82,7 +83,8 @@ pub(super) async fn prepare(
             None
         }
     };
-    let snapshots = snapshots_of(case, document, trial, (hook, &trigger), &mut problems).await;
+    let facts = facts::of_case(case, document, &trigger, &trial.instance(), &mut problems);
+    let snapshots = snapshots_of(case, document, trial, (hook, &facts), &mut problems).await;
     let Some(values) = values.filter(|_| problems.is_empty()) else { return Err(problems) };
     let computed = values.computed();
     let input = RunInput {
@@ -94,6 +96,7 @@ pub(super) async fn prepare(
         values: trial.with_subcharts(computed.clone()),
         settings: of_extension.unwrap_or_else(|| Arc::clone(&computed.settings)),
         snapshots,
+        facts,
         now_unix_ms: case.now_unix_ms,
         seed: case.seed,
     };
@@ -228,13 +231,13 @@ async fn snapshots_of(
     case: &Case,
     document: &Document,
     trial: &HookTestRunner,
-    (hook, trigger): (&HookDeclaration, &Trigger),
+    (hook, facts): (&HookDeclaration, &RunFacts),
     problems: &mut Vec<Problem>,
 ) -> BTreeMap<String, SnapshotState> {
     let pointer = join(&case.pointer, "snapshots");
-    let mut snapshots = facts::snapshots(case, document, trigger, &trial.instance(), problems);
+    let (mut snapshots, of_facts) = (BTreeMap::new(), facts.to_stored(&case.name));
     let known: Vec<&str> = hook.kubernetes().map(|binding| binding.name.as_str()).collect();
-    for name in case.snapshots.keys().filter(|name| !known.contains(&name.as_str()) && !snapshots.contains_key(*name)) {
+    for name in case.snapshots.keys().filter(|name| !known.contains(&name.as_str()) && !of_facts.contains_key(*name)) {
         let message = format!("hook '{}' has no kubernetes binding '{name}'", hook.name);
         let problem = document.problem(Code::UnknownBinding.as_str(), &join(&pointer, name), message);
         problems.push(Problem { hint: Some(like(name, &known, "its kubernetes bindings are")), ..problem });

@@ -3,11 +3,10 @@
 use std::path::Path;
 
 use barbless_domain::external::{Exchange, HttpResponse, Request, Response};
-use barbless_domain::hook::RENDERED_SNAPSHOT;
 use barbless_domain::hook::{Change, Trigger};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::package::document::{Document, segments};
-use barbless_domain::run::facts;
+use barbless_domain::run::facts::RunFacts;
 use barbless_domain::run::{RunInput, RunOutcome, RunRecord, SnapshotItem, SnapshotState, ValuesChange};
 use barbless_domain::values;
 use barbless_engine::format::moment;
@@ -68,18 +67,17 @@ fn case_of(name: &str, input: &RunInput, exchanges: &[Exchange], outcome: &RunOu
     put("application", json!({"namespace": input.instance.namespace, "name": input.instance.name}));
     put("settings", (*input.settings).clone());
     put("values", (*input.values).clone());
-    let mut snapshots = Map::new();
-    for (binding, state) in &input.snapshots {
-        match (facts::name_of(binding), state) {
-            (Some(key), SnapshotState::Ready(fact)) => {
-                let mut items = fact.items.iter().map(|it| it.projection.clone());
-                put(key, if binding == RENDERED_SNAPSHOT { items.collect() } else { items.next().unwrap_or_default() });
-            }
-            _ => {
-                snapshots.insert(binding.clone(), snapshot_of(state));
-            }
+    let RunFacts { release, plan, failure, rendered } = &input.facts;
+    let rendered = rendered.as_ref().map(|it| Vec::from_iter(it.items.iter().map(|item| &item.projection)));
+    for (key, fact) in
+        [("failure", json!(failure)), ("plan", json!(plan)), ("release", json!(release)), ("rendered", json!(rendered))]
+    {
+        if !fact.is_null() {
+            put(key, fact);
         }
     }
+    let snapshots =
+        Map::from_iter(input.snapshots.iter().map(|(binding, state)| (binding.clone(), snapshot_of(state))));
     let mut base_values = Map::new();
     for Exchange { request, response } in exchanges {
         match (request, response) {
@@ -136,7 +134,7 @@ fn http_of(exchange: &Exchange, next: Option<&Exchange>) -> Option<Value> {
 /// What a hook left, as documents. What the host would make of it is for the test to say.
 fn actual_of(input: &RunInput, outcome: &RunOutcome) -> Result<Actual, Report> {
     let effects = outcome.effects(&input.hook);
-    let (values, changed) = changed(&input.values, effects.values)?;
+    let (values, changed) = changed(&input.values, &effects.values)?;
     Ok(Actual {
         answer: outcome.reply.as_ref().map(|reply| reply.document()).unwrap_or_default(),
         error: shown::error(&outcome.end),

@@ -36,8 +36,7 @@ impl Repetition {
             other => other.reads_cluster().then(|| format!("{other:?}")),
         });
         let effects = outcome.operations.iter().map(|it| it.target.to_string()).chain(requests).collect();
-        let changes = Vec::from_iter(outcome.values.iter().filter(|it| !it.is_output()).cloned());
-        Some(Self { values: changed(before, &changes).ok().filter(|_| outcome.end.is_ok())?, effects })
+        Some(Self { values: changed(before, &outcome.values).ok().filter(|_| outcome.end.is_ok())?, effects })
     }
 
     /// The first place in a value at which two runs without stored state agree with each other, and not with this run.
@@ -98,8 +97,7 @@ impl<'a> Classification<'a> {
         again: &'a Repetition,
         chart: Option<&'a PackageSource>,
     ) -> Self {
-        let mut changes = absolute(before, changes).unwrap_or_default();
-        changes.retain(|it| !it.is_output());
+        let changes = absolute(before, changes).unwrap_or_default();
         Self {
             before,
             base,

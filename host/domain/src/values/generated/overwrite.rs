@@ -174,6 +174,7 @@ pub fn keep_previous(outcome: &RunOutcome, overwrites: &[Overwrite], document: &
     texts.sort_by_key(|(new, _)| std::cmp::Reverse(new.len()));
     let mut kept = outcome.clone();
     kept.values.iter_mut().filter_map(|it| it.value.as_mut()).for_each(|it| substitute(it, &texts));
+    kept.outputs.iter_mut().filter_map(|it| it.value.as_mut()).for_each(|it| substitute(it, &texts));
     for operation in &mut kept.operations {
         match &mut operation.action {
             Action::Create { object }

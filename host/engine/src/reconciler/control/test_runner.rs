@@ -9,14 +9,14 @@ use barbless_domain::application::ApplicationInput;
 use barbless_domain::attachment::hidden::has_placeholder;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Scope;
-use barbless_domain::hook::{HookDeclaration, KubernetesBinding, RENDERED_SNAPSHOT, Stage, Trigger};
+use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Stage, Trigger};
 use barbless_domain::identity::Gvk;
 use barbless_domain::json;
 use barbless_domain::operation::Operation;
 use barbless_domain::package::Problem;
 use barbless_domain::pipeline::Order;
 use barbless_domain::release::Rendered;
-use barbless_domain::run::{self, RunInput, RunOutcome, Snapshot, SnapshotState};
+use barbless_domain::run::{self, RunInput, RunOutcome, Snapshot};
 use barbless_domain::snapshot::Projected;
 use barbless_domain::values::{Computed, Patches, Values, effective_settings};
 use barbless_sandbox::Responder;
@@ -145,14 +145,9 @@ impl HookTestRunner {
         let runner = &runner.of_package(&package);
         packages.data().values = Some(values.clone());
         let mut call = Call::of_case(Callee { runner, package: &package, hook }, input.clone(), case)?;
-        let given = match input.snapshots.get(RENDERED_SNAPSHOT) {
-            Some(SnapshotState::Ready(rendered)) => Some(rendered),
-            _ => None,
-        };
+        let given = input.facts.rendered.as_ref();
         let view = view_of(&runner.env, &package, given.cloned().unwrap_or_default());
-        if given.is_some() {
-            call.input.snapshots.insert(RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::clone(&view.snapshot)));
-        }
+        call.input.facts.rendered = given.map(|_| Arc::clone(&view.snapshot));
         let is_render = input.trigger == Trigger::Lifecycle(Stage::AfterRender);
         let crds =
             if is_render && !runner.env.id.is_module() { read_crds(&self.package.package)?.0 } else { Vec::new() };

@@ -7,7 +7,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::external::{Exchange, Request};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::reason::Code;
-use barbless_domain::run::facts::{ReleaseChange, RevisionAction, RunFact, RunTask};
+use barbless_domain::run::facts::{ReleaseChange, RevisionAction, RunTask};
 use barbless_domain::run::{RunInput, RunOutcome};
 use barbless_domain::values::derived::{Classification, Derived, OutsideInput, Repetition, absolute, may_be_derived};
 use barbless_domain::values::{Computed, Values, subchart_defaults};
@@ -214,15 +214,14 @@ impl<'a> RunValues<'a> {
         let now_unix_ms = first.now_unix_ms.saturating_add(CLOCK_OFFSET_MS);
         let mut input =
             RunInput { values: Arc::new(values), seed: first.seed.map(|byte| !byte), now_unix_ms, ..first.clone() };
-        if let Some(release) = ReleaseChange::of(first) {
+        if let Some(release) = &first.facts.release {
             let is_install = release.action == RevisionAction::Install;
-            let other = ReleaseChange {
+            input.facts.release = Some(ReleaseChange {
                 action: if is_install { RevisionAction::Upgrade } else { RevisionAction::Install },
                 applied: !release.applied,
                 previous_version: is_install.then(|| first.instance.package_version.clone()),
                 previous_settings: is_install.then(|| Value::clone(&first.settings)),
-            };
-            input.snapshots.extend([other.entry(&first.instance.name)]);
+            });
         }
         self.run_without_effect(input, exchanges).await
     }

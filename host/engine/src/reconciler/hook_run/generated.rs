@@ -24,7 +24,7 @@ pub(super) async fn with_kept_values(
     outcome: &RunOutcome,
 ) -> Option<RunOutcome> {
     let hook = &input.hook;
-    let mut overwrites = runner.packages.data().values.as_ref()?.overwrites(hook, outcome.effects(hook).values);
+    let mut overwrites = runner.packages.data().values.as_ref()?.overwrites(hook, &outcome.effects(hook).values);
     if overwrites.is_empty() {
         return None;
     }
@@ -46,7 +46,7 @@ pub(super) async fn with_kept_values(
         let (third, _) = component.prepared.run_with(&third_input, &Recorded::from(exchanges.to_vec())).await;
         accept_deliberate(&mut overwrites, &third_input.values, &third);
     }
-    let undone = runner.packages.data().values.as_mut()?.judge_overwrites(overwrites, second.effects(hook).values);
+    let undone = runner.packages.data().values.as_mut()?.judge_overwrites(overwrites, &second.effects(hook).values);
     if undone.is_empty() {
         return None;
     }

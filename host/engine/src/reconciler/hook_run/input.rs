@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::hook::{RENDERED_SNAPSHOT, Stage, Trigger};
+use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::package::Package;
-use barbless_domain::run::facts::RunFact as _;
-use barbless_domain::run::{RunInput, SnapshotState};
+use barbless_domain::run::RunInput;
+use barbless_domain::run::facts::RunFacts;
 use barbless_domain::values::Computed;
 
 use super::{Callee, HookRunner, view};
@@ -29,12 +29,11 @@ pub(super) fn of(
     // An attachment is told the package that it is attached to.
     let host = runner.packages.current().ok().filter(|_| package.attached.is_some());
     let host = host.as_ref().map_or(&package.package, |it| &it.package);
-    let mut snapshots = runner.bindings.snapshots_for(package, hook, &trigger);
-    if let Trigger::Lifecycle(stage) = trigger
-        && !runner.env.id.is_module()
-    {
-        snapshots.extend(of_stage(runner, package, stage, host, &computed));
-    }
+    let snapshots = runner.bindings.snapshots_for(package, hook, &trigger);
+    let facts = match trigger {
+        Trigger::Lifecycle(stage) if !runner.env.id.is_module() => facts_at(runner, package, stage, host, &computed),
+        _ => RunFacts::default(),
+    };
     let computed = visible_to(&runner.packages, package, subcharts::with_defaults(&runner.packages, computed));
     let mut seed = [0u8; 32];
     // The system's generator has no failure that a program could do anything about; a seed of zeros would be worse
@@ -49,37 +48,37 @@ pub(super) fn of(
         values: computed.values,
         settings: computed.settings,
         snapshots,
+        facts,
         now_unix_ms: runner.env.instance.now().0,
         seed,
     };
     (input, Digests { values: computed.digest, settings: computed.settings_digest })
 }
 
-/// The entries for `RunInput::snapshots`. `owner` has the hook, and `package` is that of the application.
-fn of_stage(
+/// `owner` has the hook, and `package` is that of the application.
+fn facts_at(
     runner: &HookRunner,
     owner: &LoadedPackage,
     stage: Stage,
     package: &Package,
     computed: &Computed,
-) -> Vec<(String, SnapshotState)> {
-    let name = runner.env.id.name();
+) -> RunFacts {
     let data = runner.packages.data();
+    let mut facts = RunFacts::default();
     match (stage, &data.next_revision) {
         (Stage::BeforeApply, Some((revision, plan))) => {
             let hooks = BTreeMap::from_iter(plan.hooks.values().flatten().map(|it| (&it.target, &it.object)));
             let objects = plan.objects.iter().map(|it| &it.object).chain(hooks.into_values());
-            let rendered = view::of(&runner.env, owner, objects).snapshot;
-            vec![
-                revision.entry(name),
-                data.transition.before(revision.action).entry(name),
-                (RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(rendered)),
-            ]
+            facts.rendered = Some(view::of(&runner.env, owner, objects).snapshot);
+            facts.release = Some(data.transition.before(revision.action));
+            facts.plan = Some(revision.clone());
         }
-        (Stage::OnFailure, _) => data.failed_revision.iter().map(|it| it.entry(name)).collect(),
+        (Stage::OnFailure, _) => facts.failure.clone_from(&data.failed_revision),
         _ if stage.knows_release() => {
-            vec![data.transition.describe(&package.manifest.version.to_string(), &computed.settings_digest).entry(name)]
+            let version = package.manifest.version.to_string();
+            facts.release = Some(data.transition.describe(&version, &computed.settings_digest));
         }
-        _ => Vec::new(),
+        _ => {}
     }
+    facts
 }

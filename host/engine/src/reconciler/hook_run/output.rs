@@ -132,7 +132,7 @@ impl<'a> Output<'a> {
         let mut accepted = Accepted { operations, jq, changes_values: false, turn: None, _checked: () };
         if destination.is_cluster() && (!self.effects.values.is_empty() || self.derived.is_some()) {
             accepted.turn = Some(self.take_turn().await?);
-            accepted.changes_values = check_values(&runner.packages, hook, self.effects.values, self.derived)
+            accepted.changes_values = check_values(&runner.packages, hook, &self.effects.values, self.derived)
                 .map_err(|failure| self.withheld(Refusal::Output(failure)))?;
         }
         Ok(accepted)
@@ -195,7 +195,7 @@ impl<'a> Output<'a> {
         let Callee { runner, hook, .. } = self.callee;
         match self.failure() {
             Some(failure) => Err(failure),
-            None => commit_values(&runner.packages, hook, self.effects.values, self.derived).map_err(Refusal::Output),
+            None => commit_values(&runner.packages, hook, &self.effects.values, self.derived).map_err(Refusal::Output),
         }
     }
 

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use barbless_domain::attachment::hidden::{self, has_placeholder, with_other_placeholders};
 use barbless_domain::event::Failure;
 use barbless_domain::external::{Exchange, Response};
-use barbless_domain::hook::RENDERED_SNAPSHOT;
-use barbless_domain::run::{RunEffects, RunInput, RunOutcome, Snapshot, SnapshotItem, SnapshotState};
+use barbless_domain::run::{RunEffects, RunInput, RunOutcome, Snapshot, SnapshotItem};
 use barbless_sandbox::Recorded;
 use serde_json::json;
 
@@ -46,10 +45,7 @@ pub(super) async fn check_independence(
     if (effects.operations.is_empty() && effects.values.is_empty()) || sees_secrets(env, package, None) {
         return Ok(());
     }
-    let rendered = match input.snapshots.get(RENDERED_SNAPSHOT) {
-        Some(SnapshotState::Ready(it)) => it.items.as_slice(),
-        _ => &[],
-    };
+    let rendered = input.facts.rendered.as_ref().map_or(&[][..], |it| &it.items);
     let mut documents = [&*input.values, &*input.settings].into_iter().chain(rendered.iter().map(|it| &it.projection));
     if !documents.any(has_placeholder) {
         return Ok(());
@@ -59,11 +55,11 @@ pub(super) async fn check_independence(
         settings: Arc::new(with_other_placeholders(&input.settings)),
         ..input.clone()
     };
-    if let Some(state) = other.snapshots.get_mut(RENDERED_SNAPSHOT) {
+    if let Some(snapshot) = &mut other.facts.rendered {
         let items = rendered.iter().map(|it| {
             SnapshotItem::new(it.namespace.clone(), it.name.clone(), with_other_placeholders(&it.projection), None)
         });
-        *state = SnapshotState::Ready(Arc::new(Snapshot::new(items.map(Arc::new).collect())));
+        *snapshot = Arc::new(Snapshot::new(items.map(Arc::new).collect()));
     }
     let mut responses = exchanges.to_vec();
     for exchange in &mut responses {

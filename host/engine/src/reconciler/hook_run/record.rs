@@ -52,6 +52,7 @@ impl Ran<'_> {
         let Self { component, digests, input, guest, results: operations, verdict, .. } = self;
         let EndedRun { outcome, exchanges, memory: _memory } = guest;
         let outline = InputOutline::of(&input, digests.values, digests.settings);
+        let values = outcome.stored_changes().into_owned();
         let cpu_us = outcome.usage.cpu_us.saturating_add(search_time.as_micros().try_into().unwrap_or(u64::MAX));
         let mut record = RunRecord {
             id: 0,
@@ -70,7 +71,7 @@ impl Ran<'_> {
             end,
             log: outcome.log,
             operations,
-            values: outcome.values,
+            values,
             metrics: outcome.metrics,
             told,
             usage: Usage { cpu_us, ..outcome.usage },

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use barbless_domain::attachment::draft::Edits;
 use barbless_domain::event::Failure;
-use barbless_domain::hook::RENDERED_SNAPSHOT;
 use barbless_domain::run::{LogLevel, RunEnd, SnapshotState};
 use barbless_domain::values::Computed;
 use sha2::{Digest as _, Sha256};
@@ -52,7 +51,7 @@ pub(crate) async fn run(
     let mut call =
         Call::of_render(Callee { runner, package, hook }, render.computed.clone()).map_err(EditError::Unavailable)?;
     let is_synchronised = call.input.snapshots.values().all(|it| matches!(it, SnapshotState::Ready(_)));
-    call.input.snapshots.insert(RENDERED_SNAPSHOT.to_owned(), SnapshotState::Ready(Arc::clone(&view.snapshot)));
+    call.input.facts.rendered = Some(Arc::clone(&view.snapshot));
     call.input.now_unix_ms = render.now_unix_ms;
     call.input.seed = Sha256::digest(format!("{} {hook}", render.seed)).into();
     call.crds = objects.crds();

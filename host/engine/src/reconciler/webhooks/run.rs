@@ -67,6 +67,7 @@ impl Call<'_> {
         let line = |reply: &Reply| LogLine { level: LogLevel::Info, message: reply.to_string(), fields: Vec::new() };
         outcome.log.extend(reply.as_ref().map(line));
         outcome.values.clear();
+        outcome.outputs.clear();
         ran.results.clear();
         let (record, _) = ran.record();
         if logged || reply.is_none() {

@@ -63,7 +63,7 @@ impl RunOutput {
                 Action::Delete { .. } => {}
             }
         }
-        for change in &outcome.values {
+        for change in outcome.stored_changes().iter() {
             change.value.iter().for_each(|value| said.document(value));
         }
         for metric in &outcome.metrics {
@@ -126,11 +126,12 @@ pub fn told(input: &RunInput, hook: Option<&HookDeclaration>, said: &RunOutput) 
     for document in [&*input.values, &*input.settings] {
         Place::SecretNames.read(document, &mut |text| search.offer(text));
     }
+    let snapshots = input.stored_snapshots();
     let mut names = vec![input.instance.name.as_str()];
     let on_secrets = |binding: &str| {
         hook.into_iter().flat_map(HookDeclaration::kubernetes).any(|it| it.name == binding && it.kind == "Secret")
     };
-    for (binding, state) in &input.snapshots {
+    for (binding, state) in &snapshots {
         let SnapshotState::Ready(snapshot) = state else { continue };
         let secret = on_secrets(binding);
         for item in if secret { &snapshot.items } else { snapshot.sensitive_items() } {

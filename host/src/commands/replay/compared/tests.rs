@@ -49,6 +49,7 @@ fn compared(recorded: &Trace, replayed: &Trace, show: bool) -> Vec<String> {
         values: Arc::new(json!({})),
         settings: Arc::new(json!({})),
         snapshots: BTreeMap::new(),
+        facts: Default::default(),
         now_unix_ms: 1,
         seed: [0; 32],
     };

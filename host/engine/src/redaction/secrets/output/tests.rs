@@ -65,6 +65,7 @@ fn input(trigger: Trigger, snapshots: BTreeMap<String, SnapshotState>) -> RunInp
         values: Arc::new(json!({"internal": {"apiToken": "token of the values"}})),
         settings: Arc::new(json!({"password": "correct horse", "title": "nothing secret"})),
         snapshots,
+        facts: Default::default(),
         now_unix_ms: 1,
         seed: [0; 32],
     }
@@ -77,6 +78,7 @@ fn outcome(messages: &[&str], end: RunEnd) -> RunOutcome {
         end,
         operations: vec![],
         values: vec![],
+        outputs: vec![],
         log: messages.iter().map(line).collect(),
         metrics: vec![],
         usage: Usage::default(),
