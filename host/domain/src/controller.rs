@@ -53,7 +53,7 @@ impl ControllerBinding {
     /// The trigger of a run for an object.
     #[must_use]
     pub fn trigger(&self, key: ObjectKey) -> Trigger {
-        Trigger::Events(vec![self.change(key)])
+        Trigger::Object { binding: self.binding.clone(), key }
     }
 
     fn change(&self, (namespace, name): ObjectKey) -> Change {
@@ -63,8 +63,8 @@ impl ControllerBinding {
     /// The object that a run is for, unless another binding has triggered it.
     #[must_use]
     pub fn object_of(&self, trigger: &Trigger) -> Option<ObjectKey> {
-        let Trigger::Events(changes) = trigger else { return None };
-        changes.first().filter(|it| it.binding == self.binding).map(|it| (it.namespace.clone(), it.name.clone()))
+        let Trigger::Object { binding, key } = trigger else { return None };
+        (*binding == self.binding).then(|| key.clone())
     }
 
     /// `hook` is the one that has this controller.

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{ActionBinding, ActionCall};
-use crate::controller::ControllerBinding;
+use crate::controller::{ControllerBinding, ObjectKey};
 #[doc(inline)]
 pub use crate::json::label_operator::LabelOperator;
 use crate::json::{SelectorOperator, SelectorRequirement};
 use crate::run::SnapshotItem;
+use crate::run::stored::StoredTrigger;
 use crate::webhook::{AdmissionBinding, ConversionBinding, Review, WebhookKind};
 
 pub mod own_writes;
@@ -288,7 +289,7 @@ pub enum WatchEventType {
 
 /// Why a run takes place.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(from = "StoredTrigger", into = "StoredTrigger")]
 pub enum Trigger {
     /// A moment of the lifecycle.
     Lifecycle(Stage),
@@ -298,6 +299,15 @@ pub enum Trigger {
     Synchronization(Vec<String>),
     /// Objects changed.
     Events(Vec<Change>),
+    /// A controller runs for one of its objects.
+    Object {
+        /// The kubernetes binding of those objects.
+        binding: String,
+        /// Which of them.
+        key: ObjectKey,
+    },
+    /// The readiness binding is probed.
+    Readiness,
     /// The API server asks a webhook binding.
     Review(Arc<Review>),
     /// A user has requested an action.
@@ -310,9 +320,9 @@ impl Trigger {
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Lifecycle(stage) => stage.as_str(),
-            Self::Schedule(_) => "schedule",
+            Self::Schedule(_) | Self::Readiness => "schedule",
             Self::Synchronization(_) => "synchronization",
-            Self::Events(_) => "event",
+            Self::Events(_) | Self::Object { .. } => "event",
             Self::Action(_) => "action",
             Self::Review(review) => review.kind.as_str(),
         }

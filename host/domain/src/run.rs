@@ -72,7 +72,7 @@ impl RunInput {
     /// are gone, as they were last.
     #[must_use]
     pub fn changed(&self) -> Snapshot {
-        let Trigger::Events(changes) = &self.trigger else { return Snapshot::default() };
+        let changes = self.trigger.changes();
         let of = |change: &Change| {
             let now = match self.snapshots.get(&change.binding) {
                 Some(SnapshotState::Ready(snapshot)) => snapshot.find(&change.namespace, &change.name),

@@ -156,8 +156,8 @@ pub(crate) type ProjectResults = (Result<String, String>,);
 pub(crate) type AssessParams = (String,);
 pub(crate) type AssessResults = (Option<WitHealth>,);
 
-/// Makes the context of a run. `readiness` is the name of the hook's readiness schedule.
-pub(crate) fn context(input: &barbless_domain::run::RunInput, readiness: Option<&str>) -> wit::Context {
+/// Makes the context of a run.
+pub(crate) fn context(input: &barbless_domain::run::RunInput) -> wit::Context {
     wit::Context {
         trigger: match &input.trigger {
             domain::Trigger::Lifecycle(domain::Stage::OnStartup) => wit::Trigger::OnStartup,
@@ -176,10 +176,12 @@ pub(crate) fn context(input: &barbless_domain::run::RunInput, readiness: Option<
                 user: call.user.clone(),
                 parameters: serde_json::Value::Object(call.parameters.clone()).to_string(),
             }),
-            domain::Trigger::Schedule(name) if readiness == Some(name) => wit::Trigger::Readiness,
+            domain::Trigger::Readiness => wit::Trigger::Readiness,
             domain::Trigger::Schedule(name) => wit::Trigger::Schedule(name.clone()),
             domain::Trigger::Synchronization(names) => wit::Trigger::Synchronization(names.clone()),
-            domain::Trigger::Events(changes) => wit::Trigger::Events(changes.iter().map(change).collect()),
+            domain::Trigger::Events(_) | domain::Trigger::Object { .. } => {
+                wit::Trigger::Events(input.trigger.changes().iter().map(change).collect())
+            }
             domain::Trigger::Review(review) => match review.kind {
                 WebhookKind::Validating => wit::Trigger::Validating(review.binding.clone()),
                 WebhookKind::Mutating => wit::Trigger::Mutating(review.binding.clone()),

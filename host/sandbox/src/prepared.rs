@@ -6,7 +6,7 @@ use std::sync::Arc;
 use barbless_domain::attachment::declared_name;
 use barbless_domain::external::Exchange;
 use barbless_domain::grant::{Denial, Interface};
-use barbless_domain::hook::{Binding, READINESS, Trigger};
+use barbless_domain::hook::Binding;
 use barbless_domain::json::JsonError;
 use barbless_domain::limits::GuestLimits;
 use barbless_domain::run::{Instance, LogLine, RunEnd, RunInput, RunOutcome, Usage};
@@ -266,12 +266,7 @@ impl Prepared {
         store.data_mut().patches.honours_resource_versions = component.honours_resource_versions(hook);
         // Not by the generated bindings: they compare the types of all exports each time, `describe` included.
         let function = instance.get_typed_func::<RunParams<'_>, RunResults>(&mut *store, run)?;
-        // `hooks/bindings/` can give a hook the binding, so only a declared schedule of that name is not readiness.
-        let is_probe = matches!(&input.trigger, Trigger::Schedule(name) if name == READINESS)
-            && !component.hooks().iter().any(|it| {
-                it.name == hook && it.readiness().is_none() && it.schedules().any(|own| own.name == READINESS)
-            });
-        let context = contract::context(input, is_probe.then_some(READINESS));
+        let context = contract::context(input);
         // There is one collector; its number says nothing.
         let (result,) = function.call_async(store, (hook, &context, Resource::new_borrow(0))).await?;
         Ok(contract::run_end(result))

@@ -214,6 +214,7 @@ async fn run(
         .prepare(&component, &id, &Grant { interfaces: Interface::ALL.into(), ..Grant::none() })
         .map_err(|error| Report::of(error.reason(), &error).at(words).hint(error.hint()))?
         .with_process_options(options);
+    let input = &Arc::new(RunInput { trigger: input.trigger.clone().for_hook(declaration), ..RunInput::clone(input) });
     let (outcome, _) = prepared.run_with(input, &Recorded::from(exchanges.to_vec())).await;
     let said = RunOutput::of(&outcome);
     Ok((outcome, [told(input, Some(declaration), &said), told_of_responses(exchanges, &said)].concat()))

@@ -89,6 +89,10 @@ impl HookDeclaration {
             Trigger::Synchronization(names) => self.split(names, String::as_str, Trigger::Synchronization),
             Trigger::Events(changes) => self.split(changes, |it| &it.binding, Trigger::Events),
             Trigger::Schedule(ref name) => vec![(self.schedule_policy(name).0.to_owned(), trigger)],
+            Trigger::Object { ref binding, .. } => vec![(self.kubernetes_policy(binding).0.to_owned(), trigger)],
+            Trigger::Readiness => {
+                vec![(self.schedule_policy(self.readiness().unwrap_or(READINESS)).0.to_owned(), trigger)]
+            }
             Trigger::Lifecycle(_) | Trigger::Review(_) | Trigger::Action(_) => vec![(self.queue.clone(), trigger)],
         }
     }
@@ -101,7 +105,8 @@ impl HookDeclaration {
             Trigger::Schedule(name) => self.schedule_policy(name).1,
             Trigger::Synchronization(names) => FailurePolicy::allowing(names.iter().all(may_fail)),
             Trigger::Events(changes) => FailurePolicy::allowing(changes.iter().map(|it| &it.binding).all(may_fail)),
-            Trigger::Lifecycle(_) | Trigger::Review(_) => FailurePolicy::Retry,
+            Trigger::Readiness => FailurePolicy::NotReady,
+            Trigger::Lifecycle(_) | Trigger::Object { .. } | Trigger::Review(_) => FailurePolicy::Retry,
             Trigger::Action(_) => FailurePolicy::Ignore,
         }
     }

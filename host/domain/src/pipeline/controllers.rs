@@ -82,7 +82,7 @@ enum Activity {
 
 /// Whether a task of a controller is the step for an object.
 pub(super) fn is_step(trigger: &Trigger) -> bool {
-    matches!(trigger, Trigger::Events(_))
+    matches!(trigger, Trigger::Object { .. })
 }
 
 fn may_upgrade(change: &ChangeStatus, loaded: &Loaded) -> bool {

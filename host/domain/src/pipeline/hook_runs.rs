@@ -24,7 +24,7 @@ impl App {
         }
         let Some(declaration) = self.package.declaration(hook) else { return };
         // Readiness is not probed before the first apply.
-        if declaration.on_failure(&trigger) != FailurePolicy::NotReady || self.health.expects_probe(hook) {
+        if trigger != Trigger::Readiness || self.health.expects_probe(hook) {
             self.hooks.add(declaration, trigger, now);
         }
     }
@@ -40,6 +40,8 @@ impl App {
     pub(super) fn schedule_fired(&mut self, hook: &str, name: String, occurrence: Occurrence, now: Time) {
         if self.schedules.fire(hook, &name, occurrence, &self.package, &self.inputs) {
             self.queue_schedules(now);
+        } else if self.package.declaration(hook).is_some_and(|it| it.readiness() == Some(&name)) {
+            self.hook_due(hook, Trigger::Readiness, now);
         } else {
             self.hook_due(hook, Trigger::Schedule(name), now);
         }
@@ -60,10 +62,10 @@ impl App {
     /// Runs each readiness binding now.
     pub(super) fn probe_readiness(&mut self, now: Time) {
         let hooks = self.package.unskipped_hooks(&self.inputs);
-        let probes = Vec::from_iter(hooks.filter_map(|hook| Some((hook.name.clone(), hook.readiness()?.to_owned()))));
-        self.health.expect_probes(&Vec::from_iter(probes.iter().map(|(hook, _)| hook)));
-        for (hook, schedule) in probes {
-            self.hook_due(&hook, Trigger::Schedule(schedule), now);
+        let probes = Vec::from_iter(hooks.filter(|hook| hook.readiness().is_some()).map(|hook| hook.name.clone()));
+        self.health.expect_probes(&Vec::from_iter(&probes));
+        for hook in probes {
+            self.hook_due(&hook, Trigger::Readiness, now);
         }
     }
 
@@ -154,7 +156,7 @@ impl App {
         }
         let is_skipped = self.inputs.is_skipped(hook);
         let policy = self.package.declaration(hook).map_or(FailurePolicy::Retry, |it| it.on_failure(trigger));
-        if policy == FailurePolicy::NotReady && !is_dropped {
+        if *trigger == Trigger::Readiness && !is_dropped {
             self.health.probed(hook, failure_of(answer));
         }
         let is_for_one_object = controllers::is_step(trigger) && self.package.is_controller(hook);

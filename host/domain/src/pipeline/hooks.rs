@@ -360,7 +360,11 @@ impl HookQueues {
                 continue;
             }
             // A repetition has waited for its pause already, and there are only as many synchronization runs as bindings.
-            let is_limited = head.failures == 0 && matches!(task.trigger, Trigger::Schedule(_) | Trigger::Events(_));
+            let is_limited = head.failures == 0
+                && matches!(
+                    task.trigger,
+                    Trigger::Schedule(_) | Trigger::Readiness | Trigger::Events(_) | Trigger::Object { .. }
+                );
             let limit = package.declaration(&task.hook).and_then(|it| it.rate_limit).filter(|_| is_limited);
             let next = limit.map(|limit| self.paces.get(&task.hook).copied().unwrap_or_default().next(limit, now));
             if let Some(next) = next.filter(|it| *it > now) {
@@ -487,8 +491,9 @@ impl HookQueues {
                 _ if task.hook != hook.name => false,
                 Trigger::Schedule(name) => hook.schedules().all(|it| it.name != *name),
                 Trigger::Events(changes) => changes.is_empty(),
+                Trigger::Object { binding, .. } => hook.kubernetes().all(|it| it.name != *binding),
                 Trigger::Synchronization(_) => true,
-                Trigger::Lifecycle(_) | Trigger::Review(_) | Trigger::Action(_) => false,
+                Trigger::Lifecycle(_) | Trigger::Readiness | Trigger::Review(_) | Trigger::Action(_) => false,
             });
             self.forget_failure_of(&hook.name);
         }

@@ -32,7 +32,11 @@ pub(super) fn of(
                 if is_later { short_digest(&json!([change.id, changes.base_revision()])) } else { change.id.clone() };
             (id, parse_time(&change.start_time)?)
         }
-        Trigger::Events(_) | Trigger::Synchronization(_) | Trigger::Review(_) => return None,
+        Trigger::Events(_)
+        | Trigger::Object { .. }
+        | Trigger::Readiness
+        | Trigger::Synchronization(_)
+        | Trigger::Review(_) => return None,
     };
     RunTask::of(trigger, &id, start)
 }

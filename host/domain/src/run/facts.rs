@@ -40,6 +40,8 @@ impl RunTask {
             Trigger::Action(call) => &call.id,
             Trigger::Lifecycle(Stage::AfterRender)
             | Trigger::Events(_)
+            | Trigger::Object { .. }
+            | Trigger::Readiness
             | Trigger::Synchronization(_)
             | Trigger::Review(_) => return None,
             Trigger::Lifecycle(_) | Trigger::Schedule(_) => id,

@@ -1,16 +1,20 @@
 //! The form in which runs are stored, and in which Go and Python hooks see them: each fact is a snapshot with a reserved name,
-//! and each output is a value with a reserved pointer. Only this module converts from and to it.
+//! each output is a value with a reserved pointer, readiness is a schedule, and the object of a controller is an event. Only this
+//! module converts from and to it.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::facts::RunFacts;
 use super::{OutputChange, RunInput, RunOutcome, Snapshot, SnapshotItem, SnapshotState, ValuesChange};
+use crate::action::ActionCall;
+use crate::hook::{Change, HookDeclaration, READINESS, Stage, Trigger, WatchEventType};
+use crate::webhook::Review;
 
 #[cfg(test)]
 mod tests;
@@ -116,6 +120,84 @@ impl RunOutcome {
                 Some(name) => self.outputs.push(OutputChange { name: name.to_owned(), value: change.value }),
                 None => self.values.push(change),
             }
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum StoredTrigger {
+    Lifecycle(Stage),
+    Schedule(String),
+    Synchronization(Vec<String>),
+    Events(Vec<Change>),
+    Review(Arc<Review>),
+    Action(Arc<ActionCall>),
+}
+
+impl From<Trigger> for StoredTrigger {
+    fn from(trigger: Trigger) -> Self {
+        match trigger {
+            Trigger::Lifecycle(stage) => Self::Lifecycle(stage),
+            Trigger::Schedule(name) => Self::Schedule(name),
+            Trigger::Readiness => Self::Schedule(READINESS.to_owned()),
+            Trigger::Synchronization(names) => Self::Synchronization(names),
+            Trigger::Events(changes) => Self::Events(changes),
+            Trigger::Object { .. } => Self::Events(trigger.changes().into_owned()),
+            Trigger::Review(review) => Self::Review(review),
+            Trigger::Action(call) => Self::Action(call),
+        }
+    }
+}
+
+impl From<StoredTrigger> for Trigger {
+    fn from(stored: StoredTrigger) -> Self {
+        match stored {
+            StoredTrigger::Lifecycle(stage) => Self::Lifecycle(stage),
+            StoredTrigger::Schedule(name) => Self::Schedule(name),
+            StoredTrigger::Synchronization(names) => Self::Synchronization(names),
+            StoredTrigger::Events(changes) => Self::Events(changes),
+            StoredTrigger::Review(review) => Self::Review(review),
+            StoredTrigger::Action(call) => Self::Action(call),
+        }
+    }
+}
+
+impl Trigger {
+    /// The changes that a hook is told. The contract has no trigger for an object, so that is one modification.
+    #[must_use]
+    pub fn changes(&self) -> Cow<'_, [Change]> {
+        match self {
+            Self::Events(changes) => Cow::Borrowed(changes),
+            Self::Object { binding, key } => {
+                let (event, (namespace, name)) = (WatchEventType::Modified, key.clone());
+                Cow::Owned(vec![Change { binding: binding.clone(), event, namespace, name, last: None }])
+            }
+            _ => Cow::Borrowed(&[]),
+        }
+    }
+
+    /// As a record or a test case has it.
+    #[must_use]
+    pub fn to_stored(&self) -> Self {
+        StoredTrigger::from(self.clone()).into()
+    }
+
+    /// What a stored trigger means for a hook.
+    #[must_use]
+    pub fn for_hook(self, hook: &HookDeclaration) -> Self {
+        match &self {
+            // `hooks/bindings/` can give a hook the binding, so only a declared schedule of that name is not readiness.
+            Self::Schedule(name) if name == READINESS => {
+                let is_own = hook.readiness().is_none() && hook.schedules().any(|it| it.name == READINESS);
+                if is_own { self } else { Self::Readiness }
+            }
+            Self::Events(changes) => {
+                let first = hook.controller().zip(changes.first());
+                let object = first.map(|(controller, it)| controller.trigger((it.namespace.clone(), it.name.clone())));
+                object.filter(|it| it.to_stored() == self).unwrap_or(self)
+            }
+            _ => self,
         }
     }
 }

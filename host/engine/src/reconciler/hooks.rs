@@ -101,7 +101,7 @@ pub(crate) async fn run(
         return Ok(Answer::HookRan { values_changed: finished_values });
     }
     controller::select(runner, package, hook, &trigger);
-    if matches!(trigger, Trigger::Events(_) | Trigger::Synchronization(_))
+    if matches!(trigger, Trigger::Events(_) | Trigger::Object { .. } | Trigger::Synchronization(_))
         && runner.bindings.with_own_writes(hook, |it| it.begin_run(runner.env.instance.now())) == Some(true)
     {
         let _ = runner.env.events.send(Event::HookTriggersItself(hook.to_owned())).await;

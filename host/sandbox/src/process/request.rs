@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::hook::{HookDeclaration, Projection, Stage, Trigger};
+use barbless_domain::hook::{HookDeclaration, Projection, READINESS, Stage, Trigger};
 use barbless_domain::run::{RunInput, SnapshotItem, SnapshotState, stored};
 use barbless_domain::values::GLOBAL;
 use barbless_domain::webhook::WebhookKind;
@@ -120,9 +120,10 @@ fn contexts(hook: &HookDeclaration, input: &RunInput) -> Vec<Value> {
             }
             vec![context]
         }
-        // A program cannot declare one.
-Trigger::Action(_) => Vec::new(),
-Trigger::Schedule(name) => vec![json!({"binding": name, "type": "Schedule"})],
+        // A program cannot declare an action or a controller.
+        Trigger::Action(_) | Trigger::Object { .. } => Vec::new(),
+        Trigger::Readiness => vec![json!({"binding": READINESS, "type": "Schedule"})],
+        Trigger::Schedule(name) => vec![json!({"binding": name, "type": "Schedule"})],
         Trigger::Synchronization(names) => Vec::from_iter(
             names.iter().map(|name| group(name).unwrap_or_else(|| json!({"binding": name, "type": "Synchronization"}))),
         ),

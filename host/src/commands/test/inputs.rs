@@ -89,7 +89,7 @@ pub(super) async fn prepare(
     let computed = values.computed();
     let input = RunInput {
         hook: name.to_owned(),
-        trigger,
+        trigger: trigger.for_hook(hook),
         attempt: case.attempt,
         dry_run: false,
         instance: trial.instance(),
@@ -217,6 +217,7 @@ fn unfit_trigger(hook: &HookDeclaration, trigger: &Trigger) -> Option<(String, S
                 (message, like(&review.binding, &names, "those that it has are"))
             })
         }
+        Trigger::Object { .. } | Trigger::Readiness => unfit_trigger(hook, &trigger.to_stored()),
         Trigger::Synchronization(names) => {
             names.iter().find(|name| !kubernetes.contains(&name.as_str())).map(|name| unknown(name))
         }

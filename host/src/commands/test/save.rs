@@ -186,6 +186,7 @@ fn trigger_of(trigger: &Trigger) -> Value {
             json!({"action": {"name": call.name, "id": call.id, "user": call.user, "parameters": call.parameters}})
         }
         Trigger::Schedule(name) => json!({ "schedule": name }),
+        Trigger::Object { .. } | Trigger::Readiness => trigger_of(&trigger.to_stored()),
         Trigger::Synchronization(bindings) => json!({ "synchronization": bindings }),
         Trigger::Review(review) => {
             json!({ review.kind.as_str(): {"binding": review.binding, "request": review.request} })

@@ -18,7 +18,7 @@ pub(super) enum ObjectRun {
 }
 
 pub(super) fn is_for_objects(task: &HookTask) -> bool {
-    matches!(task.trigger, Trigger::Events(_) | Trigger::Synchronization(_))
+    matches!(task.trigger, Trigger::Events(_) | Trigger::Object { .. } | Trigger::Synchronization(_))
 }
 
 impl HookQueues {

@@ -1,6 +1,8 @@
 use serde_json::Value;
 
 use super::*;
+use crate::controller::ControllerBinding;
+use crate::hook::{Binding, ScheduleBinding};
 use crate::run::facts::{ReleaseChange, RevisionAction, RevisionFailure, RevisionPlan};
 use crate::run::{RunEnd, Usage};
 
@@ -44,4 +46,29 @@ fn outputs_are_stored_as_values_with_a_reserved_pointer() {
     assert_eq!(outcome.outputs, [output("url", Some(json!("a"))), output("old", None)]);
     assert_eq!(outcome.values, std::slice::from_ref(&size));
     assert_eq!(*outcome.effects("h").values, [size, url, gone]);
+}
+
+fn hook(binding: Binding) -> HookDeclaration {
+    let (name, queue) = ("h".to_owned(), "main".to_owned());
+    HookDeclaration { name, bindings: vec![binding], queue, allow_failure: false, rate_limit: None }
+}
+
+#[test]
+fn a_stored_trigger_regains_its_meaning_from_its_hook() {
+    let controller = ControllerBinding { binding: "orders".to_owned(), owns: Vec::new(), finalizer: None };
+    let object = controller.trigger(("demo".to_owned(), "a".to_owned()));
+    let modified = json!({"events": [{"binding": "orders", "event": "Modified", "namespace": "demo", "name": "a"}]});
+    let deleted = Change { event: WatchEventType::Deleted, ..object.changes()[0].clone() };
+    let schedule = ScheduleBinding { name: READINESS.to_owned(), crontab: "@hourly".to_owned() };
+    let of_schedule = json!({"schedule": "readiness"});
+    for (trigger, binding, stored) in [
+        (object.clone(), Binding::Controller(controller.clone()), modified.clone()),
+        (object.to_stored(), Binding::FromSettings, modified),
+        (Trigger::Events(vec![deleted.clone()]), Binding::Controller(controller), json!({"events": [deleted]})),
+        (Trigger::Readiness, Binding::readiness(15), of_schedule.clone()),
+        (Trigger::Schedule(READINESS.to_owned()), Binding::Schedule(schedule), of_schedule),
+    ] {
+        assert_eq!(json!(trigger), stored);
+        assert_eq!(serde_json::from_value::<Trigger>(stored).unwrap().for_hook(&hook(binding)), trigger);
+    }
 }

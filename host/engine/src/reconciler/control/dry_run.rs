@@ -329,7 +329,9 @@ impl DryRunPerformer {
                 Box::pin(self.predict_run(&intent, &hook, trigger, &run)).await?
             }
             // A readiness probe would find nothing.
-            Work::RunHook { trigger: Trigger::Schedule(_), .. } if goal == Goal::Survey => Answer::Done,
+            Work::RunHook { trigger: Trigger::Readiness | Trigger::Schedule(_), .. } if goal == Goal::Survey => {
+                Answer::Done
+            }
             Work::RunHook { hook, trigger, attempt, .. } => {
                 let rule = match goal {
                     Goal::Plan | Goal::Uninstall | Goal::Hooks => data_loss::rule(env, &intent, &trigger),

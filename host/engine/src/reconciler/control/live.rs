@@ -32,7 +32,6 @@ use crate::reconciler::environment::locked;
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::gate::approvals;
 use crate::reconciler::health;
-use crate::reconciler::package::Packages;
 use crate::reconciler::package::requirements::check_requirements;
 use crate::reconciler::release::repair;
 use crate::state::{Changes, State};
@@ -222,7 +221,7 @@ async fn answer(parts: Arc<Parts>, intent: Intent, work: Work, ticket: Ticket, s
         parts.env.notice(Notice::Began { what: what.clone() });
     }
     let token = stop.token.clone();
-    let is_probe = is_readiness_probe(&parts.packages, &work);
+    let is_probe = matches!(work, Work::RunHook { trigger: Trigger::Readiness, .. });
     let begun = Instant::now();
     let (acting, wanted) = (Arc::clone(&parts), intent.clone());
     let work = async move {
@@ -283,13 +282,6 @@ async fn answer(parts: Arc<Parts>, intent: Intent, work: Work, ticket: Ticket, s
     if let Some(barrier) = barrier {
         barrier.open();
     }
-}
-
-/// Whether an effect runs a readiness binding.
-fn is_readiness_probe(packages: &Packages, work: &Work) -> bool {
-    let Work::RunHook { hook, trigger: Trigger::Schedule(name), .. } = work else { return false };
-    let package = packages.current();
-    package.is_ok_and(|package| package.owner_of(hook).declaration(hook).is_some_and(|it| it.readiness() == Some(name)))
 }
 
 fn outcome(answer: &Answer) -> String {

@@ -60,7 +60,7 @@ impl Ran<'_> {
             hook: input.hook.clone(),
             trigger: match &input.trigger {
                 Trigger::Review(review) => Trigger::Review(Arc::new(review.outline())),
-                trigger => trigger.clone(),
+                trigger => trigger.to_stored(),
             },
             attempt: input.attempt,
             component: component.digest.clone(),

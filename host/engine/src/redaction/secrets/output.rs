@@ -139,12 +139,11 @@ pub fn told(input: &RunInput, hook: Option<&HookDeclaration>, said: &RunOutput) 
             names.extend(secret.then_some(item.name.as_str()));
         }
     }
-    if let Trigger::Events(changes) = &input.trigger {
-        for change in changes {
-            let secret = on_secrets(&change.binding);
-            change.last.iter().for_each(|item| search.item(item, secret));
-            names.extend(secret.then_some(change.name.as_str()));
-        }
+    let changes = input.trigger.changes();
+    for change in changes.iter() {
+        let secret = on_secrets(&change.binding);
+        change.last.iter().for_each(|item| search.item(item, secret));
+        names.extend(secret.then_some(change.name.as_str()));
     }
     if let Trigger::Review(review) = &input.trigger {
         for object in review.objects() {
