@@ -1,8 +1,10 @@
 //! Compares where two versions of a workload get a password from.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
-use crate::sensitive::is_secret_variable_name;
+use crate::sensitive::{is_password_name, is_secret_variable, is_secret_variable_name};
 
 #[cfg(test)]
 mod tests;
@@ -30,6 +32,13 @@ pub fn same_object<'a>(manifests: &[&'a Value], other: &Value) -> Option<&'a Val
 #[must_use]
 pub fn literal_values<'a>(workload: &'a Value, name: &str) -> Vec<&'a str> {
     of_containers(workload, "env").filter(|it| it["name"] == name).filter_map(|it| it["value"].as_str()).collect()
+}
+
+/// The variables with the name of a password for which the containers of a workload state a value.
+pub(super) fn password_variables(workload: &Value) -> BTreeMap<&str, &str> {
+    let secret = of_containers(workload, "env").filter(|it| it.as_object().is_some_and(is_secret_variable));
+    let stated = secret.filter_map(|it| it["name"].as_str().zip(it["value"].as_str()));
+    stated.filter(|(name, _)| is_password_name(name)).collect()
 }
 
 /// Whether a random text outside a Secret is a password, by the name of its field or the word before it. The name of a Secret

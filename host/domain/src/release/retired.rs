@@ -1,14 +1,17 @@
 //! Finds the passwords that a rollback would put back after a later revision has replaced and written them.
 //!
-//! A password is known by the name of its setting, by the key of its Secret, or as a secret setting inside the value of such a key.
+//! A password is known by the name of its setting, default or variable, by the key of its Secret, or as a secret setting inside the
+//! value of such a key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
+use super::password_sources::password_variables;
 use super::rendering::secret_data;
 use crate::failure::Failure;
 use crate::identity::ObjectRef;
+use crate::json::merge;
 use crate::package::document::join;
 use crate::reason::Code;
 use crate::sensitive::{is_password_name, is_secret_name, is_secret_variable, is_secret_variable_name};
@@ -21,6 +24,8 @@ mod tests;
 pub struct Contents<'a> {
     /// The effective settings.
     pub settings: &'a Value,
+    /// The values beneath them.
+    pub defaults: Map<String, Value>,
     /// The objects, with those of Helm hooks.
     pub objects: BTreeMap<&'a ObjectRef, &'a Value>,
 }
@@ -45,7 +50,7 @@ pub struct Rollback<'a> {
     pub later: Vec<LaterRevision<'a>>,
     /// JSON pointers of the settings that are secret by their source or their schema.
     pub secret_settings: BTreeSet<String>,
-    /// The `SECRET/KEY` entries in which it keeps the current value.
+    /// The `SECRET/KEY` and `WORKLOAD/VARIABLE` entries in which it keeps the current value.
     pub kept: Vec<String>,
     /// Today's settings, if a user has asked for the rollback. A password that they have again is not retired.
     pub requested: Option<&'a Value>,
@@ -76,12 +81,14 @@ impl Rollback<'_> {
     pub fn uncertain_objects(&self) -> BTreeSet<&ObjectRef> {
         let mut uncertain = BTreeSet::new();
         for revision in self.later.iter().filter(|it| !it.is_applied) {
-            let settings = self.settings_of(revision.contents.settings);
+            let settings = self.values_of(&revision.contents);
             for (target, object) in &revision.contents.objects {
                 let mut all = self.later.iter().map(|it| &it.contents).chain([&self.target]);
                 let mut passwords = settings.values().filter(|it| it.secrecy == Secrecy::Password);
                 if all.any(|it| it.objects.get(target) != Some(object))
-                    && (target.gvk.is_core("Secret") || passwords.any(|it| has_text(object, &it.text)))
+                    && (target.gvk.is_core("Secret")
+                        || !password_variables(object).is_empty()
+                        || passwords.any(|it| has_text(object, &it.text)))
                 {
                     uncertain.insert(*target);
                 }
@@ -93,13 +100,15 @@ impl Rollback<'_> {
     /// `live` has those of the [`Self::uncertain_objects`] that exist.
     ///
     /// # Errors
-    /// `RollbackUndoesRotation`, with the Secret keys and the settings.
+    /// `RollbackUndoesRotation`, with the Secret keys, the settings and the variables.
     pub fn check(&self, live: &BTreeMap<ObjectRef, Value>) -> Result<(), Failure> {
         let restored = self.settings_of(self.target.settings);
         let later = Vec::from_iter(self.later.iter().map(|it| (it, self.settings_of(it.contents.settings))));
         let requested = self.requested.map(|it| self.settings_of(it)).unwrap_or_default();
         let history = History { rollback: self, restored, later, requested, live };
-        let replaced = [history.replaced_keys(), history.replaced_settings()].concat();
+        let settings = BTreeSet::from_iter(history.replaced_settings().into_iter().chain(history.replaced_defaults()));
+        let settings = Vec::from_iter(settings.iter().map(|it| format!("setting {it}")));
+        let replaced = [history.replaced_keys(), settings, history.replaced_variables()].concat();
         if replaced.is_empty() {
             return Ok(());
         }
@@ -109,6 +118,25 @@ impl Rollback<'_> {
             "to keep the current passwords, upgrade to the version and the other settings of that revision; to return to the \
              earlier ones, first give them in an upgrade or put them back into their source, and then roll back",
         ))
+    }
+
+    /// The entries of [`Self::kept`] for a target that is rendered anew: those whose value is not that of `recorded`.
+    #[must_use]
+    pub fn entries_newer_than(&self, recorded: &Contents<'_>) -> Vec<String> {
+        let mut entries = Vec::new();
+        for (target, object) in &self.target.objects {
+            let earlier = recorded.objects.get(target).map(|it| named_values(it)).unwrap_or_default();
+            let newer = named_values(object).into_iter().filter(|(name, value)| earlier.get(name) != Some(value));
+            entries.extend(newer.map(|(name, _)| format!("{}/{name}", target.name)));
+        }
+        entries
+    }
+
+    /// The settings over the defaults.
+    fn values_of(&self, contents: &Contents<'_>) -> Settings {
+        let mut values = Value::Object(contents.defaults.clone());
+        merge(&mut values, contents.settings);
+        self.settings_of(&values)
     }
 
     fn settings_of(&self, document: &Value) -> Settings {
@@ -169,20 +197,71 @@ struct History<'a> {
 }
 
 impl History<'_> {
-    /// The settings with the name of a password. They count wherever they go: into a hash, a variable, or a hook.
+    /// The pointers of settings with the name of a password. They count wherever they go: into a hash, a variable, or a hook.
     fn replaced_settings(&self) -> Vec<String> {
-        let is_restored = |text: &str| self.rollback.target.objects.values().any(|it| has_text(it, text));
-        let is_live = |text: &str| self.live.values().any(|it| has_text(it, text));
         let is_retired = |pointer: &str, old: &Setting| {
-            let written = self.later.iter().find(|(revision, settings)| {
-                settings.get(pointer).is_some_and(|new| {
-                    revision.is_applied || (is_live(&new.text) && (new.text == old.text || !is_restored(&new.text)))
-                })
-            });
+            let written = self.last_written(&self.later, pointer, old);
             written.is_some_and(|(_, settings)| self.replacement(pointer, old, settings).is_some())
         };
-        let passwords = self.restored.iter().filter(|(_, it)| it.secrecy == Secrecy::Password);
-        passwords.filter(|(pointer, old)| is_retired(pointer, old)).map(|(it, _)| format!("setting {it}")).collect()
+        passwords(&self.restored).filter(|(pointer, old)| is_retired(pointer, old)).map(|it| it.0.clone()).collect()
+    }
+
+    /// The same where a default stands in for a setting. Most defaults are never used, so the objects have to show the exchange,
+    /// unless a user has given a password that no object shows.
+    fn replaced_defaults(&self) -> Vec<String> {
+        let Rollback { target, later, kept, .. } = self.rollback;
+        let later = Vec::from_iter(later.iter().map(|it| (it, self.rollback.values_of(&it.contents))));
+        let is_retired = |pointer: &str, old: &Setting| {
+            let Some((revision, values)) = self.last_written(&later, pointer, old) else { return false };
+            let Some(new) = self.replacement(pointer, old, values) else { return false };
+            let written = &revision.contents;
+            if written.strings_with(new, kept).is_empty() {
+                return written.settings.pointer(pointer).is_some();
+            }
+            target.has_more_of(&old.text, written, kept) && written.has_more_of(new, target, kept)
+        };
+        let restored = self.rollback.values_of(target);
+        passwords(&restored).filter(|(pointer, old)| is_retired(pointer, old)).map(|it| it.0.clone()).collect()
+    }
+
+    /// The newest of these revisions whose value of a setting has reached the cluster.
+    fn last_written<'a, 'r>(
+        &self,
+        later: &'a [(&'r LaterRevision<'r>, Settings)],
+        pointer: &str,
+        old: &Setting,
+    ) -> Option<&'a (&'r LaterRevision<'r>, Settings)> {
+        let is_restored = |text: &str| self.rollback.target.objects.values().any(|it| has_text(it, text));
+        let is_live = |text: &str| self.live.values().any(|it| has_text(it, text));
+        later.iter().find(|(revision, settings)| {
+            settings.get(pointer).is_some_and(|new| {
+                revision.is_applied || (is_live(&new.text) && (new.text == old.text || !is_restored(&new.text)))
+            })
+        })
+    }
+
+    /// The variables with the name of a password, whose value may be in no setting, but in a template or a patch.
+    fn replaced_variables(&self) -> Vec<String> {
+        let mut entries = Vec::new();
+        for (target, workload) in &self.rollback.target.objects {
+            for (name, restored) in password_variables(workload) {
+                let value_in = |workload: &Value| password_variables(workload).get(name).map(|it| (*it).to_owned());
+                let live = self.live.get(*target).and_then(value_in);
+                let written = self.rollback.later.iter().find_map(|revision| {
+                    let value = value_in(revision.contents.objects.get(target)?);
+                    value.filter(|it| revision.is_applied || live.as_ref() == Some(it))
+                });
+                let is_requested =
+                    |new: &str| has_setting(&self.requested, restored) && !has_setting(&self.requested, new);
+                let entry = format!("{}/{name}", target.name);
+                if written.is_some_and(|it| it != restored && !is_requested(&it))
+                    && !self.rollback.kept.contains(&entry)
+                {
+                    entries.push(format!("variable {entry}"));
+                }
+            }
+        }
+        entries
     }
 
     /// What `settings` have in place of a restored setting, unless it is the same or is requested again.
@@ -245,15 +324,61 @@ fn has_setting(settings: &Settings, text: &str) -> bool {
     settings.values().any(|it| it.text == text)
 }
 
-/// Whether a text is part of a string in an object, or of the data of a Secret.
+fn passwords(settings: &Settings) -> impl Iterator<Item = (&String, &Setting)> {
+    settings.iter().filter(|(_, it)| it.secrecy == Secrecy::Password)
+}
+
+/// The keys of a Secret, or the password variables of a workload.
+fn named_values(object: &Value) -> BTreeMap<&str, Vec<u8>> {
+    if object["kind"] == "Secret" {
+        return secret_data(object);
+    }
+    password_variables(object).into_iter().map(|(name, value)| (name, value.as_bytes().to_vec())).collect()
+}
+
+impl Contents<'_> {
+    /// Leaves out the `kept` entries of Secrets.
+    fn strings_with(&self, text: &str, kept: &[String]) -> Vec<String> {
+        let mut strings = Vec::new();
+        for (target, object) in &self.objects {
+            if !target.gvk.is_core("Secret") {
+                strings.extend(strings_with(object, text));
+                continue;
+            }
+            let data =
+                secret_data(object).into_iter().filter(|(key, _)| !kept.contains(&format!("{}/{key}", target.name)));
+            strings
+                .extend(data.map(|(_, it)| String::from_utf8_lossy(&it).into_owned()).filter(|it| it.contains(text)));
+        }
+        strings
+    }
+
+    /// Whether its objects have a string with this text more often than those of `other`.
+    fn has_more_of(&self, text: &str, other: &Contents<'_>, kept: &[String]) -> bool {
+        let mut surplus = BTreeMap::<String, i64>::new();
+        for (strings, step) in [(self.strings_with(text, kept), 1), (other.strings_with(text, kept), -1)] {
+            for string in strings {
+                *surplus.entry(string).or_default() += step;
+            }
+        }
+        surplus.into_values().any(|it| it > 0)
+    }
+}
+
 fn has_text(value: &Value, text: &str) -> bool {
+    !strings_with(value, text).is_empty()
+}
+
+/// The strings of an object, or the data of a Secret, that a text is part of.
+fn strings_with(value: &Value, text: &str) -> Vec<String> {
     match value {
         Value::Object(_) if value["kind"] == "Secret" => {
-            secret_data(value).values().any(|it| String::from_utf8_lossy(it).contains(text))
+            let data = secret_data(value).into_values().map(|it| String::from_utf8_lossy(&it).into_owned());
+            data.filter(|it| it.contains(text)).collect()
         }
-        Value::Object(map) => map.values().any(|it| has_text(it, text)),
-        Value::Array(items) => items.iter().any(|it| has_text(it, text)),
-        Value::String(found) => found.contains(text),
-        _ => false,
+        Value::Object(map) => map.values().flat_map(|it| strings_with(it, text)).collect(),
+        Value::Array(items) => items.iter().flat_map(|it| strings_with(it, text)).collect(),
+        Value::String(found) if found.contains(text) => vec![found.clone()],
+        _ => Vec::new(),
     }
 }

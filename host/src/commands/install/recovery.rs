@@ -218,7 +218,8 @@ pub(super) async fn through_operator(
     with_outcome(Report { hint: None, ..failure }, outcome)
 }
 
-/// Requests the rollback. If the earlier spec was applied, the Application gets it back; otherwise the rollback holds.
+/// Requests the rollback. The Application gets its earlier spec back if that was applied, and is known to put back no password.
+/// Otherwise the rollback holds.
 async fn restore(
     session: &Session,
     request: &Request<'_>,
@@ -231,15 +232,20 @@ async fn restore(
     let target = base.or_else(|| last_success(&statuses)).and_then(|base| rollback_target(&statuses, base));
     // An operator of 0.1.2 or earlier reports a rollback later than the release record does.
     let is_applied = |it: &&Value| has_applied_spec(it) && earlier.held_rollback().is_none();
-    let applied = earlier.application.as_ref().filter(is_applied);
+    let mut applied = earlier.application.as_ref().filter(is_applied);
     if target.is_none() && applied.is_none() {
         return Ok(format!("{NO_TARGET}; the Application stays, and the operator retries by itself"));
     }
     if let Some(revision) = target.filter(|_| applied.is_some()) {
         // The operator would refuse the rollback too, and then apply the earlier spec with its passwords.
-        let history = ask_if_allowed(session, session.cluster.release_history(&earlier.id)).await?.unwrap_or_default();
-        let check = async { Ok(Box::pin(check_automatic_rollback(&session.cluster, &history, revision)).await?) };
-        session.within(check).await?;
+        match ask_if_allowed(session, session.cluster.release_history(&earlier.id)).await? {
+            Some(history) => {
+                let check =
+                    async { Ok(Box::pin(check_automatic_rollback(&session.cluster, &history, revision)).await?) };
+                session.within(check).await?;
+            }
+            None => applied = None,
+        }
     }
     let extent = if applied.is_some() { UndoExtent::Spec } else { UndoExtent::Objects };
     let spec = &applied.unwrap_or(live)["spec"];

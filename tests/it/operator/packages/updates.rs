@@ -150,6 +150,32 @@ async fn an_automatic_rollback_keeps_a_pvc_that_only_the_failed_version_has() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_automatic_rollback_does_not_put_back_the_password_of_the_earlier_version() {
+    let env = OperatorEnv::new().await;
+    let version = |version: &str, password: &str| {
+        let secret = object("v1", "Secret", "login").set("/data", json!({"password": password}));
+        plain("shop", version, "").with("templates/login.yaml", &secret.0.to_string())
+    };
+    let check = job("check").hook("post-upgrade").run("fail").0.to_string();
+    env.publish(&version("1.0.0", "cmV0aXJlZA=="));
+    env.publish(&version("2.0.0", "Y3VycmVudA==").with("templates/check.yaml", &check));
+    env.publish(&version("1.0.1", "Y3VycmVudA=="));
+    env.install("a", "shop", json!({})).await;
+    env.change("a", json!({"autoRollback": {"enabled": true}})).await;
+    let _operator = env.operator(&[]).await;
+    runs(&env, "1.0.0").await;
+    env.change("a", json!({"packageVersion": "2.0.0"})).await;
+    env.fails_with("a", "RollbackUndoesRotation").await;
+
+    env.change("a", json!({"packageVersion": "1.0.1"})).await;
+    runs(&env, "1.0.1").await;
+    let history = env.cluster.release_history(&env.id("a")).await.unwrap();
+    let mut since_upgrade = history.iter().map(|it| it.package.1.as_str()).skip_while(|it| *it == "1.0.0");
+    assert!(since_upgrade.all(|it| it != "1.0.0"));
+    assert_eq!(env.object("v1", "Secret", "login").await["data"]["password"], "Y3VycmVudA==");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn attachments_for_the_failed_version_do_not_block_an_automatic_rollback() {
     let env = OperatorEnv::new().await;
     env.configure(&json!({}), &json!([{"packages": ["*"], "asRequested": true, "attachments": "Allowed"}]));

@@ -5,6 +5,7 @@ use super::*;
 #[derive(Clone)]
 struct Stored {
     settings: Value,
+    defaults: Map<String, Value>,
     objects: Vec<(ObjectRef, Value)>,
     is_applied: bool,
 }
@@ -14,7 +15,18 @@ impl Stored {
     fn new(settings: Value, data: &Value) -> Self {
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "stringData": data});
         let objects = Vec::from_iter((!data.is_null()).then(|| (ObjectRef::of(&secret).unwrap(), secret)));
-        Self { settings, objects, is_applied: true }
+        Self { settings, defaults: Map::new(), objects, is_applied: true }
+    }
+
+    fn with_default(self, password: &str) -> Self {
+        Self { defaults: Map::from_iter([("password".to_owned(), password.into())]), ..self }
+    }
+
+    fn with_variable(mut self, name: &str, value: &str) -> Self {
+        let spec = json!({"containers": [{"env": [{"name": name, "value": value}]}]});
+        let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "app"}, "spec": spec});
+        self.objects.push((ObjectRef::of(&pod).unwrap(), pod));
+        self
     }
 
     fn unfinished(self) -> Self {
@@ -22,7 +34,8 @@ impl Stored {
     }
 
     fn contents(&self) -> Contents<'_> {
-        Contents { settings: &self.settings, objects: self.objects.iter().map(|(target, it)| (target, it)).collect() }
+        let objects = self.objects.iter().map(|(target, it)| (target, it)).collect();
+        Contents { settings: &self.settings, defaults: self.defaults.clone(), objects }
     }
 }
 
@@ -123,4 +136,62 @@ fn a_source_that_changes_while_no_object_has_its_value_retires_it() {
     assert_eq!(verdict(&without_secret, "retired"), "");
     // The new value has not reached the Secret.
     assert_eq!(verdict(&target, "current"), "");
+}
+
+#[test]
+fn a_default_counts_only_if_the_rollback_would_use_it_in_place_of_another_password() {
+    let url = |settings: Value, word: &str| Stored::new(settings, &json!({"url": format!("db://admin:{word}@db")}));
+    let of_chart = |word: &str| url(json!({}), word).with_default(word);
+    let of_user = |word: &str| url(json!({"password": word}), word).with_default("admin");
+    let unused = |word: &str| Stored::new(json!({}), &json!({"user": "admin"})).with_default(word);
+    let of_hook = |word: &str| Stored::new(json!({}), &json!({"keptPassword": word})).with_default(word);
+    let hashed = Stored::new(json!({"password": "current"}), &json!({"auth": "2e"})).with_default("admin");
+    let switched_on = Stored::new(json!({"password": "current"}), &json!({"user": "admin", "url": "current"}));
+    for (old, new, is_refused) in [
+        (of_chart("admin"), of_user("current"), true),
+        (of_chart("retired"), of_chart("current"), true),
+        (of_user("retired"), of_chart("admin"), true),
+        (unused("admin"), hashed, true),
+        (of_chart("admin"), of_user("admin"), false),
+        (of_hook("retired"), of_hook("current"), false),
+        (unused("retired"), unused("current"), false),
+        (unused("admin"), switched_on.with_default("admin"), false),
+        (of_user("given"), unused("placeholder"), false),
+    ] {
+        let expected = if is_refused { "setting /password" } else { "" };
+        assert_eq!(replaced(&[old.clone(), new.clone()], &new, None), expected, "{:?} {:?}", old.objects, new.objects);
+    }
+    let failed = [of_chart("retired"), of_chart("current").unfinished()];
+    assert_eq!(failed.each_ref().map(|live| replaced(&failed, live, None)), ["", "setting /password"]);
+}
+
+#[test]
+fn a_variable_counts_even_if_no_setting_has_its_value() {
+    let pod = |name, value| Stored::new(json!({}), &Value::Null).with_variable(name, value);
+    for (name, old, new, expected) in [
+        ("DB_PASSWORD", "retired", "current", "variable app/DB_PASSWORD"),
+        ("DB_PASSWORD", "same", "same", ""),
+        ("DB_HOST", "first", "second", ""),
+        ("TLS_SECRET", "first", "second", ""),
+        ("ALLOW_EMPTY_PASSWORD", "yes", "no", ""),
+    ] {
+        assert_eq!(replaced(&[pod(name, old), pod(name, new)], &pod(name, new), None), expected, "{name}");
+    }
+    let failed = [pod("DB_PASS", "retired"), pod("DB_PASS", "current").unfinished()];
+    assert_eq!(failed.each_ref().map(|live| replaced(&failed, live, None)), ["", "variable app/DB_PASS"]);
+}
+
+#[test]
+fn a_new_render_of_the_earlier_version_puts_back_only_what_that_version_had() {
+    let data = |user: &str| Stored::new(json!({}), &json!({"rootPassword": "of the chart", "password": user}));
+    let (recorded, rendered) = (data("retired"), data("rotated"));
+    let rollback = Rollback {
+        revision: 1,
+        target: rendered.contents(),
+        later: Vec::new(),
+        secret_settings: BTreeSet::new(),
+        kept: Vec::new(),
+        requested: None,
+    };
+    assert_eq!(rollback.entries_newer_than(&recorded.contents()), ["db/password"]);
 }

@@ -38,6 +38,7 @@ use crate::reconciler::records::edited_secrets;
 use crate::reconciler::release::helm_hooks::Retries;
 use crate::reconciler::release::manifests::{Manifests, ReleaseRenderer};
 use crate::reconciler::release::repair::preview::RepairPreview;
+use crate::reconciler::release::rollback::passwords::check_earlier_version;
 use crate::reconciler::release::stored::{self, StoredRelease};
 use crate::reconciler::release::{Release, adoption, generated, helm_hooks, lasting, passwords, rename, resumption};
 
@@ -226,6 +227,7 @@ impl Planner<'_> {
             helm_hooks::missing_request(release, &proposal.plan, &history, cause, hook_policy).filter(|_| !maintenance);
         helm_hooks::select(release, &mut proposal, &history, cause, hook_policy);
         let plan = Arc::clone(&proposal.plan);
+        Box::pin(self.check_automatic_return(&history, &plan, &rendered.chart_values)).await?;
         let follows_success = last.is_some_and(|it| it.status == ReleaseStatus::Deployed) && !is_rename;
         let may_stay = released.as_ref().is_some_and(|it| it.digest == plan.digest || it.holds_against(&plan.digest));
         let InventoryCheck { missing, prunable } = match follows_success && (may_stay || maintenance) {
@@ -288,6 +290,25 @@ impl Planner<'_> {
             changes: made.changes,
             rendered: rendered.unplanned,
         })
+    }
+
+    /// Fails if the version that an automatic rollback has selected would put back a password.
+    async fn check_automatic_return(
+        &self,
+        history: &[Record],
+        plan: &Plan,
+        values: &ChartValues,
+    ) -> Result<(), Failure> {
+        let input = &self.intent.input;
+        let version = self.package.package.manifest.version.to_string();
+        // The cause also stands for a version that `spec.update` had selected, which does not overrule the spec.
+        let is_selected = input.is_version_rolled_back()
+            || (!input.observed.rollback_cause.is_empty() && !input.observed.automatic_rollback_holds);
+        if !is_selected || history.last().is_none_or(|it| it.package.1 == version) {
+            return Ok(());
+        }
+        let settings = self.release.packages.documents().settings;
+        check_earlier_version(&self.release.env.cluster, history, &version, plan, &settings, values.to_map()).await
     }
 
     /// Without records, a release has exemptions only if it is resumed.

@@ -1,14 +1,15 @@
 //! Reads what decides whether a rollback would put back a replaced password.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Cluster, Record};
 use barbless_domain::event::{Answer, Failure};
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::reason::Code;
 use barbless_domain::release::hook_journal::ObjectStage;
 use barbless_domain::release::retired::{Contents, LaterRevision, Rollback};
-use barbless_domain::release::{HookEvent, ReleaseStatus};
-use serde_json::Value;
+use barbless_domain::release::{HookEvent, Plan, ReleaseStatus};
+use serde_json::{Map, Value};
 
 use super::inherited_identity;
 use crate::reconciler::environment::cluster_failure;
@@ -23,6 +24,33 @@ pub async fn check_automatic_rollback(cluster: &Cluster, history: &[Record], rev
         Err(Answer::Refused(failure) | Answer::Failed(failure)) => Err(failure),
         _ => Ok(()),
     }
+}
+
+/// Checks the render of a version that the operator has returned to. It follows even if the rollback itself was refused, because the
+/// current settings may have the current password. The defaults of that version do not.
+pub(in crate::reconciler::release) async fn check_earlier_version(
+    cluster: &Cluster,
+    history: &[Record],
+    version: &str,
+    plan: &Plan,
+    settings: &Value,
+    defaults: Map<String, Value>,
+) -> Result<(), Failure> {
+    let has_succeeded = |it: &Record| matches!(it.status, ReleaseStatus::Deployed | ReleaseStatus::Superseded);
+    let Some(recorded) = history.iter().rfind(|it| it.package.1 == version && has_succeeded(it)) else { return Ok(()) };
+    let hooks = plan.running_hooks().map(|(_, it)| (&it.target, &it.object));
+    let objects = plan.objects.iter().map(|it| (&it.target, &it.object)).chain(hooks).collect();
+    let later = history.iter().rev().take_while(|it| it.package.1 != version);
+    let mut rollback = Rollback {
+        revision: recorded.revision,
+        target: Contents { settings, defaults, objects },
+        later: later.map(later_revision).collect(),
+        secret_settings: secret_settings(history),
+        kept: Vec::new(),
+        requested: Some(settings),
+    };
+    rollback.kept = rollback.entries_newer_than(&restored_contents(recorded));
+    rollback.check(&live_objects(cluster, &rollback).await?)
 }
 
 /// See [`Rollback`] for `kept` and `requested`.
@@ -41,10 +69,18 @@ pub(super) async fn check(
         revision,
         target: restored_contents(target),
         later: later.map(later_revision).collect(),
-        secret_settings: history.iter().filter_map(Record::identity).flat_map(|it| it.secret_settings).collect(),
+        secret_settings: secret_settings(history),
         kept,
         requested,
     };
+    rollback.check(&live_objects(cluster, &rollback).await?).map_err(Answer::Refused)
+}
+
+fn secret_settings(history: &[Record]) -> BTreeSet<String> {
+    history.iter().filter_map(Record::identity).flat_map(|it| it.secret_settings).collect()
+}
+
+async fn live_objects(cluster: &Cluster, rollback: &Rollback<'_>) -> Result<BTreeMap<ObjectRef, Value>, Failure> {
     let mut live = BTreeMap::new();
     for target in rollback.uncertain_objects() {
         match cluster.get(target).await.map_err(cluster_failure) {
@@ -52,21 +88,22 @@ pub(super) async fn check(
             object => live.extend(object?.map(|it| (target.clone(), it))),
         }
     }
-    rollback.check(&live).map_err(Answer::Refused)
+    Ok(live)
 }
 
 fn restored_contents(record: &Record) -> Contents<'_> {
     let is_rollback = |event: &HookEvent| matches!(event, HookEvent::PreRollback | HookEvent::PostRollback);
     let hooks = record.hooks.iter().map(|it| &it.hook).filter(|it| it.events.iter().any(is_rollback));
     let objects = record.objects.iter().map(|it| (&it.target, &it.object));
-    Contents { settings: &record.settings, objects: objects.chain(hooks.map(|it| (&it.target, &it.object))).collect() }
+    let objects = objects.chain(hooks.map(|it| (&it.target, &it.object))).collect();
+    Contents { settings: &record.settings, defaults: record.chart_values(), objects }
 }
 
 fn later_revision(record: &Record) -> LaterRevision<'_> {
     let hooks = record.hooks.iter().filter(|it| it.last_run.is_some()).map(|it| (&it.hook.target, &it.hook.object));
     let objects = record.objects.iter().map(|it| (&it.target, &it.object)).chain(hooks);
     LaterRevision {
-        contents: Contents { settings: &record.settings, objects: objects.collect() },
+        contents: Contents { settings: &record.settings, defaults: record.chart_values(), objects: objects.collect() },
         is_applied: matches!(record.status, ReleaseStatus::Deployed | ReleaseStatus::Superseded)
             || record.hook_journal().objects == ObjectStage::Applied,
     }
