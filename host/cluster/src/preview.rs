@@ -34,7 +34,7 @@ use crate::live_objects::LiveMemory;
 use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
 use crate::release::{
-    claimed_by, foreign_owner, is_immutable, is_job, is_updated_in_place, must_be_ours, other_release,
+    claimed_by, foreign_owner, is_immutable, is_job, is_replaceable, is_updated_in_place, must_be_ours, other_release,
     owner_before_deletion, owner_by_label, with_creator,
 };
 use crate::request::Target;
@@ -397,7 +397,7 @@ impl Look<'_> {
                 let directives = seen.after.as_ref().map(Directives::of).unwrap_or_default();
                 let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable);
                 let may = match seen.role {
-                    Role::Object => asked || self.cluster.is_replaceable(target, seen.before.as_ref()).await,
+                    Role::Object => asked || is_replaceable(target, seen.before.as_ref()),
                     Role::Hook(_) => asked || is_job(target) || target.gvk.is_core("Pod"),
                     Role::Definition | Role::Dropped | Role::Kept => false,
                 };

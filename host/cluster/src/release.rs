@@ -43,9 +43,10 @@ mod protect_claims;
 mod recreate;
 mod remove;
 mod resize;
+mod running_jobs;
 mod waiter;
 
-pub(crate) use apply::{is_immutable, is_job};
+pub(crate) use apply::{is_immutable, is_job, is_replaceable};
 pub(crate) use data_loss::{ClaimLists, DataLossFinder};
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};

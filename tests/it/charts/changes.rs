@@ -33,6 +33,7 @@ in_both_modes!(
     a_migration_that_outlasts_its_command_runs_once,
     a_newer_change_does_not_replace_a_migration_that_has_outlasted_its_timeout,
     a_time_to_live_begins_once_the_result_is_recorded,
+    a_change_waits_for_an_ordinary_job_that_it_renames_changes_or_drops,
     a_conflict_fails_a_rollback_and_an_upgrade_can_follow,
     a_failed_atomic_upgrade_withdraws_its_rotation
 );
@@ -100,6 +101,31 @@ async fn a_newer_change_does_not_replace_a_migration_that_has_outlasted_its_time
     finish_job(env, "migrate").await;
     fixture.upgrade("--set migration=succeed --timeout 5m", 0).await;
     assert_ne!(uid().await, first);
+}
+
+async fn a_change_waits_for_an_ordinary_job_that_it_renames_changes_or_drops(mode: Mode) {
+    let template = "{{ with .Values.job }}{apiVersion: batch/v1, kind: Job, metadata: {name: {{ . }}, annotations: \
+        {werf.io/track-termination-mode: NonBlocking, devcluster.barbless.dev/run: hang}}, \
+        spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: {{ $.Values.image | default `c` }} }]}}}}{{ end }}";
+    let fixture = installed(mode, &[("templates/job.yaml", template)]).await;
+    let env = &fixture.env;
+    let uid = async || env.object("batch/v1", "Job", "first").await["metadata"]["uid"].take();
+    fixture.upgrade("--set job=first", 0).await;
+    eventually("its container", async || {
+        let pods = env.list("Pod", "job-name=first").await;
+        let runs = pods.iter().any(|it| it["status"]["containerStatuses"][0]["state"]["running"].is_object());
+        runs.then_some(()).ok_or_else(|| json!(pods).to_string())
+    })
+    .await;
+    let first = uid().await;
+    for values in ["job=first,image=other", "word=none", "job=second"] {
+        fixture.upgrade(&format!("--set {values} --timeout 5s"), 4).await;
+        assert_eq!((jobs(env).await, uid().await), (vec!["first".to_owned()], first.clone()), "{values}");
+    }
+
+    finish_job(env, "first").await;
+    fixture.upgrade("--set job=second --timeout 5m", 0).await;
+    assert_eq!(jobs(env).await, ["second"]);
 }
 
 async fn a_time_to_live_begins_once_the_result_is_recorded(mode: Mode) {

@@ -14,7 +14,6 @@ use barbless_domain::release::{
 };
 use serde_json::{Value, json};
 
-use super::pods::runs_container;
 use super::precondition::{only_over, uid};
 use super::{Ended, Progress, ReleaseError, Run, with_creator};
 use crate::discovery::Resource;
@@ -55,19 +54,6 @@ impl crate::Cluster {
             }
             tokio::time::sleep(CONFLICT_PAUSE * count).await;
         }
-    }
-
-    /// Whether an object with a changed immutable field is recreated without an annotation that asks for it. The new form of a
-    /// Job has to run, but nothing cuts off one that is at work. What a Helm hook has left is recreated like that hook.
-    pub(crate) async fn is_replaceable(&self, target: &ObjectRef, live: Option<&Value>) -> bool {
-        if is_job(target) {
-            let Some(job) = live.filter(|it| it["status"]["active"].as_u64() > Some(0)) else { return true };
-            let pods = Box::pin(self.pods_of(target, metadata(job, "uid").unwrap_or_default()));
-            return pods.await.is_ok_and(|it| !it.iter().any(runs_container));
-        }
-        let is_of_hook =
-            live.is_some_and(|it| it["metadata"]["annotations"]["helm.sh/hook"].is_string() && !is_kept(it));
-        is_of_hook && (target.gvk.is_core("Secret") || target.gvk.is_core("ConfigMap"))
     }
 
     /// Gives the replica count of a new object to a manager of its own, so that later applies do not reset it.
@@ -118,6 +104,7 @@ impl Run<'_> {
                 return Ok(Ended::left("its resource policy says that it is not changed"));
             }
             _ if is_permanent(self.application(), target) => return self.define(step, target, object, before).await,
+            None if is_job(target) => Box::pin(self.await_dropped_jobs(step)).await?,
             // All objects of a kind would go with its definition.
             Some(live)
                 if directives.delete_policies.contains(&DeletePolicy::BeforeHookCreation)
@@ -137,7 +124,7 @@ impl Run<'_> {
             before = resized.as_ref();
         }
         let asked = directives.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable)
-            || self.cluster.is_replaceable(target, before).await;
+            || is_replaceable(target, before);
         let may_recreate = asked && !policies.contains(&ResourcePolicy::SkipRecreate);
         let applied = match directives.replicas_on_creation {
             Some(replicas) => self.apply_replicas(step, target, object, before, replicas, may_recreate).await?,
@@ -402,6 +389,13 @@ impl Run<'_> {
     pub(super) async fn served(&self, target: &ObjectRef) -> Result<Resource, ReleaseError> {
         Ok(self.cluster.resolve_new(&target.gvk).await?)
     }
+}
+
+/// Whether an object with a changed immutable field is recreated without an annotation that asks for it. The new form of a Job
+/// has to run. What a Helm hook has left is recreated like that hook.
+pub(crate) fn is_replaceable(target: &ObjectRef, live: Option<&Value>) -> bool {
+    let is_of_hook = live.is_some_and(|it| it["metadata"]["annotations"]["helm.sh/hook"].is_string() && !is_kept(it));
+    is_job(target) || (is_of_hook && (target.gvk.is_core("Secret") || target.gvk.is_core("ConfigMap")))
 }
 
 pub(crate) fn is_job(target: &ObjectRef) -> bool {

@@ -23,7 +23,7 @@ use tokio::sync::{OnceCell, mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::deploy::{Moment, ReleaseRecorder};
-use super::waiter::{Ask, Goal, Verdict, Waiter, Waiting, Wanted, established, finalizers};
+use super::waiter::{Ask, Goal, Verdict, Waiter, Waiting, Wanted, established, finalizers, still_runs};
 use super::{Change, Ended, Progress, ReleaseError, ReleaseOptions, Remaining, Run};
 use crate::Cluster;
 use crate::error::Error;
@@ -519,7 +519,10 @@ impl<'r> PlanExecutor<'r> {
                 let work = async move {
                     let ended = match cause {
                         DeleteCause::Succeeded => run.delete_finished(target, uid, *propagation).await,
-                        DeleteCause::Dropped => run.delete(target, *propagation).await,
+                        DeleteCause::Dropped => match run.await_dropped_job(id, target).await {
+                            Ok(()) => run.delete(target, *propagation).await,
+                            Err(error) => Err(error),
+                        },
                         DeleteCause::Removed => {
                             run.removal_begins().await;
                             run.delete(target, *propagation).await
@@ -586,7 +589,7 @@ impl<'r> PlanExecutor<'r> {
                 Readiness::Waiting(why) | Readiness::Failed(why) => why,
             },
             (Goal::Ready | Goal::Present, _) => "it is not ready".to_owned(),
-            (Goal::Ended { .. }, _) => "it has not finished".to_owned(),
+            (Goal::Ended { .. } | Goal::Stopped { .. }, _) => "it has not finished".to_owned(),
             (Goal::Gone { .. }, _) => "it still exists".to_owned(),
             (Goal::Established, _) => "it is not established".to_owned(),
         };
@@ -608,6 +611,7 @@ impl<'r> PlanExecutor<'r> {
         self.answers.insert(self.asks, (step, done));
         let why = match goal {
             Goal::Gone { .. } => format!("{target} still exists"),
+            Goal::Stopped { .. } => still_runs(&target),
             _ => format!("{target} is not ready"),
         };
         self.execution.waiting(step, &why);
@@ -895,6 +899,10 @@ impl<'r> PlanExecutor<'r> {
             run.chronicle.write(Moment::JournalChanged).await;
             for todo in self.execution.clean_up() {
                 let target = &todo.target;
+                let is_object = run.plan.objects.iter().any(|it| it.target == *target);
+                if is_object && !matches!(run.running_job(target).await, Ok(None)) {
+                    continue;
+                }
                 let uid = self.applied.get(target).and_then(|it| metadata(it, "uid")).map(str::to_owned);
                 match run.delete_applied(target, uid, todo.propagation).await {
                     Ok(Ended { outcome: Outcome::Deleted, .. }) => {

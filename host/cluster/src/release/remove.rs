@@ -140,6 +140,9 @@ impl Run<'_> {
         if is_kept(live) && Directives::of(live).ownership == barbless_domain::release::Ownership::Release {
             return Err(failed("it must be recreated, and its resource policy keeps it".to_owned()));
         }
+        if self.plan.objects.iter().any(|it| it.target == *target) {
+            self.await_job(step, target).await?;
+        }
         let ended = self.delete_applied(target, metadata(live, "uid").map(str::to_owned), propagation).await?;
         match (ended.outcome, ended.deleted) {
             (Outcome::Left(why), _) => Err(failed(why)),

@@ -47,6 +47,11 @@ pub(super) enum Goal {
         /// Uid of the object that was applied.
         uid: String,
     },
+    /// The Job with this uid has ended in any way, or is gone.
+    Stopped {
+        /// Uid of the Job that was found running.
+        uid: String,
+    },
     /// The object with this uid is gone.
     Gone {
         /// Uid of the object that was deleted.
@@ -197,7 +202,7 @@ impl<'a> Waiter<'a> {
         }
         let known = self.watches.get(&watched).filter(|known| known.synced);
         let known = known.map(|known| known.objects.get(&wanted.target.name).cloned());
-        let is_going = matches!(wanted.goal, Goal::Gone { .. });
+        let is_going = matches!(wanted.goal, Goal::Gone { .. } | Goal::Stopped { .. });
         self.targets.insert(who, Target { wanted, active: Instant::now() });
         match known {
             None => None,
@@ -228,7 +233,7 @@ impl<'a> Waiter<'a> {
             // A namespace can have thousands of these.
             Goal::Gone { .. } if gvk.is_core("Secret") || gvk.is_core("ConfigMap") => Selection::Named(name.clone()),
             // Whoever takes the label off does not make it be gone.
-            Goal::Gone { .. } | Goal::Established => Selection::All,
+            Goal::Gone { .. } | Goal::Stopped { .. } | Goal::Established => Selection::All,
             Goal::Ready if own() && self.can_resume(wanted) => Selection::OnlyOwn(name.clone()),
             Goal::Ready | Goal::Ended { .. } if own() => Selection::Own,
             Goal::Ready | Goal::Ended { .. } => Selection::All,
@@ -406,6 +411,12 @@ impl<'a> Waiter<'a> {
             // An object of the same name that came later is not ours to wait for.
             (Goal::Gone { uid: wanted }, Some(_)) if deleted && uid != Some(wanted) => return None,
             (Goal::Gone { .. }, _) => Verdict::Done,
+            (Goal::Stopped { uid: running }, Some(object))
+                if uid == Some(running) && !deleted && matches!(outcome(object), Verdict::Pending(_)) =>
+            {
+                Verdict::Pending(still_runs(&wanted.target))
+            }
+            (Goal::Stopped { .. }, _) => Verdict::Done,
             (Goal::Ended { uid: wanted }, Some(object)) => match outcome(object) {
                 _ if uid != Some(wanted) && deleted => return None,
                 _ if uid != Some(wanted) => Verdict::Failed("it was deleted while running".to_owned()),
@@ -569,6 +580,11 @@ impl Run<'_> {
 /// Whether the Pods of what is waited for say how it fares.
 fn hangs_on_pods(wanted: &Wanted) -> bool {
     runs_pods(&wanted.target.gvk.kind) && matches!(wanted.goal, Goal::Ready | Goal::Ended { .. })
+}
+
+/// Why a change waits for [`Goal::Stopped`].
+pub(super) fn still_runs(job: &ObjectRef) -> String {
+    format!("{job} of an earlier revision still runs; to cut it off, delete it")
 }
 
 impl Target {
