@@ -161,6 +161,23 @@ async fn a_newer_change_waits_for_a_running_migration_and_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_migration_that_is_deleted_between_two_attempts_waits_for_a_request() {
+    let fixture = installed(Mode::Operator, &[MIGRATION]).await;
+    let env = &fixture.env;
+    env.change("web", json!({"settings": {"migration": "hang"}, "release": {"timeout": "10s"}})).await;
+    let job = started_job(env).await;
+    change_has(env, "phase", "Retrying").await;
+    env.send("DELETE", "apis/batch/v1", &format!("jobs/{job}"), &json!({"propagationPolicy": "Background"}))
+        .await
+        .unwrap();
+    env.fails_with("web", "RetriesExceeded").await;
+    assert_eq!(jobs(env).await.pop(), None);
+
+    run(env, "retry web", 0).await;
+    assert_ne!(started_job(env).await, job);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_migration_whose_pod_cannot_start_is_replaced_at_once() {
     let fixture = installed(Mode::Operator, &[MIGRATION]).await;
     let env = &fixture.env;

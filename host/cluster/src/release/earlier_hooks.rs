@@ -55,6 +55,7 @@ impl Run<'_> {
                 }
                 (self.last_state_of(attempt, run, relation).await?, Sighting::Running)
             }
+            RunState::Gone => (self.chronicle.journal().state_without_object(run), Sighting::Stopped),
             state if run.is_overtaken => (state, Sighting::Overtaken),
             state => (state, Sighting::Stopped),
         };
@@ -80,6 +81,8 @@ impl Run<'_> {
             }
             Decision::Replace { uid } => {
                 self.tell(Progress::Deleting { target: target.clone() });
+                self.chronicle.journal().identify(target, None);
+                self.chronicle.write(Moment::JournalChanged).await;
                 self.delete_applied(target, Some(uid), Propagation::Background).await?;
             }
             Decision::Forget => self.cluster.let_expire(run, &self.options.manager, |_| true).await,
@@ -155,9 +158,10 @@ impl Run<'_> {
         }
         show_wait(None);
         Ok(match relation.while_waiting(seen) {
-            // As in the attempt that has started it. Its UID is gone, and the time tells it from other failures.
+            // As in the attempt that has started it. Without its UID, the time tells it from other failures.
             RunState::Gone if relation.is_same_work() => {
-                RunState::Failed { uid: now().0.to_string(), why: "it was deleted while running".to_owned() }
+                let uid = run.uid.clone().unwrap_or_else(|| now().0.to_string());
+                RunState::Failed { uid, why: "it was deleted while running".to_owned() }
             }
             state => state,
         })

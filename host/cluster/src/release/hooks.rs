@@ -78,9 +78,12 @@ impl Run<'_> {
         }
         let anew = hook.runs_once() || hook.delete_policies.contains(&DeletePolicy::BeforeCreationIfImmutable);
         let (outcome, after) = self.apply_object(step, target, &object, before.as_ref(), anew).await?;
-        // Until now, the result of an earlier run could have been taken for that of this one.
-        if let Some(attempt) = journaled.filter(|_| before.is_some()) {
-            self.add_to_journal(attempt, event, hook);
+        if let Some(attempt) = journaled {
+            // Until now, the result of an earlier run could have been taken for that of this one.
+            if before.is_some() {
+                self.add_to_journal(attempt, event, hook);
+            }
+            self.chronicle.journal().identify(target, metadata(&after, "uid"));
             self.chronicle.write(Moment::JournalChanged).await;
         }
         Ok(Ended { object: Some(after), ..Ended::of(outcome) })

@@ -36,7 +36,12 @@ pub enum RunState {
         /// Why not.
         obstacle: Obstacle,
     },
-    /// Its object does not exist, or belongs to another run.
+    /// Somebody has deleted its object before its result was known. It may have done any part of its work.
+    Deleted {
+        /// The UID of its Job or Pod.
+        uid: String,
+    },
+    /// Its object was never created, or its result is known.
     Gone,
 }
 
@@ -56,7 +61,7 @@ impl RunState {
     #[must_use]
     pub fn failure(&self) -> Option<(&str, HookStart)> {
         match self {
-            Self::Failed { uid, .. } => Some((uid, HookStart::Started)),
+            Self::Failed { uid, .. } | Self::Deleted { uid } => Some((uid, HookStart::Started)),
             Self::CannotStart { uid, obstacle: Obstacle::FailingPods(start) } => Some((uid, *start)),
             Self::CannotStart { uid, .. } => Some((uid, HookStart::NeverStarted)),
             Self::Running | Self::Succeeded | Self::Gone => None,
@@ -144,9 +149,14 @@ impl Relation {
             RunState::Failed { uid, why } if is_own_run || retries == RetryBudget::UsedUp => {
                 Decision::ReportFailure { uid, why }
             }
+            RunState::Deleted { uid } if retries == RetryBudget::UsedUp => {
+                Decision::ReportFailure { uid, why: "it was deleted before its result was known".to_owned() }
+            }
             RunState::CannotStart { .. } if retries == RetryBudget::UsedUp => Decision::ReportObstacle,
             RunState::CannotStart { uid, .. } => Decision::Replace { uid },
-            RunState::Succeeded | RunState::Failed { .. } | RunState::Gone => Decision::Forget,
+            RunState::Succeeded | RunState::Failed { .. } | RunState::Deleted { .. } | RunState::Gone => {
+                Decision::Forget
+            }
         }
     }
 }
@@ -187,6 +197,9 @@ mod tests {
         let report = Decision::ReportFailure { uid: "1".into(), why: "exit 1".into() };
         let stuck = blocked(CRASHING);
         let replace = Decision::Replace { uid: "1".into() };
+        let deleted = RunState::Deleted { uid: "1".into() };
+        let unknown =
+            Decision::ReportFailure { uid: "1".into(), why: "it was deleted before its result was known".into() };
         for (relation, state, sighting, retries, expected) in [
             (Resumed, &RunState::Running, Sighting::Running, Available, &Decision::TimeOut),
             (SameWork, &RunState::Running, Sighting::Running, Available, &Decision::TimeOut),
@@ -203,6 +216,9 @@ mod tests {
             (SameWork, &stuck, Sighting::Stopped, Available, &replace),
             (SameWork, &stuck, Sighting::Stopped, UsedUp, &Decision::ReportObstacle),
             (OtherWork, &stuck, Sighting::Running, Available, &replace),
+            (Resumed, &deleted, Sighting::Stopped, UsedUp, &unknown),
+            (SameWork, &deleted, Sighting::Stopped, UsedUp, &unknown),
+            (SameWork, &deleted, Sighting::Stopped, Available, &Decision::Forget),
             (SameWork, &RunState::Gone, Sighting::Running, UsedUp, &Decision::Forget),
         ] {
             let decision = relation.decide(state.clone(), sighting, retries);

@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
+use super::earlier_run::RunState;
 use super::request::ReleaseRequest;
 use super::{HelmHook, HookEvent};
 use crate::failure::Failure;
@@ -140,6 +141,9 @@ pub struct JournalEntry {
     pub weight: i32,
     /// Its Job or Pod.
     pub target: ObjectRef,
+    /// The UID of that object once it exists, so that its absence shows a deletion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uid: Option<String>,
     /// Until when another change waits for its first container to start.
     pub deadline: Time,
     /// If not, only its object tells how far it is.
@@ -169,6 +173,7 @@ impl JournalEntry {
             event,
             weight: hook.weight,
             target: hook.target.clone(),
+            uid: None,
             deadline,
             has_succeeded: false,
             is_overtaken: false,
@@ -207,6 +212,22 @@ impl HookJournal {
     pub fn succeed(&mut self, target: &ObjectRef) -> bool {
         let run = self.runs.iter_mut().find(|it| it.target == *target && !it.has_succeeded);
         run.map(|it| it.has_succeeded = true).is_some()
+    }
+
+    /// Notes the UID of the unfinished run with this object. `None` precedes a deletion that is not its failure.
+    pub fn identify(&mut self, target: &ObjectRef, uid: Option<&str>) {
+        for run in self.runs.iter_mut().filter(|it| it.target == *target && !it.has_succeeded) {
+            run.uid = uid.map(str::to_owned);
+        }
+    }
+
+    /// The state of a run whose object does not exist.
+    #[must_use]
+    pub fn state_without_object(&self, run: &JournalEntry) -> RunState {
+        match &run.uid {
+            Some(uid) if !self.has_result(run, uid) => RunState::Deleted { uid: uid.clone() },
+            _ => RunState::Gone,
+        }
     }
 
     /// The failures that count against a request.
@@ -399,6 +420,19 @@ mod tests {
         assert!(!journal.has_result(&journal.runs[0], "2"));
         journal.count_failure(&request(1), &target, "2", HookStart::Started, Time(1));
         assert_eq!(["2", "3"].map(|uid| journal.has_result(&journal.runs[1], uid)), [true, false]);
+    }
+
+    #[test]
+    fn a_missing_job_was_deleted_only_if_it_had_been_created_and_has_no_result() {
+        let target = job("migrate").target;
+        let run = JournalEntry::new("a", HookEvent::PreUpgrade, &job("migrate"), Time(1));
+        let mut journal = HookJournal { runs: vec![run], ..HookJournal::default() };
+        let state = |journal: &HookJournal| journal.state_without_object(&journal.runs[0]);
+        assert_eq!(state(&journal), RunState::Gone);
+        journal.identify(&target, Some("1"));
+        assert_eq!(state(&journal), RunState::Deleted { uid: "1".into() });
+        journal.count_failure(&request(1), &target, "1", HookStart::NeverStarted, Time(1));
+        assert_eq!(state(&journal), RunState::Gone);
     }
 
     #[test]
