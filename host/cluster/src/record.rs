@@ -28,6 +28,7 @@ use crate::request::label;
 
 mod attempt;
 mod chart_files;
+mod claim_uids;
 mod claimant;
 mod codec;
 mod eject;
@@ -604,6 +605,9 @@ impl Cluster {
         if let Some((attempt, last)) = self.attempt.as_ref().zip(stored.last().and_then(|it| it.record.as_ref())) {
             record.set_hook_journal(&last.journal_for(attempt, new.plan));
             record.set_secret_edits(&last.secret_edits());
+        }
+        if let Some(attempt) = &self.attempt {
+            record.take_claim_uids(&attempt.expected_claims.of_sets)?;
         }
         let payload = record.fitting()?;
         if payload.len() > RECORD_BYTES {

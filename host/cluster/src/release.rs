@@ -328,6 +328,12 @@ pub enum ReleaseError {
 }
 
 impl ReleaseError {
+    /// The next attempt asks for the approval of an empty one.
+    fn claim_deleted(claim: ObjectRef) -> Self {
+        let why = "it was deleted during the change; restore it, or accept an empty one".to_owned();
+        Self::ObjectFailed { target: Box::new(claim), why }
+    }
+
     /// Stable reason in PascalCase.
     #[must_use]
     pub fn reason(&self) -> &str {

@@ -116,13 +116,14 @@ impl DeletionRequest {
         self
     }
 
-    /// Adds PVCs that are missing or replaced, unless they are deleted.
+    /// Adds PVCs that are missing, recreated or replaced, unless they are deleted.
     pub(crate) fn with_volumes(mut self, generation: i64, mut volumes: BTreeMap<ObjectRef, VolumeRisk>) -> Self {
         volumes.retain(|claim, _| !self.tokens.contains_key(claim));
         for (claim, risk) in &volumes {
             // Not the new PVC's name: after an interruption, another one may be the first that is still to be created.
             let what = match risk {
                 VolumeRisk::Missing => "missing",
+                VolumeRisk::Recreated(uid) => uid.as_str(),
                 VolumeRisk::Replaced(_) => "replaced",
             };
             self.tokens.insert(claim.clone(), hash(&format!("{}/{generation}/{claim}/{what}", self.operation)));

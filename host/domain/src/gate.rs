@@ -18,6 +18,7 @@ use crate::grant::policy::{Exemptions, Origin, Policy, Violation};
 use crate::grant::{self, Grant};
 use crate::identity::{ApplicationId, ObjectRef};
 use crate::reason::Code;
+use crate::release::claim_uids::ExpectedClaims;
 use crate::release::claim_use::{ClaimUse, VolumeRisk};
 use crate::release::prune_protection::PruneProtection;
 use crate::release::rename::Rename;
@@ -89,6 +90,8 @@ pub struct DataAtRisk {
     pub narrowed: BTreeMap<ObjectRef, (String, Vec<String>)>,
     /// The PVCs whose data the release would no longer have, although they are not deleted.
     pub volumes: BTreeMap<ObjectRef, VolumeRisk>,
+    /// The PVCs that the release has had, whether or not they are at risk.
+    pub claims: ExpectedClaims,
     /// The value of [`crate::approval::APPROVE_DELETION`], read after the objects.
     pub annotation: String,
 }
@@ -155,6 +158,7 @@ pub struct AdmittedPlan {
     authorization: Authorization,
     deletion: DeletionVerdict,
     rename: Option<Rename>,
+    claims: ExpectedClaims,
 }
 
 impl AdmittedPlan {
@@ -174,6 +178,12 @@ impl AdmittedPlan {
     #[must_use]
     pub fn authorization(&self) -> &Authorization {
         &self.authorization
+    }
+
+    /// The PVCs whose loss was not admitted.
+    #[must_use]
+    pub fn expected_claims(&self) -> &ExpectedClaims {
+        &self.claims
     }
 
     /// See [`DeletionVerdict`].
@@ -208,8 +218,10 @@ pub fn admit(
     if let Some(confirmed) = authority.confirmed {
         confirmed.allows(&guarded_writes(&plan, findings, &at_risk))?;
     }
+    let mut claims = at_risk.claims.clone();
+    at_risk.deleted.keys().chain(at_risk.volumes.keys()).for_each(|it| claims.forget(it));
     let deletion = check_deletion(&plan, rule, at_risk)?;
-    Ok(AdmittedPlan { plan, authorization, deletion, rename: findings.rename.clone() })
+    Ok(AdmittedPlan { plan, authorization, deletion, rename: findings.rename.clone(), claims })
 }
 
 /// The writes of a plan that [`admit`] compares with a confirmed one.
@@ -407,7 +419,7 @@ fn check_data_loss(
     at_risk: DataAtRisk,
 ) -> Result<DeletionVerdict, Answer> {
     let is_empty = at_risk.is_empty();
-    let DataAtRisk { deleted, narrowed, volumes, annotation: given } = at_risk;
+    let DataAtRisk { deleted, narrowed, volumes, claims: _, annotation: given } = at_risk;
     let request = |generation| {
         DeletionRequest::new(operation, generation, deleted)
             .with_narrowed(generation, narrowed)

@@ -21,6 +21,7 @@ pub mod access;
 pub mod access_changes;
 pub mod adoption;
 pub mod cause;
+pub mod claim_uids;
 pub mod claim_use;
 pub mod claims;
 pub(crate) mod comparison;

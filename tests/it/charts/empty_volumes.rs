@@ -4,6 +4,7 @@ use barbless_domain::approval::APPROVAL_REQUIRED;
 use serde_json::{Value, json};
 
 use super::standalone::run;
+use super::unrequested::{MIGRATION, running_migration};
 use super::upgrade::{Mode, ReleaseFixture, in_both_modes};
 use crate::support::{OperatorEnv, eventually};
 
@@ -20,7 +21,12 @@ const SET: (&str, &str) = (
      volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}",
 );
 
-in_both_modes!(an_upgrade_recreates_a_missing_claim_only_with_the_flag, a_mistyped_name_does_not_swap_the_volume);
+in_both_modes!(
+    an_upgrade_recreates_a_missing_claim_only_with_the_flag,
+    a_mistyped_name_does_not_swap_the_volume,
+    a_claim_that_is_deleted_during_a_migration_does_not_return_empty,
+    a_claim_that_its_stateful_set_has_recreated_needs_approval
+);
 
 async fn claim(env: &OperatorEnv, name: &str) -> Value {
     env.object("v1", "PersistentVolumeClaim", name).await
@@ -87,4 +93,43 @@ async fn a_mistyped_name_does_not_swap_the_volume(mode: Mode) {
     wait_for_claim(env, "data-typo-0", Value::is_object).await;
     // The way back creates nothing.
     fixture.upgrade("--set name=db", 0).await;
+}
+
+async fn a_claim_that_is_deleted_during_a_migration_does_not_return_empty(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[CLAIM, MIGRATION]).await;
+    let env = &fixture.env;
+    fixture.upgrade("", 0).await;
+    let (failed, ()) = tokio::join!(fixture.upgrade("--set migration=hang", 1), async {
+        running_migration(env).await;
+        delete_claim(env).await;
+        let end = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": "succeed"}}});
+        env.send("PATCH", "api/v1", "pods/migrate", &end).await.unwrap();
+    });
+    assert!(failed.contains("deleted during the change"), "{failed}");
+    let refused = fixture.upgrade("--set migration=hang", 1).await;
+    assert!(refused.contains("again without its data"), "{refused}");
+    assert_eq!(claim(env, "data").await, Value::Null);
+}
+
+async fn a_claim_that_its_stateful_set_has_recreated_needs_approval(mode: Mode) {
+    let fixture = ReleaseFixture::start(mode, &[SET]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--wait", 0).await;
+    env.send("DELETE", "api/v1", "persistentvolumeclaims/data-db-0", &json!({})).await.unwrap();
+    // Otherwise it stays for as long as a Pod mounts it.
+    let release = json!({"metadata": {"finalizers": null}});
+    env.send("PATCH", "api/v1", "persistentvolumeclaims/data-db-0", &release).await.unwrap();
+    env.send("DELETE", "api/v1", "pods/db-0", &json!({"gracePeriodSeconds": 0})).await.unwrap();
+    wait_for_claim(env, "data-db-0", |it| it.is_object() && it["metadata"]["deletionTimestamp"].is_null()).await;
+    if mode == Mode::Operator {
+        // Drift detection begins with a check.
+        env.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
+        let message = env.stalled("web", APPROVAL_REQUIRED).await;
+        assert!(message.contains("has come back empty"), "{message}");
+    }
+
+    let refused = fixture.upgrade("--set word=second", 1).await;
+    assert!(refused.contains("has come back empty") && refused.contains("--allow-data-loss"), "{refused}");
+    fixture.upgrade("--set word=second --allow-data-loss", 0).await;
+    fixture.upgrade("--set word=third", 0).await;
 }

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use barbless_domain::application::AttemptProgress;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
+use barbless_domain::release::claim_uids::ExpectedClaims;
 use barbless_domain::release::hook_journal::{HookJournal, JournalEntry, ObjectStage, RetryLimit};
 use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::secret_edits::{DeletedSecrets, GeneratedKeys};
@@ -33,6 +34,8 @@ pub struct ChangeAttempt {
     pub generated_keys: GeneratedKeys,
     /// What those had that are deleted meanwhile.
     pub deleted_secrets: Arc<Mutex<DeletedSecrets>>,
+    /// The PVCs that it must not go on without.
+    pub expected_claims: ExpectedClaims,
     /// How often a hook may fail for the request.
     pub retry_limit: RetryLimit,
     /// When it times out.

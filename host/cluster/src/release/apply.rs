@@ -104,6 +104,7 @@ impl Run<'_> {
                 return Ok(Ended::left("its resource policy says that it is not changed"));
             }
             _ if is_permanent(self.application(), target) => return self.define(step, target, object, before).await,
+            None if self.is_expected_claim(target) => return Err(ReleaseError::claim_deleted(target.clone())),
             None if is_job(target) => Box::pin(self.await_dropped_jobs(step)).await?,
             // All objects of a kind would go with its definition.
             Some(live)
@@ -136,6 +137,10 @@ impl Run<'_> {
             return Ok(Ended::of(outcome));
         }
         Ok(Ended { object: Some(applied.1), ..Ended::of(outcome) })
+    }
+
+    fn is_expected_claim(&self, target: &ObjectRef) -> bool {
+        self.cluster.attempt.as_ref().is_some_and(|it| it.expected_claims.rendered.contains(target))
     }
 
     /// A Secret with the passwords that somebody has chosen while the Helm hooks ran.
@@ -293,6 +298,9 @@ impl Run<'_> {
             if matches!(error.code(), Some(409 | 422)) && !keeps_precondition {
                 let live = self.cluster.get_in(&at).await?;
                 if uid(live.as_ref()) != uid(checked.as_deref()) {
+                    if live.is_none() && self.is_expected_claim(target) {
+                        return Err(ReleaseError::claim_deleted(target.clone()));
+                    }
                     marked = with_creator(self.application(), target, object, live.as_ref());
                     if let Some(live) = &live {
                         if is_create_only(object) {

@@ -176,7 +176,12 @@ impl Cluster {
             attempt.progress.send_modify(|it| it.revision = Some(record.revision));
         }
         let kept = Kept { record: &mut record, owner: "", take_over };
-        let result = self.keep(kept, plan, prepared, options).await?;
+        let mut result = self.keep(kept, plan, prepared, options).await?;
+        if result.is_ok()
+            && let Some(claim) = Box::pin(self.record_claims(&mut record, plan)).await?
+        {
+            result = Err(ReleaseError::claim_deleted(claim));
+        }
         if let Ok(applied) = &result {
             record.set_hook_journal(&HookJournal::default());
             record.set_secret_edits(&record.secret_edits().after_success(plan));
@@ -188,6 +193,21 @@ impl Cluster {
         };
         self.finish_release(&mut record, status, &description, Timestamp::now()).await?;
         Ok(result?)
+    }
+
+    /// Adds the PVCs of StatefulSets to a revision that is applied. Returns one that has come back empty meanwhile.
+    async fn record_claims(&self, record: &mut Record, plan: &Plan) -> Result<Option<ObjectRef>, RecordError> {
+        match self.review_claims(&record.claim_uids(), &plan.objects).await {
+            Ok(review) => {
+                record.take_claim_uids(&review.uids)?;
+                Ok(review.recreated.into_keys().next())
+            }
+            // The next drift check or revision compares them.
+            Err(error) => {
+                tracing::warn!(application = %plan.application, error = error.chain(), "cannot read the PVCs of the release");
+                Ok(None)
+            }
+        }
     }
 
     /// Removes a release: the plan of a removal of its last revision. The revision counts as being removed once the hooks

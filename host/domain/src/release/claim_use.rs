@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::claim_uids::ClaimUids;
 use super::data_loss::claim_templates;
 use super::{DeletePolicy, Directives, ReleaseObject};
 use crate::identity::{Gvk, ObjectRef};
@@ -15,6 +16,8 @@ const CLAIM: &str = "PersistentVolumeClaim";
 pub enum VolumeRisk {
     /// The PVC is missing, and would be created again.
     Missing,
+    /// It was deleted, and the controller of its StatefulSet has created it again with this UID.
+    Recreated(String),
     /// No workload would use it, and this PVC would be created. For a StatefulSet, it is the first.
     Replaced(ObjectRef),
 }
@@ -25,6 +28,7 @@ impl VolumeRisk {
     pub fn describe(&self, claim: &ObjectRef) -> String {
         match self {
             Self::Missing => format!("create the missing {claim} again without its data"),
+            Self::Recreated(_) => format!("go on with {claim}, which was deleted and has come back empty"),
             Self::Replaced(new) => format!("stop using {claim} and create the empty {new}"),
         }
     }
@@ -39,9 +43,11 @@ pub struct ClaimUse {
     mounted: BTreeSet<ObjectRef>,
     /// The first PVC of each claim template.
     templates: BTreeSet<ObjectRef>,
+    /// Those that its StatefulSets are known to have had.
+    pub uids: ClaimUids,
 }
 
-fn claim_ref(namespace: &str, name: String) -> ObjectRef {
+pub(super) fn claim_ref(namespace: &str, name: String) -> ObjectRef {
     let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: CLAIM.to_owned() };
     ObjectRef { gvk, namespace: namespace.to_owned(), name }
 }

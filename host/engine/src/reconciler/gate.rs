@@ -252,7 +252,7 @@ pub(crate) async fn data_at_risk_in_apply(
     mut at_risk: DataAtRisk,
 ) -> Result<(DeletionRule, DataAtRisk), Failure> {
     if deletion_rule(env, intent, plan.action) != DeletionRule::Allowed {
-        at_risk.volumes = Box::pin(volumes::at_risk(&env.cluster, deployed, plan)).await.map_err(cluster_failure)?;
+        Box::pin(volumes::add_risks(&env.cluster, deployed, plan, &mut at_risk)).await.map_err(cluster_failure)?;
     }
     data_at_risk(env, intent, plan, also, at_risk).await
 }

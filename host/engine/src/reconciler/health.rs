@@ -17,6 +17,7 @@ use barbless_domain::health::ApplicationHealth;
 use barbless_domain::hook::LabelSelector;
 use barbless_domain::identity::Gvk;
 use barbless_domain::limits::{HEALTH_INTERVAL, HEALTH_MESSAGE_BYTES, HEALTH_RECHECK, HEALTH_RESOURCES};
+use barbless_domain::release::claim_uids::has_lasting_claims;
 use barbless_domain::release::{ReleaseObject, ReleaseStatus};
 use barbless_health::{Health, Member, Verdict};
 use futures::StreamExt as _;
@@ -139,6 +140,8 @@ async fn run(
 ) {
     let components: Vec<Component<'_>> = components.iter().map(|it| (it.path.as_str(), &it.prepared)).collect();
     let judge = Judge { env: &env, components: &components, detects_drift, recheck_memory: RecheckMemory::new() };
+    let has_claims = objects.iter().any(|(it, _)| has_lasting_claims(it));
+    let mut has_been_healthy = false;
     let (specs, mut selections) = Box::pin(judge.select(objects)).await;
     let mut events = select_all(specs.into_iter().enumerate().map(|(index, spec)| {
         let (cluster, instance) = (env.cluster.clone(), env.id.label());
@@ -169,7 +172,13 @@ async fn run(
                 tell_at = Some(*at + HEALTH_INTERVAL);
             }
             (Some(health), _) => {
-                was_healthy.store(health.status == "Healthy", Ordering::Relaxed);
+                let is_healthy = health.status == "Healthy";
+                let has_recovered = !was_healthy.swap(is_healthy, Ordering::Relaxed) && is_healthy && has_been_healthy;
+                has_been_healthy |= is_healthy;
+                if has_recovered && has_claims {
+                    // A Pod of a StatefulSet may have come back on an empty PVC.
+                    let _ = env.events.send(Event::ObjectsTouched).await;
+                }
                 let (health, _) = told.insert((Arc::new(health), Instant::now()));
                 let _ = env.events.send(Event::Health(Arc::clone(health))).await;
             }

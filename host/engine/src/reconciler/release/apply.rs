@@ -171,7 +171,7 @@ pub(super) async fn deploy(
     let preflight = Preflight { release, intent, plan, rules: &content.rules, take_over: content.take_over };
     token.run_until_cancelled(Box::pin(preflight.check(content.last_revision))).await.ok_or(Answer::Cancelled)??;
     token
-        .run_until_cancelled(Box::pin(repair::before_hooks(release, intent, plan)))
+        .run_until_cancelled(Box::pin(repair::before_hooks(release, intent, admitted)))
         .await
         .ok_or(Answer::Cancelled)??;
     // Without `..`, so that a new field of `spec.release` does not compile until it is applied or ignored here.
@@ -236,6 +236,7 @@ pub(super) async fn deploy(
     Box::pin(origin::announce(&release.env, plan, content.cause)).await;
     let (mut attempt, forwarded) = attempt::begin(release, intent, content.request, content.cause, deadline);
     attempt.retry_limit = content.retry_limit;
+    attempt.expected_claims = admitted.expected_claims().clone();
     attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
     attempt.generated_keys = identity.map(edited_secrets::generated_keys).unwrap_or_default();
     edited_secrets::watch(&release.env, intent, identity);

@@ -29,6 +29,7 @@ pub(super) fn begin<'a>(
         fails_early: true,
         generated_keys: Default::default(),
         deleted_secrets: Arc::clone(&env.secrets.deleted),
+        expected_claims: Default::default(),
         retry_limit: RetryLimit::Unlimited,
         deadline: env.instance.now().after(timeout),
         protected_revision: intent.input.observed.healthy_revision,

@@ -8,11 +8,12 @@ use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
+use barbless_domain::release::claim_uids::has_lasting_claims;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::{Plan, ReleaseStatus};
 
 use super::planning::{Planned, planned};
-use super::{Release, executor, lasting};
+use super::{Release, executor, lasting, stored};
 use crate::reconciler::environment::{cluster_failure, locked};
 use crate::reconciler::records::edited_secrets::{self, EditFate};
 use crate::reconciler::{health, records};
@@ -23,10 +24,12 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     let absent = u32::try_from(missing.len()).unwrap_or(u32::MAX);
     // A certificate that is due for renewal needs a render, as a missing object of a package does.
     let is_renewal_due = release.cache().next_renewal.is_some_and(|due| due <= release.env.instance.now());
-    let needs_render = is_renewal_due || (absent == 0 && Box::pin(has_edited_secret(release, intent)).await?);
+    let has_empty_claim = Box::pin(has_recreated_claim(release)).await?;
+    let needs_render =
+        is_renewal_due || has_empty_claim || (absent == 0 && Box::pin(has_edited_secret(release, intent)).await?);
     let mut report = DriftReport {
         missing: absent.saturating_add(needs_render.into()),
-        is_repairable: absent > 0 && super::repair::needs_no_revision(release),
+        is_repairable: absent > 0 && !has_empty_claim && super::repair::needs_no_revision(release),
         is_prunable: !prunable.is_empty() || Box::pin(has_prunable_claims(release, intent)).await,
         edits: Vec::new(),
     };
@@ -37,6 +40,24 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     health::watch(&release.health, intent, &plan.digest, &plan.objects);
     report.edits = edits(release, intent, &plan).await?;
     Ok(report)
+}
+
+/// Whether a PVC of a StatefulSet has come back empty. The release record gets the UIDs of new ones.
+async fn has_recreated_claim(release: &Release) -> Result<bool, Failure> {
+    let cluster = &release.env.cluster;
+    let may_have_claims = |it: &Arc<Planned>| it.is_held_back() || it.plan.objects.iter().any(has_lasting_claims);
+    if !release.cache().planned.as_ref().is_some_and(may_have_claims) {
+        return Ok(false);
+    }
+    let latest = cluster.latest_release(&release.env.id).await.map_err(cluster_failure)?;
+    let Some(mut deployed) = latest.filter(|it| it.status == ReleaseStatus::Deployed) else { return Ok(false) };
+    let known = stored::claim_uids(release, &deployed);
+    let review = cluster.review_claims(&known, &deployed.objects).await.map_err(cluster_failure)?;
+    if let Err(error) = cluster.keep_claim_uids(&mut deployed, &review.uids).await {
+        // The next check tries again.
+        tracing::warn!(application = %release.env.id, error = error.chain(), "cannot record the UIDs of PVCs");
+    }
+    Ok(!review.recreated.is_empty())
 }
 
 /// Whether a Secret of a release with generated values was edited since the last render. Another one then passes the chosen

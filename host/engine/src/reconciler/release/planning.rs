@@ -44,6 +44,8 @@ pub struct Planned {
     pub package_digest: String,
     /// Objects of the last revision that are gone. Empty if other manifests replace it, whose apply reads them anyway.
     pub missing: Vec<ObjectRef>,
+    /// The PVCs of its StatefulSets that have come back empty. Only a revision accepts them.
+    pub(super) recreated_claims: Vec<ObjectRef>,
     /// Those that get the annotations against pruning even if nothing is applied.
     pub(crate) prunable: Vec<ObjectRef>,
     /// Whether the last revision is deployed, so that its objects should exist.
@@ -112,13 +114,17 @@ impl Planned {
 
     /// Whether its apply would only bring back missing objects.
     pub(crate) fn is_repair(&self) -> bool {
-        self.is_deployed() && !self.missing.is_empty() && self.maintenance_rules.is_empty()
+        self.is_deployed() && self.lacks_only_objects() && self.maintenance_rules.is_empty()
     }
 
     /// Whether a frozen rollback holds, and only its missing objects have to come back.
     pub(crate) fn is_frozen_repair(&self, intent: &Intent) -> bool {
         let keeps_mode = self.released.as_ref().is_some_and(|it| it.maintenance == intent.input.is_in_maintenance());
-        self.is_held_back() && !self.missing.is_empty() && keeps_mode && intent.input.rollback_to().is_none()
+        self.is_held_back() && self.lacks_only_objects() && keeps_mode && intent.input.rollback_to().is_none()
+    }
+
+    fn lacks_only_objects(&self) -> bool {
+        !self.missing.is_empty() && self.recreated_claims.is_empty()
     }
 
     /// Whether a rollback replaced exactly these objects, so that they are not applied.
@@ -221,7 +227,7 @@ impl Planned {
         Rendered {
             digest: self.plan.digest.clone(),
             released: self.released.clone(),
-            missing: u32::try_from(self.missing.len()).unwrap_or(u32::MAX),
+            missing: u32::try_from(self.missing.len() + self.recreated_claims.len()).unwrap_or(u32::MAX),
         }
     }
 }

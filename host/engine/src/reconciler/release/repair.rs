@@ -208,12 +208,16 @@ pub(crate) async fn correct(
 
 /// Recreates the missing objects that the Helm hooks of a plan may need. Only an outage stops the plan, which may be the remedy for
 /// any other failure. A command writes only what its user has confirmed.
-pub(super) async fn before_hooks(release: &Release, intent: &Intent, plan: &Plan) -> Result<(), Answer> {
+pub(super) async fn before_hooks(release: &Release, intent: &Intent, admitted: &AdmittedPlan) -> Result<(), Answer> {
+    let plan = admitted.plan();
     if !has_early_hook(plan) || intent.mode == ReconcileMode::Once {
         return Ok(());
     }
-    // The gate has admitted the missing PVCs of the plan, and no others.
-    let is_admitted = |target: &ObjectRef| !is_claim(target) || plan.objects.iter().any(|it| it.target == *target);
+    // The gate has admitted the PVCs of the plan that it has found missing, and no others.
+    let is_admitted = |target: &ObjectRef| {
+        let is_planned = plan.objects.iter().any(|it| it.target == *target);
+        !is_claim(target) || (is_planned && !admitted.expected_claims().rendered.contains(target))
+    };
     for_hooks(release, intent, plan, None, &is_admitted).await
 }
 

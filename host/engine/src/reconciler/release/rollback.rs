@@ -322,7 +322,7 @@ async fn prepare_rollback<'a>(
     .await?;
     proposal.findings.secret_changes =
         Box::pin(edited_secrets::changed_keys(&release.env, history, &proposal.plan)).await?;
-    proposal.findings.deployed_claims = stored::deployed_claims(history);
+    proposal.findings.deployed_claims = stored::deployed_claims(release, history);
     let stored = Vec::from_iter(history.iter().map(Record::stored));
     let cause = cause::of_rollback(intent, &stored, maintenance);
     let hook_policy = HelmHookPolicy::of(intent, identity.as_ref().map(|it| it.helm_hook_defaults).unwrap_or_default());

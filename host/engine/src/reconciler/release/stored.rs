@@ -6,12 +6,13 @@ use std::time::Duration;
 use barbless_cluster::{Record, RecordSnapshot};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
+use barbless_domain::release::claim_uids::ClaimUids;
 use barbless_domain::release::claim_use::ClaimUse;
 use barbless_domain::release::revision::{self, Lineage};
 use barbless_domain::release::{ReleaseIdentity, ReleaseStatus, integers, revisions};
 use barbless_template::ReleaseState;
 
-use super::{Release, adoption, after_render, generated};
+use super::{Release, adoption, after_render, generated, repair};
 use crate::reconciler::package::values::{configure, follow_helm_values};
 use crate::reconciler::package::{LoadedPackage, renamed};
 use crate::reconciler::records;
@@ -111,6 +112,15 @@ pub(super) fn last_applied(history: &[Record]) -> Option<&Record> {
 }
 
 /// The PVCs of the deployed revision.
-pub(super) fn deployed_claims(history: &[Record]) -> ClaimUse {
-    deployed(history).map(|it| ClaimUse::of(&it.objects)).unwrap_or_default()
+pub(super) fn deployed_claims(release: &Release, history: &[Record]) -> ClaimUse {
+    let mut claims = deployed(history).map(|it| ClaimUse::of(&it.objects)).unwrap_or_default();
+    claims.uids = history.last().map(|it| claim_uids(release, it)).unwrap_or_default();
+    claims
+}
+
+/// The PVCs of StatefulSets that the newest record knows. A hook deletes one only after an approval of its own.
+pub(super) fn claim_uids(release: &Release, last: &Record) -> ClaimUids {
+    let mut uids = last.claim_uids();
+    uids.retain(|it| !repair::is_written_by_hook(release, it));
+    uids
 }

@@ -180,7 +180,7 @@ impl Planner<'_> {
             Box::pin(propose(&release.gate, package.origin(), input, options, take(&mut made.missing))).await;
         let mut proposal = proposal.map_err(|failure| with_edits(failure, &made.changes))?;
         proposal.findings.secret_changes = Box::pin(edited_secrets::changed_keys(env, history, &proposal.plan)).await?;
-        proposal.findings.deployed_claims = stored::deployed_claims(history);
+        proposal.findings.deployed_claims = stored::deployed_claims(release, history);
         if !proposal.findings.violations.is_empty() {
             proposal.findings.inputs = self.inputs(history, &proposal.plan);
         }
@@ -234,6 +234,12 @@ impl Planner<'_> {
             true => release.check_inventory(intent, &lasting(previous)).await?,
             false => InventoryCheck::default(),
         };
+        let known_claims = &proposal.findings.deployed_claims.uids;
+        let mut recreated_claims = Vec::new();
+        if let Some(last) = last.filter(|_| follows_success && may_stay && !maintenance && !known_claims.is_empty()) {
+            let review = Box::pin(release.env.cluster.review_claims(known_claims, &last.objects)).await;
+            recreated_claims.extend(review.map_err(cluster_failure)?.recreated.into_keys());
+        }
         let released =
             released.zip(last).map(|(it, last)| self.as_requested(it, last, is_rename, is_upgrade_requested));
 
@@ -278,6 +284,7 @@ impl Planner<'_> {
             pruned_revisions,
             package_digest: package.package.digest.clone(),
             missing,
+            recreated_claims,
             prunable: if intent.mode == ReconcileMode::Once { Vec::new() } else { prunable },
             follows_success,
             repairs,
