@@ -127,7 +127,7 @@ impl Cluster {
             let managed = managed.contains(&identity(&it.target));
             look.object(it, Role::Object, managed).boxed()
         });
-        let prune = plan.prune.iter().map(|target| look.dropped(target).boxed());
+        let prune = plan.prune.iter().map(|target| look.dropped(target, &plan.marked).boxed());
         let kept = plan.kept.iter().map(|target| look.kept(target, plan.why_kept(target)).boxed());
         // Collected before they are polled: the compiler cannot prove that a stream of borrowing closures is `Send`.
         let work: Vec<Work<'_>> = definitions.chain(hooks).chain(objects).chain(prune).chain(kept).collect();
@@ -472,7 +472,7 @@ impl Look<'_> {
         Ok(seen)
     }
 
-    async fn dropped(&self, target: &ObjectRef) -> Result<Foreseen, Error> {
+    async fn dropped(&self, target: &ObjectRef, marked: &BTreeSet<ObjectRef>) -> Result<Foreseen, Error> {
         let mut seen = Foreseen {
             target: target.clone(),
             role: Role::Dropped,
@@ -488,7 +488,7 @@ impl Look<'_> {
                 if let Some(why) = (Target { resource: &resource, object: target }).misplaced() {
                     return Ok(Foreseen { outlook: gone(why), ..seen });
                 }
-                if let Some(owner) = owner_before_deletion(self.application, target, &live) {
+                if let Some(owner) = owner_before_deletion(self.application, marked, target, &live) {
                     seen.outlook = PlannedChange::Left(format!("it belongs to {owner}"));
                 } else if is_kept(&live) {
                     seen.outlook = PlannedChange::Left("its resource policy keeps it".to_owned());
@@ -509,7 +509,7 @@ impl Look<'_> {
     }
 
     async fn kept(&self, target: &ObjectRef, why: &str) -> Result<Foreseen, Error> {
-        let seen = self.dropped(target).await?;
+        let seen = self.dropped(target, &BTreeSet::new()).await?;
         Ok(Foreseen { role: Role::Kept, outlook: PlannedChange::Left(why.to_owned()), ..seen })
     }
 

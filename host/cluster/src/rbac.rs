@@ -163,7 +163,9 @@ impl Cluster {
             Err(Error::KindNotServed { .. }) => None,
             Err(_) => return false,
         };
-        let is_foreign = live.as_ref().is_some_and(|it| owner_before_deletion(&plan.application, target, it).is_some());
+        let is_foreign = live
+            .as_ref()
+            .is_some_and(|it| owner_before_deletion(&plan.application, &plan.marked, target, it).is_some());
         need.occasion.arises(live.as_ref(), manager) && !(is_foreign && need.occasion == Occasion::Present)
     }
 }

@@ -191,6 +191,7 @@ impl Record {
             target: target.clone(),
             keep: false,
             shared: false,
+            has_helm_marks: false,
             transient: true,
             propagation: None,
             delete_dependencies: Vec::new(),

@@ -162,6 +162,9 @@ pub struct InventoryItem {
     /// It is anyone's: that it was applied does not make it the release's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shared: bool,
+    /// It was applied with [Helm's marks](helm_marks), so it is the release's only while it has them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_helm_marks: bool,
     /// It may be missing although nobody deleted it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub transient: bool,
@@ -182,10 +185,17 @@ impl InventoryItem {
             target: ObjectRef::of(object).ok()?,
             keep: directives.is_kept(),
             shared: directives.ownership == Ownership::Anyone,
+            has_helm_marks: helm_marks::are_on(object),
             transient: directives.may_be_absent(object),
             propagation: directives.propagation,
             delete_dependencies: directives.delete_dependencies,
         })
+    }
+
+    /// The targets of those items that were applied with Helm's marks.
+    #[must_use]
+    pub fn marked(items: &[Self]) -> BTreeSet<ObjectRef> {
+        items.iter().filter(|it| it.has_helm_marks).map(|it| it.target.clone()).collect()
     }
 
     /// The inventory of objects; one that has no name is left out.
@@ -248,6 +258,9 @@ pub struct Plan {
     pub steps: Vec<Step>,
     /// What the last apply left as its own.
     pub previous: Vec<ObjectRef>,
+    /// Of that, what was applied with Helm's marks.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub marked: BTreeSet<ObjectRef>,
     /// Of that, what goes, in order of removal.
     pub prune: Vec<ObjectRef>,
     /// What stays although the release drops it.
@@ -273,6 +286,7 @@ impl Plan {
             hooks: BTreeMap::new(),
             steps: Vec::new(),
             previous: Vec::new(),
+            marked: BTreeSet::new(),
             prune: Vec::new(),
             kept: Vec::new(),
             kept_data: KeptData::default(),
@@ -489,6 +503,7 @@ pub fn plan_with(
         objects,
         steps,
         previous: input.previous.iter().filter(|item| !item.shared).map(|item| item.target.clone()).collect(),
+        marked: InventoryItem::marked(input.previous),
         prune,
         kept: kept.into_iter().map(|item| item.target.clone()).collect(),
         kept_data: KeptData::default(),

@@ -166,7 +166,7 @@ async fn no_delete_hook_runs_against_the_release_of_another_application() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_uninstall_leaves_an_unmarked_object_that_has_replaced_its_own() {
+async fn an_uninstall_leaves_an_object_that_lacks_its_marks() {
     let env = OperatorEnv::new().await;
     let _server = env.serve(env.api.router()).await;
     write_chart(&env);
@@ -174,7 +174,12 @@ async fn an_uninstall_leaves_an_unmarked_object_that_has_replaced_its_own() {
     env.send("DELETE", "api/v1", "configmaps/theirs", &json!({})).await.unwrap();
     let restored = env.send("POST", "api/v1", "configmaps", &json!({"metadata": {"name": "theirs"}})).await.unwrap();
 
-    let said = run(&env, "uninstall web --yes --no-operator", 0).await;
+    let disown = json!({"metadata": {"annotations": {"meta.helm.sh/release-name": null}}});
+    env.send("PATCH", "api/v1", "persistentvolumeclaims/data", &disown).await.unwrap();
+
+    let said = run(&env, "uninstall web --yes --no-operator --allow-data-loss", 0).await;
+    let claim = env.object("v1", "PersistentVolumeClaim", "data").await;
+    assert!(claim.is_object() && claim["metadata"]["deletionTimestamp"].is_null(), "{said}");
     assert!(said.contains("left alone ConfigMap/theirs"), "{said}");
     assert_eq!(env.config_map("theirs").await["metadata"]["uid"], restored["metadata"]["uid"]);
 }

@@ -152,8 +152,9 @@ impl Cluster {
 
     async fn live_if_deleted(&self, plan: &Plan, candidate: &Candidate<'_>) -> Result<Option<Value>, Error> {
         let target = candidate.target;
-        let is_foreign =
-            |live: &Value| candidate.dropped && owner_before_deletion(&plan.application, target, live).is_some();
+        let is_foreign = |live: &Value| {
+            candidate.dropped && owner_before_deletion(&plan.application, &plan.marked, target, live).is_some()
+        };
         let live = self.get_any_version(target).await?.filter(|live| !candidate.is_exempt(live) && !is_foreign(live));
         let Some(wanted) = candidate.unless_applicable.filter(|_| live.is_some()) else { return Ok(live) };
         let resource = match self.resolve(&target.gvk).await {

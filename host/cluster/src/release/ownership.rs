@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::grant::{INSTANCE_LABEL, other_owner};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::helm_marks::{MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE};
+use barbless_domain::release::helm_marks::{MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE, are_on};
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{
     APPLICATION_ANNOTATION, CREATOR_ANNOTATION, Directives, Ownership, belongs_to_host, defined_by,
@@ -68,10 +68,20 @@ pub(crate) fn owner_by_label(
 /// Whose a live object is that a record lists for deletion. The record alone is not enough, because somebody may have put another
 /// object in its place. No grant is asked for a deletion, so outside of its namespace an application deletes only what it has
 /// applied itself: Helm's marks are not enough there.
-pub(crate) fn owner_before_deletion(application: &ApplicationId, target: &ObjectRef, live: &Value) -> Option<String> {
+///
+/// Those in `marked` were applied with Helm's marks. As in Helm, removing one of these marks takes such an object out of the release.
+pub(crate) fn owner_before_deletion(
+    application: &ApplicationId,
+    marked: &BTreeSet<ObjectRef>,
+    target: &ObjectRef,
+    live: &Value,
+) -> Option<String> {
     let is_inside = application.is_module() || target.namespace == application.namespace();
     let is_marked = helm_marks(live).is_some_and(|marks| marks.are_of(application));
-    foreign_owner(application, target, live, is_inside && is_marked).or_else(|| other_tool(live))
+    let is_disowned = marked.contains(target) && !are_on(live);
+    foreign_owner(application, target, live, is_inside && is_marked)
+        .or_else(|| other_tool(live))
+        .or_else(|| is_disowned.then(|| "whoever has removed Helm's ownership metadata".to_owned()))
 }
 
 /// The tool that somebody has named in place of Helm on an object with Helm's annotations.

@@ -16,7 +16,7 @@ use crate::request::{Deletion, Target, metadata};
 impl Run<'_> {
     /// Deletes an object that an earlier apply left, if it is still ours and nothing keeps it.
     pub(super) async fn delete(&self, target: &ObjectRef, propagation: Propagation) -> Result<Ended, ReleaseError> {
-        let left = |live: &Value| match owner_before_deletion(self.application(), target, live) {
+        let left = |live: &Value| match owner_before_deletion(self.application(), &self.plan.marked, target, live) {
             Some(owner) => Some(format!("it belongs to {owner}")),
             None if is_kept(live) => Some("its resource policy keeps it".to_owned()),
             None => None,

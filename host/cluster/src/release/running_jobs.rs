@@ -21,8 +21,9 @@ impl Run<'_> {
 
     /// Waits for the end of a Job that the plan drops, unless it is left alone.
     pub(super) async fn await_dropped_job(&self, step: StepId, target: &ObjectRef) -> Result<(), ReleaseError> {
-        let is_deleted =
-            |job: &Value| !is_kept(job) && owner_before_deletion(self.application(), target, job).is_none();
+        let is_deleted = |job: &Value| {
+            !is_kept(job) && owner_before_deletion(self.application(), &self.plan.marked, target, job).is_none()
+        };
         match Box::pin(self.running_job(target)).await?.filter(is_deleted) {
             Some(job) => self.await_end(step, target, &job).await,
             None => Ok(()),

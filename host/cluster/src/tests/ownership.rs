@@ -91,7 +91,10 @@ fn helms_marks_allow_no_deletion_outside_the_namespace() {
         }});
         let target = barbless_domain::identity::ObjectRef::of(&live).unwrap();
         assert_eq!(crate::release::foreign_owner(&application, &target, &live, true), None);
-        assert_eq!(crate::release::owner_before_deletion(&application, &target, &live).is_none(), is_deleted);
+        assert_eq!(
+            crate::release::owner_before_deletion(&application, &[].into(), &target, &live).is_none(),
+            is_deleted
+        );
     }
 }
 
@@ -111,7 +114,30 @@ fn only_an_object_with_the_marks_of_the_release_is_deleted() {
         let metadata = json!({"name": "data", "namespace": "shop", "labels": labels, "annotations": annotations});
         let live = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata});
         let target = barbless_domain::identity::ObjectRef::of(&live).unwrap();
-        let owner = crate::release::owner_before_deletion(&application, &target, &live);
+        let owner = crate::release::owner_before_deletion(&application, &[].into(), &target, &live);
         assert_eq!(owner.is_none(), is_deleted, "{live}");
+    }
+}
+
+#[test]
+fn the_label_alone_is_not_enough_for_an_object_that_was_applied_with_helms_marks() {
+    let application = barbless_domain::identity::ApplicationId::new("shop", "web").unwrap();
+    let applied = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {
+        "name": "data", "namespace": "shop", "labels": {INSTANCE_LABEL: "web", "app.kubernetes.io/managed-by": "Helm"},
+        "annotations": {"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"},
+    }});
+    let inventory = barbless_domain::release::InventoryItem::of_objects([&applied]);
+    let marked = barbless_domain::release::InventoryItem::marked(&inventory);
+    for (member, key, is_deleted) in [
+        ("labels", "other", true),
+        ("labels", INSTANCE_LABEL, true),
+        ("labels", "app.kubernetes.io/managed-by", false),
+        ("annotations", "meta.helm.sh/release-name", false),
+        ("annotations", "meta.helm.sh/release-namespace", false),
+    ] {
+        let mut live = applied.clone();
+        live["metadata"][member].as_object_mut().unwrap().remove(key);
+        let owner = crate::release::owner_before_deletion(&application, &marked, &inventory[0].target, &live);
+        assert_eq!(owner.is_none(), is_deleted, "without {key}");
     }
 }

@@ -34,6 +34,7 @@ fn forged_item(target: ObjectRef) -> InventoryItem {
         target,
         keep: false,
         shared: false,
+        has_helm_marks: false,
         transient: false,
         propagation: None,
         delete_dependencies: Vec::new(),

@@ -21,6 +21,14 @@ pub fn of(application: &ApplicationId) -> [(&'static str, &'static str, &str); 3
     ]
 }
 
+/// Whether an object has all three marks, for whichever release.
+#[must_use]
+pub fn are_on(object: &Value) -> bool {
+    let metadata = &object["metadata"];
+    metadata["labels"][MANAGED_BY] == "Helm"
+        && [RELEASE_NAME, RELEASE_NAMESPACE].iter().all(|it| metadata["annotations"][it].is_string())
+}
+
 /// Marks rendered objects as Helm does. Helm hooks and shared objects get no marks.
 pub fn add(application: &ApplicationId, rendered: &mut [Rendered]) {
     for Rendered { object, .. } in rendered {

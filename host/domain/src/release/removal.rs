@@ -129,6 +129,7 @@ fn plan(input: &RemovalInput<'_>, waits: bool) -> Plan {
         hooks,
         steps,
         previous: input.inventory.iter().map(|item| item.target.clone()).collect(),
+        marked: InventoryItem::marked(input.inventory),
         prune,
         kept: kept.into_iter().map(|item| item.target.clone()).collect(),
         notes,

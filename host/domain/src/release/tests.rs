@@ -106,7 +106,15 @@ fn item(api_version: &str, kind: &str, name: &str, keep: bool) -> InventoryItem 
         namespace: "demo".to_owned(),
         name: name.to_owned(),
     };
-    InventoryItem { target, keep, shared: false, transient: false, propagation: None, delete_dependencies: Vec::new() }
+    InventoryItem {
+        target,
+        keep,
+        shared: false,
+        has_helm_marks: false,
+        transient: false,
+        propagation: None,
+        delete_dependencies: Vec::new(),
+    }
 }
 
 fn names(objects: &[ReleaseObject]) -> Vec<String> {

@@ -23,6 +23,8 @@ struct Search<'a> {
     claims: Claims<'a>,
     /// What the removal would delete if it kept no data.
     going: Vec<&'a ObjectRef>,
+    /// See [`InventoryItem::marked`].
+    marked: BTreeSet<ObjectRef>,
     kept: KeptData,
 }
 
@@ -32,7 +34,7 @@ fn references<'a>(objects: impl IntoIterator<Item = &'a Value>) -> impl Iterator
 
 impl Search<'_> {
     fn is_deletable(&self, target: &ObjectRef, live: &Value) -> bool {
-        !is_kept(live) && owner_before_deletion(self.application, target, live).is_none()
+        !is_kept(live) && owner_before_deletion(self.application, &self.marked, target, live).is_none()
     }
 
     /// The live object, if the removal would delete it.
@@ -193,6 +195,7 @@ impl Cluster {
             application,
             claims: Claims { cluster: self, by_namespace: BTreeMap::new() },
             going: going.map(|it| &it.target).collect(),
+            marked: InventoryItem::marked(inventory),
             kept: KeptData::default(),
         };
         search.keep_kinds(policy).await?;

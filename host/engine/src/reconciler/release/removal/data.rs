@@ -108,6 +108,7 @@ fn item_of(target: &ObjectRef) -> InventoryItem {
         target: target.clone(),
         keep: false,
         shared: false,
+        has_helm_marks: false,
         transient: false,
         propagation: None,
         delete_dependencies: Vec::new(),
