@@ -87,7 +87,7 @@ impl Cluster {
                 let edit = ObjectEdit { target: object.target.clone(), fields: Vec::new(), fingerprint: 0, state };
                 return Ok(Some((edit, false)));
             }
-            let expected = self.prune_protection.annotated(&object.target.gvk, &expected, Some(&live));
+            let expected = self.prune_protection.annotated(&expected, Some(&live));
             if changes_nothing(&expected, &live, MANAGER) {
                 return Ok(None);
             }

@@ -255,7 +255,7 @@ impl Cluster {
                 let list = self.labelled_metadata(gvk, (!namespace.is_empty()).then_some(namespace), labels).await?;
                 let found = list.iter().filter_map(|live| {
                     let target = *wanted.get(metadata(live, "name")?)?;
-                    Some((target, self.protection_patch(application, target, live).is_some()))
+                    Some((target, self.protection_patch(application, live).is_some()))
                 });
                 Ok::<_, Error>(Vec::from_iter(found))
             }

@@ -277,7 +277,7 @@ impl Look<'_> {
             return Ok(seen);
         }
         let protection = if seen.role == Role::Object { &self.cluster.prune_protection } else { &PruneProtection::Off };
-        let object = &*protection.annotated(&target.gvk, object, seen.before.as_ref());
+        let object = &*protection.annotated(object, seen.before.as_ref());
         seen.after = Some(object.clone());
         let mut object = with_creator(self.application, target, object, as_renamed.as_ref()).into_owned();
         if let Some(replicas) = Directives::of(&object).replicas_on_creation

@@ -369,9 +369,6 @@ impl ReleaseError {
                 "look at the events and logs of these objects; an Application can set spec.release.timeout and \
                  spec.release.wait",
             ),
-            Self::ObjectFailed { why, .. } if why.starts_with(protect_claims::UNPROTECTED) => {
-                Some(protect_claims::UNPROTECTED_HINT)
-            }
             Self::ObjectFailed { .. } => Some("look at the events and logs of these objects"),
             Self::HookFailed { .. } => Some("look at the logs and events of the hook's Pods"),
             Self::Request(_) | Self::Cancelled => None,

@@ -66,7 +66,6 @@ fn input_of(application: &Application) -> ApplicationInput {
     input.observed.is_deleting = metadata.deletion_timestamp.is_some();
     let marks = serde_json::json!({"labels": metadata.labels, "annotations": annotations});
     input.observed.is_applied_with_others = gitops::is_applied_with_others(&marks);
-    input.observed.tracking_label = marks["labels"][gitops::INSTANCE_LABEL].as_str().map(str::to_owned);
     input
 }
 

@@ -20,7 +20,6 @@ use crate::identity::{ApplicationId, ObjectRef};
 use crate::reason::Code;
 use crate::release::claim_uids::ExpectedClaims;
 use crate::release::claim_use::{ClaimUse, VolumeRisk};
-use crate::release::prune_protection::PruneProtection;
 use crate::release::rename::Rename;
 use crate::release::scope::{self, GuardedWrite, PlanScope};
 use crate::release::{HelmHook, HookEvent, Plan, ReleaseAction};
@@ -278,22 +277,14 @@ pub fn admit_purge(
 
 /// The permission to add the annotations against pruning to the existing objects of an application.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AdmittedProtection(PruneProtection);
-
-impl AdmittedProtection {
-    /// Which objects get them.
-    #[must_use]
-    pub fn protection(&self) -> &PruneProtection {
-        &self.0
-    }
-}
+pub struct AdmittedProtection(());
 
 /// The annotations are the host's own, so they need no permission or approval of the package.
 /// Maintenance mode allows them, since they undo no edit. A command adds them only with its revision.
 pub(crate) fn admit_protection(intent: &Intent) -> Option<AdmittedProtection> {
     let observed = &intent.input.observed;
     let is_managed = intent.mode == ReconcileMode::Continuous && !observed.is_deleting && !observed.is_for_action;
-    is_managed.then(|| AdmittedProtection(PruneProtection::of(intent)))
+    is_managed.then_some(AdmittedProtection(()))
 }
 
 /// The part of [`admit`] that does not depend on live data. A render uses it to fail early.

@@ -279,12 +279,7 @@ impl App {
                 self.bindings.set_problem((hook, binding), problem, &mut self.lifecycle)
             }
             Event::HookTriggersItself(hook) => self.slow_down(hook, now, out),
-            Event::Health(health) => {
-                if health.status == "Healthy" {
-                    self.protection.protect_new_claims(&self.inputs, now);
-                }
-                self.health.observe(health);
-            }
+            Event::Health(health) => self.health.observe(health),
             Event::HealthOutdated => self.health.outdate(),
             Event::ObjectsTouched => self.drift.alert(&mut self.budget, now, out),
             Event::SecretChanged => self.secret_edits.secret_changed(),

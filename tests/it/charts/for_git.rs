@@ -98,7 +98,7 @@ async fn the_claims_of_a_release_opt_out_of_pruning_before_the_first_sync() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tracking_makes_no_revision_and_its_protection_outlasts_drift_and_a_rollback() {
+async fn the_protection_outlasts_a_repair_a_correction_and_a_rollback() {
     let labelled = "{apiVersion: v1, kind: ConfigMap, metadata: {name: data, labels: {app.kubernetes.io/instance: web}}, data: {a: b}}";
     let fixture = ReleaseFixture::start(Mode::Operator, &[("templates/data.yaml", labelled)]).await;
     let env = &fixture.env;
@@ -111,11 +111,7 @@ async fn tracking_makes_no_revision_and_its_protection_outlasts_drift_and_a_roll
     };
 
     env.cluster.delete_for_user(&env.config_map("data").await).await.unwrap();
-    let tracked = json!({
-        "apiVersion": "deckhouse.io/v1alpha1", "kind": "Application",
-        "metadata": {"name": "web", "labels": {INSTANCE_LABEL: "web"}}, "spec": {"driftDetection": {"mode": "Correct"}},
-    });
-    env.cluster.apply_object("argocd-controller", env.api.namespace(), &tracked).await.unwrap();
+    env.change("web", json!({"driftDetection": {"mode": "Correct"}})).await;
     eventually("the repair", is_protected).await;
     let edit = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "data"}, "data": {"a": "edited"}});
     env.cluster.apply_object("kubectl", env.api.namespace(), &edit).await.unwrap();
@@ -139,15 +135,17 @@ async fn existing_objects_are_protected_without_a_revision_and_keep_their_edits(
     let edit = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "data"}, "data": {"a": "edited"}});
     env.cluster.apply_object("kubectl", env.api.namespace(), &edit).await.unwrap();
 
-    let metadata = json!({"name": "web", "labels": {INSTANCE_LABEL: "web"}});
-    let tracked = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": metadata});
+    // As an earlier version has left it.
+    let removal = json!({"metadata": {"annotations": {OPTIONS: "Replace=true"}}});
+    env.send("PATCH", "api/v1", "configmaps/data?fieldManager=barbless-prune-protection", &removal).await.unwrap();
     // On a real control plane, the kubeconfig has no credentials for the operator.
     if !env.api.is_real() {
-        let plan = fixture.plan_manifest(|it| it["metadata"] = metadata, 0).await;
+        let plan = fixture.plan_manifest(|_| {}, 0).await;
         assert!(plan.contains("/data gets the annotations"), "{plan}");
     }
 
-    env.cluster.apply_object("argocd-controller", env.api.namespace(), &tracked).await.unwrap();
+    // Drift detection begins with a check.
+    env.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
     eventually("the annotations", async || {
         let found = options().await;
         (found == "Replace=true,Prune=false,Delete=false").then_some(()).ok_or_else(|| found.to_string())

@@ -102,9 +102,8 @@ async fn a_frozen_rollback_of_a_chart_is_repaired_without_its_hooks() {
     let plan = fixture.plan_manifest(|_| {}, 1).await;
     assert!(plan.contains("revision: r1") && plan.contains("RolledBack") && !plan.contains("migration"), "{plan}");
 
-    // A new label causes a reconciliation, as a restart does.
-    let label = json!({"metadata": {"labels": {"app.kubernetes.io/instance": "web"}}});
-    env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &label).await.unwrap();
+    // It causes a reconciliation, as a restart does.
+    run(env, "retry web", 0).await;
     eventually("the repair", async || {
         (env.config_map("counter").await["data"]["revision"] == "r1").then_some(()).ok_or_else(String::new)
     })

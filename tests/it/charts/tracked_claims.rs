@@ -53,11 +53,6 @@ async fn becomes_protected(env: &OperatorEnv, name: &str) {
     eventually(name, async || (options(env, name).await == PROTECTED).then_some(()).ok_or_else(String::new)).await;
 }
 
-async fn track(env: &OperatorEnv) {
-    let label = json!({"metadata": {"labels": {INSTANCE_LABEL: "web"}}});
-    env.send("PATCH", "apis/deckhouse.io/v1alpha1", "applications/web", &label).await.unwrap();
-}
-
 in_both_modes!(each_deletion_of_a_set_protects_its_claims);
 
 async fn each_deletion_of_a_set_protects_its_claims(mode: Mode) {
@@ -94,13 +89,10 @@ async fn each_deletion_of_a_set_protects_its_claims(mode: Mode) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tracked_claims_are_protected_while_their_set_exists() {
+async fn claims_are_protected_while_their_set_exists() {
     let fixture = ReleaseFixture::start(Mode::Operator, &[SET]).await;
     let env = &fixture.env;
     fixture.upgrade("", 0).await;
-    create_claim(env, "data-db-0").await;
-    track(env).await;
-    becomes_protected(env, "data-db-0").await;
 
     // Drift detection begins with a check.
     create_claim(env, "data-db-1").await;
@@ -132,42 +124,34 @@ async fn a_plan_names_the_patches_and_makes_none() {
     fixture.upgrade("", 0).await;
     create_claim(env, "data-db-0").await;
     create_claim(env, "data-other-0").await;
-    assert_eq!(planned_patches(&fixture, "other-application", json!({}), 0).await, [""; 0]);
-    assert_eq!(planned_patches(&fixture, "web", json!({}), 0).await, ["data-db-0"]);
+    assert_eq!(planned_patches(&fixture, json!({}), 0).await, ["data-db-0"]);
     // A revision can create more PVCs, so its plan names the StatefulSet.
-    assert_eq!(planned_patches(&fixture, "web", json!({"replicas": 2}), 3).await, ["db"]);
+    assert_eq!(planned_patches(&fixture, json!({"replicas": 2}), 3).await, ["db"]);
 
-    env.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
-    env.wait_for_application("web", "in maintenance", |it| {
-        it["status"]["conditions"].to_string().contains("NoResourceReconciliation")
-    })
-    .await;
     let removal = json!({"metadata": {"annotations": {OPTIONS: null}}});
     env.send("PATCH", "api/v1", "configmaps/notes", &removal).await.unwrap();
-    assert_eq!(planned_patches(&fixture, "web", json!({"replicas": 2}), 0).await, ["notes", "data-db-0"]);
+    assert_eq!(planned_patches(&fixture, json!({}), 0).await, ["notes", "data-db-0"]);
     let options_of_notes = async || env.config_map("notes").await["metadata"]["annotations"][OPTIONS].take();
     assert!(options(env, "data-db-0").await.is_null() && options_of_notes().await.is_null());
 
-    track(env).await;
+    // Drift detection begins with a check.
+    env.change("web", json!({"driftDetection": {"mode": "Report"}})).await;
     becomes_protected(env, "data-db-0").await;
     eventually("the ConfigMap", async || (options_of_notes().await == PROTECTED).then_some(()).ok_or_else(String::new))
         .await;
-    assert_eq!(planned_patches(&fixture, "web", json!({}), 0).await, [""; 0]);
+    assert_eq!(planned_patches(&fixture, json!({}), 0).await, [""; 0]);
 }
 
-/// The names of the objects in the notes of a plan that gives the Application this label and these settings.
-async fn planned_patches(fixture: &ReleaseFixture, label: &str, settings: Value, code: i32) -> Vec<String> {
-    let edit = |manifest: &mut Value| {
-        manifest["metadata"]["labels"] = json!({INSTANCE_LABEL: label});
-        manifest["spec"]["settings"] = settings;
-    };
+/// The names of the objects in the notes of a plan that gives the Application these settings.
+async fn planned_patches(fixture: &ReleaseFixture, settings: Value, code: i32) -> Vec<String> {
+    let edit = |manifest: &mut Value| manifest["spec"]["settings"] = settings;
     let plan = fixture.plan_manifest(edit, code).await;
     let subjects = plan.lines().filter_map(|it| it.split_once(" gets the annotations"));
     subjects.map(|(subject, _)| subject.rsplit('/').next().unwrap().to_owned()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_patch_keeps_only_a_tracked_set() {
+async fn a_refused_patch_is_reported_and_stops_no_change() {
     let env = OperatorEnv::new().await;
     chart(&env.path("packages"), "web", &[SET]);
     let refusal = from_fn(async |request: Request, next: Next| {
@@ -186,18 +170,6 @@ async fn a_refused_patch_keeps_only_a_tracked_set() {
         events.contains("cannot be protected").then_some(()).ok_or(events)
     })
     .await;
-    assert!(env.object("apps/v1", "StatefulSet", "db").await.is_null());
-
-    env.install("web", "web", json!({})).await;
-    env.ready("web").await;
-    track(&env).await;
-    env.cluster.delete_application(&env.id("web")).await.unwrap();
-    env.wait_for_application("web", "refused", |it| it["status"].to_string().contains("cannot be protected")).await;
-    assert!(env.object("apps/v1", "StatefulSet", "db").await.is_object());
-
-    let by_hand = json!({"metadata": {"annotations": {OPTIONS: PROTECTED}}});
-    env.send("PATCH", "api/v1", "persistentvolumeclaims/data-db-0", &by_hand).await.unwrap();
-    env.wait_for_application("web", "deleted", Value::is_null).await;
     assert!(env.object("apps/v1", "StatefulSet", "db").await.is_null());
 }
 

@@ -93,7 +93,7 @@ impl Run<'_> {
         }
         let edited = Box::pin(self.with_late_edits(target, object)).await?;
         let object = edited.as_ref().unwrap_or(object);
-        let object = &*self.cluster.prune_protection.annotated(&target.gvk, object, before);
+        let object = &*self.cluster.prune_protection.annotated(object, before);
         let object = &*with_creator(self.application(), target, object, before);
         let mut recreated = false;
         match before {
@@ -157,7 +157,7 @@ impl Run<'_> {
         let Some(object) = maintenance::labelled(target, manifest, &live, &self.options.manager) else {
             return Ok(Ended::of(Outcome::Unchanged));
         };
-        let object = self.cluster.prune_protection.annotated(&target.gvk, &object, Some(&live));
+        let object = self.cluster.prune_protection.annotated(&object, Some(&live));
         Ok(Ended::of(self.bring(step, target, &object, Some(&live), false).await?.0))
     }
 

@@ -177,6 +177,12 @@ impl Cluster {
         }
         let kept = Kept { record: &mut record, owner: "", take_over };
         let mut result = self.keep(kept, plan, prepared, options).await?;
+        if !options.cancel.is_cancelled()
+            && let Err(error) = Box::pin(self.protect_set_claims(application, &plan.objects)).await
+        {
+            // The operator reports it at its next drift check, and any deletion of the StatefulSet does.
+            tracing::debug!(%application, error = error.chain(), "cannot annotate the PVCs of a StatefulSet");
+        }
         if result.is_ok()
             && let Some(claim) = Box::pin(self.record_claims(&mut record, plan)).await?
         {

@@ -18,19 +18,14 @@ use crate::{Cluster, Record};
 
 impl Cluster {
     /// `None` if the object needs none, or is no longer the application's.
-    pub(crate) fn protection_patch(
-        &self,
-        application: &ApplicationId,
-        target: &ObjectRef,
-        live: &Value,
-    ) -> Option<Value> {
-        let patch = self.prune_protection.patch(&target.gvk, live)?;
+    pub(crate) fn protection_patch(&self, application: &ApplicationId, live: &Value) -> Option<Value> {
+        let patch = self.prune_protection.patch(live)?;
         let is_ours =
             label(live, INSTANCE_LABEL) == Some(&application.label()) && other_release(application, live).is_none();
         is_ours.then_some(patch)
     }
 
-    /// Protects the objects of all stored revisions, the PVCs that were kept, and those of tracked StatefulSets.
+    /// Protects the objects of all stored revisions, the PVCs that were kept, and those of StatefulSets.
     /// One refusal does not stop the others.
     ///
     /// # Errors
@@ -43,7 +38,7 @@ impl Cluster {
         let mut covered = BTreeSet::new();
         let mut sets = Vec::new();
         for recorded in history.into_iter().filter(|it| !it.is_forged()).flat_map(|it| it.objects) {
-            if self.prune_protection.patch(&recorded.target.gvk, &recorded.object).is_some() {
+            if self.prune_protection.patch(&recorded.object).is_some() {
                 covered.insert(recorded.target.clone());
             }
             if is_stateful_set(&recorded.target.gvk) {
@@ -51,13 +46,13 @@ impl Cluster {
             }
         }
         let covered = Vec::from_iter(covered);
-        let mut result = self.protect_tracked_claims(application, &sets).await;
+        let mut result = self.protect_set_claims(application, &sets).await;
         for found in [
             self.prunable_claims(application).await,
             self.check_labelled(application, &covered).await.map(|it| it.prunable),
         ] {
             for target in found.iter().flatten() {
-                let patch = |live: &Value| self.protection_patch(application, target, live);
+                let patch = |live: &Value| self.protection_patch(application, live);
                 result = result.and(self.protect_object(target, patch).await);
             }
             result = result.and(found.map(drop));
@@ -83,9 +78,7 @@ impl Cluster {
         for live in &listed {
             let name = metadata(live, "name").unwrap_or_default().to_owned();
             let target = ObjectRef { gvk: gvk.clone(), namespace: namespace.to_owned(), name };
-            if self.protection_patch(application, &target, live).is_some()
-                && self.get(&target).await?.is_some_and(is_applied)
-            {
+            if self.protection_patch(application, live).is_some() && self.get(&target).await?.is_some_and(is_applied) {
                 claims.push(target);
             }
         }

@@ -19,12 +19,12 @@ use super::{Progress, ReleaseError, Run};
 use crate::request::{Target, metadata};
 use crate::{Cluster, Error};
 
-pub(super) const UNPROTECTED: &str = "its PVCs cannot be protected from Argo CD's pruning";
-pub(super) const UNPROTECTED_HINT: &str = "allow listing PVCs, and either allow get and patch or annotate them with \
+const UNPROTECTED: &str = "its PVCs cannot be protected from Argo CD's pruning";
+const UNPROTECTED_HINT: &str = "allow listing PVCs, and either allow get and patch or annotate them with \
     argocd.argoproj.io/sync-options=Prune=false,Delete=false";
 
 fn claim_patch(claim: &Value) -> Option<Value> {
-    PruneProtection::On { tracking_label: None }.patch(&core_kind("PersistentVolumeClaim"), claim)
+    PruneProtection::On.patch(claim)
 }
 
 impl Cluster {
@@ -43,33 +43,36 @@ impl Cluster {
         Ok(claims)
     }
 
-    /// The unprotected PVCs of the StatefulSets among these objects, if Argo CD tracks them.
+    /// The unprotected PVCs of the StatefulSets among these objects. Empty without permission to list them.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    pub async fn tracked_claims(
+    pub async fn prunable_set_claims(
         &self,
         application: &ApplicationId,
         objects: &[ReleaseObject],
     ) -> Result<BTreeSet<ObjectRef>, Error> {
-        let tracked = objects.iter().filter(|it| self.prune_protection.tracks_claims_of(&it.object));
-        let sets = Vec::from_iter(tracked.map(|it| (&it.target, &it.object)));
-        self.unprotected_claims_of(application, &sets).await
+        let sets = Vec::from_iter(objects.iter().map(|it| (&it.target, &it.object)));
+        match self.unprotected_claims_of(application, &sets).await {
+            Err(error) if error.code() == Some(403) => Ok(BTreeSet::new()),
+            claims => claims,
+        }
     }
 
-    pub(super) async fn protect_tracked_claims(
+    pub(super) async fn protect_set_claims(
         &self,
         application: &ApplicationId,
         objects: &[ReleaseObject],
     ) -> Result<(), Error> {
-        self.protect_claims(self.tracked_claims(application, objects).await?).await
+        self.protect_claims(self.prunable_set_claims(application, objects).await?).await
     }
 
-    /// One refusal does not stop the others.
+    /// One refusal does not stop the others. The host patches them, as it lists them.
     async fn protect_claims(&self, claims: BTreeSet<ObjectRef>) -> Result<(), Error> {
+        let writer = self.host.as_deref().unwrap_or(self);
         let mut result = Ok(());
         for claim in claims {
-            result = result.and(self.protect_object(&claim, claim_patch).await);
+            result = result.and(writer.protect_object(&claim, claim_patch).await);
         }
         result
     }
@@ -111,28 +114,21 @@ impl Cluster {
 }
 
 impl Run<'_> {
-    /// Protects the PVCs of a StatefulSet that the release deletes. A refusal stops the deletion only if Argo CD tracks them.
+    /// Protects the PVCs of a StatefulSet that the release deletes. A refusal is a warning, because most clusters have no Argo CD.
     pub(super) async fn protect_claims_of(&self, target: &ObjectRef) -> Result<(), ReleaseError> {
         if !is_stateful_set(&target.gvk) {
             return Ok(());
         }
         let at = Target { resource: &self.cluster.resolve_any(&target.gvk).await?, object: target };
-        let protection = &self.cluster.prune_protection;
-        let (claims, is_tracked) = match self.cluster.get_in(&at).await? {
-            Some(set) => (
-                self.cluster.unprotected_claims_of(self.application(), &[(target, &set)]).await,
-                protection.tracks_claims_of(&set),
-            ),
-            None => (self.claims_of_deleted_set(target).await, protection.tracks(self.application().release_name())),
+        let claims = match self.cluster.get_in(&at).await? {
+            Some(set) => self.cluster.unprotected_claims_of(self.application(), &[(target, &set)]).await,
+            None => self.claims_of_deleted_set(target).await,
         };
         let refusal = match async { self.cluster.protect_claims(claims?).await }.await {
             Err(error) if matches!(error.code(), Some(400 | 403 | 422)) => error.chain(),
             result => return Ok(result?),
         };
         let why = format!("{UNPROTECTED}: {refusal}");
-        if is_tracked {
-            return Err(ReleaseError::ObjectFailed { target: Box::new(target.clone()), why });
-        }
         self.tell(Progress::Left { target: target.clone(), why });
         Ok(())
     }

@@ -24,7 +24,7 @@ impl Cluster {
         if directives.resource_policies.contains(&ResourcePolicy::SkipCreate) || self.get_in(&at).await?.is_some() {
             return Ok(false);
         }
-        let object = &*self.prune_protection.annotated(&target.gvk, object, None);
+        let object = &*self.prune_protection.annotated(object, None);
         let mut object = only_over(None, &with_creator(application, target, object, None));
         let replicas = directives.replicas_on_creation.filter(|_| object["spec"].is_object());
         if let Some(replicas) = replicas {

@@ -79,8 +79,6 @@ pub struct Observed {
     pub retention: Option<Retention>,
     /// See [`crate::gitops::is_applied_with_others`].
     pub is_applied_with_others: bool,
-    /// The label of the object by which Argo CD may track it.
-    pub tracking_label: Option<String>,
     /// Changes when a script of `scriptFrom` does.
     pub scripts_digest: String,
     /// The revision that `spec.autoRollback` returns to.

@@ -69,9 +69,6 @@ impl App {
         let answer = Some(answer).filter(|it| *it != Answer::ApprovalCleared);
         if let Some(answer) = &answer {
             self.learn(&task, answer);
-            if matches!(task, Task::Run { at: RunAt::Apply(_), .. } | Task::Rollback(RollbackAt::Apply(_))) {
-                self.protection.protect_new_claims(&self.inputs, now);
-            }
             if self.change.attempt_answered(&task, answer, fate == Fate::Cancelled) {
                 self.controllers.admit(self.lifecycle.head());
             }

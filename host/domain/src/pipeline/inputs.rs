@@ -74,11 +74,6 @@ impl Inputs {
         self.selected().is_some_and(|it| it.detects_drift())
     }
 
-    /// Whether Argo CD may track it by a label.
-    pub(super) fn is_tracked(&self) -> bool {
-        self.selected().is_some_and(|it| it.observed.tracking_label.is_some())
-    }
-
     pub(super) fn is_for_action(&self) -> bool {
         self.selected().is_some_and(|it| it.observed.is_for_action)
     }

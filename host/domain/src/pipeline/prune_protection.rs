@@ -20,17 +20,14 @@ pub(super) struct ProtectionTimes {
 }
 
 impl ProtectionTimes {
-    /// Takes the input that follows those of `inputs`. It is due if an earlier process may have applied objects, when Argo CD
-    /// labels the Application, and when maintenance mode ends the drift checks.
+    /// Takes the input that follows those of `inputs`. It is due if an earlier process may have applied objects, and when
+    /// maintenance mode ends the drift checks.
     pub(super) fn follow_input(&mut self, new: &ApplicationInput, inputs: &Inputs, now: Time) {
         let enters_maintenance = new.is_in_maintenance() && !inputs.is_in_maintenance();
         let new = &new.observed;
         let is_due = match inputs.selected() {
             None => new.recorded.generation > 0 || new.recorded.has_begun(),
-            Some(old) => {
-                new.tracking_label.is_some()
-                    && (enters_maintenance || new.tracking_label != old.observed.tracking_label)
-            }
+            Some(_) => enters_maintenance,
         };
         if is_due {
             self.requested = Some(now);
@@ -41,13 +38,6 @@ impl ProtectionTimes {
         self.requested.get_or_insert(now);
     }
 
-    /// StatefulSets may have created PVCs by the end of an apply, and by the time that they are healthy.
-    pub(super) fn protect_new_claims(&mut self, inputs: &Inputs, now: Time) {
-        if inputs.is_tracked() {
-            self.request(now);
-        }
-    }
-
     /// Whether it is due now. `interval` is that of the regular ones, and absent once the application is gone.
     pub(super) fn take_due(&mut self, inputs: &Inputs, interval: Option<Duration>, now: Time) -> bool {
         if inputs.is_paused() {
@@ -55,8 +45,8 @@ impl ProtectionTimes {
         }
         let is_requested = self.requested.take_if(|at| *at <= now).is_some();
         let is_regular = self.regular.take_if(|at| *at <= now).is_some();
-        // New PVCs and removed annotations cannot wait for a drift check, which maintenance, changes and busy hooks put off.
-        let is_repeated = inputs.is_continuous() && (inputs.is_in_maintenance() || inputs.is_tracked());
+        // New PVCs and removed annotations are found by drift checks, which maintenance mode does not have.
+        let is_repeated = inputs.is_continuous() && inputs.is_in_maintenance();
         self.regular = interval.filter(|_| is_repeated).map(|it| self.regular.unwrap_or(now.after(it)));
         is_requested || is_regular
     }

@@ -101,7 +101,6 @@ impl Changes {
         let has_other_requests = *skip_hooks != old.requests.skip_hooks
             || (is_module && *skip_delete_hooks != old.requests.skip_delete_hooks)
             || *take_over != old.requests.take_over
-            || new.observed.tracking_label != old.observed.tracking_label
             || *field_conflicts != old.requests.field_conflicts;
         // Only a reconciliation that began after such a request may remove it. Its removal needs no reaction.
         let has_new_single_use_request = (upgrade.is_some() && *upgrade != old.requests.upgrade)

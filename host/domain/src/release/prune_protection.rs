@@ -8,11 +8,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::data_loss::{holds_data, may_own_claims};
-use super::{Directives, MAINTENANCE_LABEL, ResourcePolicy};
-use crate::application::Intent;
+use super::{Directives, ResourcePolicy};
 use crate::gitops::{INSTANCE_LABEL, SYNC_OPTIONS};
-use crate::identity::Gvk;
 
 /// The field manager of [`PruneProtection::patch`]. A revision takes its fields without a conflict.
 pub const PATCH_MANAGER: &str = "barbless-prune-protection";
@@ -29,26 +26,17 @@ pub enum PruneProtection {
     Unchanged,
     /// None. This is for Helm hooks and the contents of `crds/`.
     Off,
-    /// Those that Argo CD tracks, and those that hold or own data: the first sync prunes before it labels the Application.
-    On {
-        /// The value of that label on the Application.
-        tracking_label: Option<String>,
-    },
+    /// All, because the first sync prunes before it leaves any sign of Argo CD. This is for a revision or a repair.
+    On,
 }
 
 impl PruneProtection {
-    /// For a revision or a repair.
-    #[must_use]
-    pub fn of(intent: &Intent) -> Self {
-        Self::On { tracking_label: intent.input.observed.tracking_label.clone() }
-    }
-
     /// What to apply over `live`. The chart keeps its other options, and a user's own annotation is left alone.
     #[must_use]
-    pub fn annotated<'a>(&self, gvk: &Gvk, manifest: &'a Value, live: Option<&Value>) -> Cow<'a, Value> {
+    pub fn annotated<'a>(&self, manifest: &'a Value, live: Option<&Value>) -> Cow<'a, Value> {
         let mut result = Cow::Borrowed(manifest);
         let annotations = &manifest["metadata"]["annotations"];
-        if !self.covers(gvk, manifest) || !matches!(annotations, Value::Null | Value::Object(_)) {
+        if *self == Self::Off || !has_label(manifest) || !matches!(annotations, Value::Null | Value::Object(_)) {
             return result;
         }
         for (key, options) in ANNOTATIONS {
@@ -68,11 +56,11 @@ impl PruneProtection {
 
     /// The merge patch that protects an existing object, unless it has a `Prune` option. It needs only the live metadata.
     #[must_use]
-    pub fn patch(&self, gvk: &Gvk, live: &Value) -> Option<Value> {
+    pub fn patch(&self, live: &Value) -> Option<Value> {
         let metadata = &live["metadata"];
         let current = |key: &str| metadata["annotations"][key].as_str().unwrap_or_default();
-        let is_exposed = matches!(self, Self::On { .. })
-            && self.covers(gvk, live)
+        let is_exposed = *self == Self::On
+            && has_label(live)
             && !current(SYNC_OPTIONS).split(',').any(|it| it.trim().starts_with("Prune="))
             && metadata["deletionTimestamp"].is_null()
             && !Directives::of(live).resource_policies.contains(&ResourcePolicy::SkipUpdate);
@@ -82,31 +70,10 @@ impl PruneProtection {
             json!({"metadata": {"resourceVersion": metadata["resourceVersion"], "annotations": annotations}})
         })
     }
+}
 
-    /// Whether Argo CD is known to track the objects with this value of [`INSTANCE_LABEL`].
-    #[must_use]
-    pub fn tracks(&self, label: &str) -> bool {
-        matches!(self, Self::On { tracking_label: Some(tracked) } if tracked == label)
-    }
-
-    /// Whether Argo CD is known to track the PVCs that a StatefulSet creates.
-    #[must_use]
-    pub fn tracks_claims_of(&self, set: &Value) -> bool {
-        claim_labels(set).into_iter().any(|it| self.tracks(it))
-    }
-
-    fn covers(&self, gvk: &Gvk, manifest: &Value) -> bool {
-        let Some(label) = manifest["metadata"]["labels"][INSTANCE_LABEL].as_str() else { return false };
-        match self {
-            Self::Unchanged => true,
-            Self::Off => false,
-            Self::On { .. } => {
-                // Nothing could bring back the manual edits of maintenance mode.
-                let is_in_maintenance = manifest["metadata"]["labels"][MAINTENANCE_LABEL].is_string();
-                self.tracks(label) || holds_data(gvk) || may_own_claims(gvk) || is_in_maintenance
-            }
-        }
-    }
+fn has_label(object: &Value) -> bool {
+    object["metadata"]["labels"][INSTANCE_LABEL].is_string()
 }
 
 /// The values of [`INSTANCE_LABEL`] on the PVCs that a StatefulSet creates. Argo CD spares those PVCs only while the StatefulSet exists.
@@ -149,30 +116,22 @@ mod tests {
 
     const OURS: Option<&str> = Some("Prune=false,Delete=false");
 
-    fn options(protection: &PruneProtection, kind: &str, rendered: Option<&str>, live: Option<&str>) -> Value {
+    fn options(protection: &PruneProtection, rendered: Option<&str>, live: Option<&str>) -> Value {
         let object = |it| json!({"metadata": {"labels": {INSTANCE_LABEL: "web"}, "annotations": {SYNC_OPTIONS: it}}});
-        let (api_version, kind) = kind.rsplit_once('/').unwrap();
-        let gvk = Gvk::parse(api_version, kind).unwrap();
-        protection.annotated(&gvk, &object(rendered), Some(&object(live)))["metadata"]["annotations"][SYNC_OPTIONS]
-            .clone()
+        protection.annotated(&object(rendered), Some(&object(live)))["metadata"]["annotations"][SYNC_OPTIONS].clone()
     }
 
     #[test]
-    fn data_is_protected_in_advance_and_the_rest_once_it_is_tracked() {
-        let kinds = ["v1/PersistentVolumeClaim", "apps/v1/StatefulSet", "postgresql.cnpg.io/v1/Cluster", "v1/Service"];
-        for (label, of_service) in [(None, None), (Some("other"), None), (Some("web"), OURS)] {
-            let protection = PruneProtection::On { tracking_label: label.map(str::to_owned) };
-            assert_eq!(
-                json!(kinds.map(|it| options(&protection, it, None, None))),
-                json!([OURS, OURS, OURS, of_service])
-            );
-        }
+    fn every_object_with_the_label_is_protected() {
+        assert_eq!(options(&PruneProtection::On, None, None), json!(OURS));
+        let unlabelled = json!({"metadata": {"name": "web"}});
+        assert_eq!(*PruneProtection::On.annotated(&unlabelled, None), unlabelled);
+        assert_eq!(PruneProtection::On.patch(&unlabelled), None);
     }
 
     #[test]
     fn an_existing_object_is_patched_unless_it_has_a_prune_option() {
-        let on = PruneProtection::On { tracking_label: None };
-        let gvk = Gvk::parse("v1", "PersistentVolumeClaim").unwrap();
+        let on = PruneProtection::On;
         for (protection, live, expected) in [
             (&on, None, OURS),
             (&on, Some("PruneLast=true"), Some("PruneLast=true,Prune=false,Delete=false")),
@@ -182,7 +141,7 @@ mod tests {
             (&PruneProtection::Off, None, None),
         ] {
             let live = json!({"metadata": {"labels": {INSTANCE_LABEL: "web"}, "annotations": {SYNC_OPTIONS: live}}});
-            let patch = protection.patch(&gvk, &live).unwrap_or_default();
+            let patch = protection.patch(&live).unwrap_or_default();
             assert_eq!(patch["metadata"]["annotations"][SYNC_OPTIONS].as_str(), expected);
         }
     }
@@ -203,7 +162,7 @@ mod tests {
 
     #[test]
     fn the_options_of_charts_and_users_stay() {
-        let on = PruneProtection::On { tracking_label: None };
+        let on = PruneProtection::On;
         let own = Some("Replace=true, Prune=confirm");
         let merged = Some("Replace=true,Prune=false,Delete=false");
         for (protection, rendered, live, expected) in [
@@ -215,7 +174,7 @@ mod tests {
             (&PruneProtection::Unchanged, own, merged, merged),
             (&PruneProtection::Off, None, OURS, None),
         ] {
-            assert_eq!(options(protection, "v1/PersistentVolumeClaim", rendered, live), json!(expected));
+            assert_eq!(options(protection, rendered, live), json!(expected));
         }
     }
 }

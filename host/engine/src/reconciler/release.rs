@@ -5,7 +5,6 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use barbless_cluster::InventoryCheck;
-use barbless_domain::application::Intent;
 use barbless_domain::application::status::Publication;
 use barbless_domain::endpoint::endpoints;
 use barbless_domain::event::{Event, Failure};
@@ -106,8 +105,8 @@ impl Release {
         let _ = self.env.events.send(Event::Published(Box::new(publication))).await;
     }
 
-    async fn check_inventory(&self, intent: &Intent, items: &[InventoryItem]) -> Result<InventoryCheck, Failure> {
-        let cluster = self.env.cluster.with_prune_protection(PruneProtection::of(intent));
+    async fn check_inventory(&self, items: &[InventoryItem]) -> Result<InventoryCheck, Failure> {
+        let cluster = self.env.cluster.with_prune_protection(PruneProtection::On);
         Box::pin(cluster.check_inventory(&self.env.id, items)).await.map_err(cluster_failure)
     }
 

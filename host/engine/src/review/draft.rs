@@ -26,9 +26,6 @@ pub struct DraftRequest {
     /// The ConfigMaps and Secrets of `settingsFrom` and `scriptFrom` that would be written with it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<Value>,
-    /// Its label `app.kubernetes.io/instance`. Absent if that stays as it is.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub tracking_label: Option<String>,
     /// The operator refuses to plan a package whose files have another digest.
     pub package_digest: Option<String>,
     /// Whether the permissions and attachments count as approved. Ignored unless the caller may create approvals.

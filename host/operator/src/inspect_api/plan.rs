@@ -145,15 +145,14 @@ fn draft<'a>(
         instance: instance::launch(shared, application, trust, bundles, absent_modules)
             .with_draft_sources(request.sources.clone()),
         application,
-        input: input(application, live, request),
+        input: input(application, live),
         request,
     }
 }
 
 /// The input of the draft, with the version that an update or an automatic rollback has selected.
-fn input(draft: &SeenApplication, live: Option<&SeenApplication>, request: &DraftRequest) -> ApplicationInput {
+fn input(draft: &SeenApplication, live: Option<&SeenApplication>) -> ApplicationInput {
     let mut input = draft.input();
-    input.observed.tracking_label = request.tracking_label.clone().or_else(|| live?.input().observed.tracking_label);
     let stored = live.and_then(|it| it.application.status.as_ref()?.update.as_deref());
     if let Some(status) = stored.and_then(|it| UpdateStatus::deserialize(it).ok()) {
         status.select(&UpdateSpec::from(&draft.application.spec), &mut input);

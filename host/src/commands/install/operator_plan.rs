@@ -59,7 +59,6 @@ impl PlanQuery<'_> {
             spec: draft.object["spec"].clone(),
             annotations: draft.object["metadata"]["annotations"].as_object().cloned().unwrap_or_default(),
             repository_spec: repository.map(Repository::draft_spec).transpose()?.flatten().cloned(),
-            tracking_label: None,
             package_digest: repository.is_none().then(|| request.package_digest.clone()),
             sources: Vec::from_iter(draft.new_secret().cloned()),
             assume_approval: true,

@@ -157,7 +157,6 @@ impl<'a> LiveCluster<'a> {
             annotations: object["metadata"]["annotations"].as_object().cloned().unwrap_or_default(),
             repository_spec: changed.remove(text_of(&object["spec"]["packageRepositoryName"])),
             sources: sources.objects.clone(),
-            tracking_label: application.input().observed.tracking_label,
             assume_approval: true,
             warn_of_data_loss: true,
             show_secrets: self.args.show_secrets,

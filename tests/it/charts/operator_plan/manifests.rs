@@ -122,6 +122,11 @@ async fn a_release_must_be_protected_before_label_tracking_takes_it_over() {
     env.install("web", "web", json!({})).await;
     env.ready("web").await;
 
+    fixture.run("plan --manifests git --prune web", 0).await;
+
+    // As on an object that only Helm has written.
+    let removal = json!({"metadata": {"annotations": {"argocd.argoproj.io/sync-options": null}}});
+    env.send("PATCH", "api/v1", "configmaps/data", &removal).await.unwrap();
     fixture.run("plan --manifests git --prune other", 0).await;
     let refusal = fixture.run("plan --manifests git --prune web -o json", 1).await.stdout;
     assert!(refusal.contains(&format!("kubectl annotate configmap -n {}", env.api.namespace())), "{refusal}");

@@ -89,34 +89,6 @@ fn a_failed_protection_from_pruning_is_reported_and_retried() {
 }
 
 #[test]
-fn tracked_claims_are_protected_after_an_apply_and_once_it_is_healthy() {
-    for (label, expected) in [(None, [0, 0]), (Some("web"), [1, 2])] {
-        let mut world = World::new();
-        world.send(input(input_of("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
-        world.settle();
-        let protections = ["Progressing", "Healthy"].map(|status| {
-            let health = crate::health::ApplicationHealth { status: status.into(), ..Default::default() };
-            world.send(Event::Health(health.into()));
-            world.protections
-        });
-        assert_eq!(protections, expected);
-    }
-}
-
-#[test]
-fn a_tracked_release_is_protected_regularly_while_a_change_lasts() {
-    for (label, expected) in [(None, 0), (Some("web"), 3)] {
-        let mut world = World::new();
-        world.send(input(input_of("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
-        for _ in 0..6 {
-            world.now = world.now.after(world.app.intervals.restoration / 2);
-            world.send(Event::Tick);
-        }
-        assert_eq!(world.protections, expected);
-    }
-}
-
-#[test]
 fn correction_stops_in_a_fight_and_resumes_on_a_retry() {
     let mut world = correcting();
     for _ in 0..5 {
@@ -257,20 +229,4 @@ fn a_request_that_is_made_again_just_after_its_removal_is_removed_again() {
     world.observe(forced(2));
     world.settle();
     assert_eq!(world.take_log().last().unwrap(), "ClearApproval");
-}
-
-#[test]
-fn a_settled_release_is_protected_regularly_only_if_it_is_tracked() {
-    for (label, expected) in [(Some("web"), 2), (None, 0)] {
-        let mut world = World::new();
-        world.send(input(input_of("1.0.0"), |it| it.observed.tracking_label = label.map(str::to_owned)));
-        world.settle();
-        world.protections = 0;
-        for _ in 0..2 {
-            world.now = world.now.after(world.app.intervals.restoration);
-            world.send(Event::Tick);
-            world.settle();
-        }
-        assert_eq!(world.protections, expected);
-    }
 }

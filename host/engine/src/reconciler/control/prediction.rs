@@ -9,6 +9,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::forecast::surviving_account;
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::rejection;
 use barbless_domain::release::scope::ObjectChanges;
 use barbless_domain::release::scope::{GuardedWrite, InputDigests, live_secret_changes, possible_secret_changes};
@@ -160,7 +161,7 @@ impl Prediction {
                 let rules = [subject.rules.as_slice(), &run.rules].concat();
                 let mut cluster = cluster.with_predicted_writes(&run.writes);
                 if run.applies {
-                    cluster = cluster.with_prune_protection(planned.prune_protection.clone());
+                    cluster = cluster.with_prune_protection(PruneProtection::On);
                 }
                 cluster.foresee_release(&planned.plan, &rules, subject.take_over).await?
             }
@@ -184,7 +185,7 @@ impl Prediction {
             if run.applies || has_operator {
                 notes.extend(planned.repairs.edit_notes(&foreseen));
             }
-            protection::annotate_recreated(planned, &run.corrected, &mut foreseen);
+            protection::annotate_recreated(&run.corrected, &mut foreseen);
             notes.extend(Box::pin(protection::notes(cluster, planned, run.applies)).await?);
         }
         let writer = Writer::new(subject.show_secrets, &run, &foreseen, &redactor.secrets());

@@ -228,7 +228,7 @@ pub(super) async fn deploy(
     if found_no_records && revision.action == history::Action::Install && !revision.take_over {
         cluster = cluster.expecting_first_revision();
     }
-    let cluster = cluster.with_prune_protection(PruneProtection::of(intent));
+    let cluster = cluster.with_prune_protection(PruneProtection::On);
     let cluster = cluster.with_revision_fence(release.gate.fence.clone());
     let cluster = cluster.with_confirmed_plan(gate::confirmed_plan(&release.env, intent, plan.action).cloned());
     unrecorded::begin_release(&release.packages).await;

@@ -9,7 +9,6 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{DataAtRisk, DeletionRule};
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::claim_uids::has_lasting_claims;
-use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::{Plan, ReleaseStatus};
 
 use super::planning::{Planned, planned};
@@ -20,7 +19,7 @@ use crate::reconciler::{health, records};
 
 /// Compares the cluster with the release. It writes no object.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Failure> {
-    let InventoryCheck { missing, prunable } = check_last_revision(release, intent).await?;
+    let InventoryCheck { missing, prunable } = check_last_revision(release).await?;
     let absent = u32::try_from(missing.len()).unwrap_or(u32::MAX);
     // A certificate that is due for renewal needs a render, as a missing object of a package does.
     let is_renewal_due = release.cache().next_renewal.is_some_and(|due| due <= release.env.instance.now());
@@ -30,7 +29,7 @@ pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftRep
     let mut report = DriftReport {
         missing: absent.saturating_add(needs_render.into()),
         is_repairable: absent > 0 && !has_empty_claim && super::repair::needs_no_revision(release),
-        is_prunable: !prunable.is_empty() || Box::pin(has_prunable_claims(release, intent)).await,
+        is_prunable: !prunable.is_empty() || Box::pin(has_prunable_claims(release)).await,
         edits: Vec::new(),
     };
     let planned = release.cache().planned.clone().filter(|_| intent.input.detects_drift());
@@ -142,7 +141,7 @@ pub(crate) async fn correct(release: &Release, intent: &Intent, edits: &[ObjectE
     Ok(Correction::Applied(corrected))
 }
 
-async fn check_last_revision(release: &Release, intent: &Intent) -> Result<InventoryCheck, Failure> {
+async fn check_last_revision(release: &Release) -> Result<InventoryCheck, Failure> {
     let cluster = &release.env.cluster;
     let known = release.cache().lasting.clone();
     let targets = match known {
@@ -152,13 +151,12 @@ async fn check_last_revision(release: &Release, intent: &Intent) -> Result<Inven
             lasting(record.map(|record| record.inventory()).unwrap_or_default())
         }
     };
-    release.check_inventory(intent, &targets).await
+    release.check_inventory(&targets).await
 }
 
 /// A StatefulSet can create PVCs at any time. An error counts, so that the protection reports it and repairs go on.
-async fn has_prunable_claims(release: &Release, intent: &Intent) -> bool {
+async fn has_prunable_claims(release: &Release) -> bool {
     let Some(planned) = release.cache().planned.clone() else { return false };
-    let cluster = release.env.cluster.with_prune_protection(PruneProtection::of(intent));
-    let claims = cluster.tracked_claims(&release.env.id, &planned.plan.objects).await;
+    let claims = release.env.cluster.prunable_set_claims(&release.env.id, &planned.plan.objects).await;
     !claims.is_ok_and(|it| it.is_empty())
 }

@@ -10,6 +10,7 @@ use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, AdmittedPurge};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::conflict::Rule;
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::values::Patches;
 
 /// Takes the release over from a deleted Application, if the plan has that step.
@@ -68,9 +69,9 @@ pub(super) async fn recreate(cluster: &Cluster, admitted: &AdmittedPlan, target:
 pub(super) async fn protect(
     cluster: &Cluster,
     application: &ApplicationId,
-    admitted: &AdmittedProtection,
+    _admitted: &AdmittedProtection,
 ) -> Result<(), Error> {
-    cluster.with_prune_protection(admitted.protection().clone()).protect_objects(application).await
+    cluster.with_prune_protection(PruneProtection::On).protect_objects(application).await
 }
 
 /// Removes the objects and then the records.

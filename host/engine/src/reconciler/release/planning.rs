@@ -13,7 +13,6 @@ use barbless_domain::identity::ObjectRef;
 use barbless_domain::queue::Time;
 use barbless_domain::release::cause::RevisionCause;
 use barbless_domain::release::incomplete::IncompleteRender;
-use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::scope::GuardedWrite;
 use barbless_domain::release::spec::is_create_only;
 use barbless_domain::release::{self, Plan, ReleaseIdentity, conflict, schema_fields};
@@ -80,8 +79,6 @@ pub struct Planned {
     /// Why it is not applied until somebody requests an upgrade.
     pub(super) missing_request: Option<Failure>,
     pub(super) retries: Retries,
-    /// What its apply adds to the objects.
-    pub(crate) prune_protection: PruneProtection,
     /// What the plan is compared with.
     pub(crate) released: Option<Released>,
     /// Whether a process ended before it superseded the previous revision.

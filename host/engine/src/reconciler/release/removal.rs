@@ -178,7 +178,7 @@ pub(crate) async fn uninstall(
     release.cache().remaining = if is_deferred { admitted.plan().prune.clone() } else { Vec::new() };
     let (attempt, forwarded) =
         super::attempt::begin(release, intent, ReleaseRequest::to_uninstall(intent), RevisionCause::Request, deadline);
-    let mut remover = cluster.with_verified_hooks(verified).with_prune_protection(PruneProtection::of(intent));
+    let mut remover = cluster.with_verified_hooks(verified).with_prune_protection(PruneProtection::On);
     // Skipping the hooks is the way out of a deletion that hangs, so it waits for none either.
     if let Some(attempt) = (!skip_hooks).then_some(attempt) {
         remover = remover.with_attempt(attempt);

@@ -164,7 +164,8 @@ pub(super) fn is_written_by_hook(release: &Release, target: &ObjectRef) -> bool 
 
 /// Compares the cluster with the deployed revision. It writes no object.
 pub(crate) async fn check(release: &Release, intent: &Intent) -> Result<DriftReport, Answer> {
-    let mut report = DriftReport { is_repairable: true, ..DriftReport::default() };
+    // The protection finds out by itself whether it is needed, also for the objects of the change.
+    let mut report = DriftReport { is_repairable: true, is_prunable: true, ..DriftReport::default() };
     let mut history = records::history(&release.env, intent).await?;
     // The package may be one that cannot be loaded.
     edited_secrets::watch(&release.env, intent, Record::identity_of(&history).as_ref());
@@ -196,7 +197,7 @@ pub(crate) async fn correct(
     let admitted = deployed.admit(release, intent).await?;
     // The reconciliation that follows asks for the approval of an empty PVC.
     let (claims, others): (Vec<_>, Vec<_>) = deployed.missing.iter().cloned().partition(is_claim);
-    let is_complete = Box::pin(recreate(release, intent, &admitted, &others)).await? && claims.is_empty();
+    let is_complete = Box::pin(recreate(release, &admitted, &others)).await? && claims.is_empty();
     let rules = intent.drift_rules(admitted.plan())?;
     for edit in &edits {
         if Box::pin(executor::undo_edit(&env.cluster, &admitted, &rules, edit)).await.map_err(cluster_failure)? {
@@ -258,7 +259,7 @@ async fn for_hooks(
         deployed.missing.retain(is_wanted);
         deployed.spare_for(release, Some(plan));
         if !deployed.missing.is_empty() {
-            recreate(release, intent, &deployed.admit(release, intent).await?, &deployed.missing).await?;
+            recreate(release, &deployed.admit(release, intent).await?, &deployed.missing).await?;
         }
         Ok::<_, Answer>(())
     };
@@ -304,8 +305,8 @@ pub(super) async fn recreate_without_revision(
     admitted: &AdmittedPlan,
     missing: &[ObjectRef],
 ) -> Result<bool, Answer> {
-    let is_done = (needs_no_revision(release) || intent.is_restore())
-        && Box::pin(recreate(release, intent, admitted, missing)).await?;
+    let is_done =
+        (needs_no_revision(release) || intent.is_restore()) && Box::pin(recreate(release, admitted, missing)).await?;
     if is_done {
         health::watch(&release.health, intent, &admitted.plan().digest, &admitted.plan().objects);
     }
@@ -313,14 +314,9 @@ pub(super) async fn recreate_without_revision(
 }
 
 /// Creates the missing objects. False if another object has the name of one, which only an apply can judge.
-async fn recreate(
-    release: &Release,
-    intent: &Intent,
-    admitted: &AdmittedPlan,
-    missing: &[ObjectRef],
-) -> Result<bool, Answer> {
+async fn recreate(release: &Release, admitted: &AdmittedPlan, missing: &[ObjectRef]) -> Result<bool, Answer> {
     let env = &release.env;
-    let cluster = env.cluster.with_prune_protection(PruneProtection::of(intent));
+    let cluster = env.cluster.with_prune_protection(PruneProtection::On);
     // In the order of the plan, which has a Namespace or a CRD before the objects that need it.
     for target in admitted.plan().objects.iter().map(|it| &it.target).filter(|it| missing.contains(it)) {
         if Box::pin(executor::recreate(&cluster, admitted, target)).await.map_err(cluster_failure)? {

@@ -44,7 +44,7 @@ const SUITE: Suite = Suite {
         "kill",
         "abandoned upgrade",
         "action during a step",
-        "label tracking",
+        "removed annotations",
         "operator upgrade in maintenance",
         "large settings",
         "refused run",
@@ -266,7 +266,8 @@ fn the_restore_of_a_frozen_rollback_starts_no_job() {
 #[ignore = "sweeps: plays a history for each write"]
 fn a_stalled_write_changes_nothing() {
     let packages = package::publish();
-    let life = [Action::Install(Default::default()), Action::Version(2), Action::AbandonedUpgrade, Action::Track];
+    let life =
+        [Action::Install(Default::default()), Action::Version(2), Action::AbandonedUpgrade, Action::RemoveAnnotations];
     let run = |noise| {
         let mut log = Log::default();
         let outcome = play(&Script::of(Flavor::Chart, &life, noise), packages.path(), &mut log);
@@ -286,7 +287,7 @@ fn a_kill_or_a_stall_at_any_write_leaves_nothing_for_argo_cd_to_prune() {
     let packages = package::publish();
     let install = Action::Install(Default::default());
     for life in [
-        vec![install, Action::Track, Action::UpgradeOperator],
+        vec![install, Action::RemoveAnnotations, Action::UpgradeOperator],
         vec![install, Action::Maintain, Action::UpgradeOperator, Action::Uninstall],
     ] {
         let run = |noise| {
@@ -312,14 +313,9 @@ fn a_kill_or_a_stall_at_any_write_leaves_nothing_for_argo_cd_to_prune() {
 fn removed_annotations_come_back_whatever_the_state_of_the_release() {
     let packages = package::publish();
     let mut failed = Vec::new();
-    for state in [
-        [Action::Track, Action::Word(1)],
-        [Action::Word(1), Action::Maintain],
-        [Action::Track, Action::Maintain],
-        [Action::Track, Action::Version(package::BROKEN_VERSION)],
-        [Action::Track, Action::AbandonedUpgrade],
-    ] {
-        let actions = [Action::Install(Default::default()), state[0], state[1], Action::RemoveAnnotations];
+    for state in [Action::Word(1), Action::Maintain, Action::Version(package::BROKEN_VERSION), Action::AbandonedUpgrade]
+    {
+        let actions = [Action::Install(Default::default()), state, Action::RemoveAnnotations];
         let script = Script::of(Flavor::Chart, &actions, Noise::None);
         failed.extend(play(&script, packages.path(), &mut Log::default()).err().map(|it| (state, it)));
     }

@@ -6,6 +6,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::gate::DeletionRule;
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::reason::Code;
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::scope::GuardedWrite;
 use barbless_domain::run::PreviewMemory;
 use barbless_domain::run::facts::RevisionFailure;
@@ -30,7 +31,7 @@ impl PredictedApply {
         let Some(planned) = run.planned.as_ref().filter(|_| run.applies && self.0.is_none()) else { return Ok(()) };
         let rules = planned.conflict_rules(intent)?;
         let cluster = env.cluster.with_record_source(records::source(env, intent));
-        let cluster = cluster.with_prune_protection(planned.prune_protection.clone());
+        let cluster = cluster.with_prune_protection(PruneProtection::On);
         let foreseen = cluster.foresee_release(&planned.plan, &rules, intent.input.requests.take_over).await;
         self.0 = Some(writes.add_release(&foreseen.map_err(cluster_failure)?));
         Ok(())

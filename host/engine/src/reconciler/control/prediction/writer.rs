@@ -410,8 +410,7 @@ impl Writer {
 /// What the last revision rendered of an object.
 fn applied_last(last: &Record, foreseen: &Foreseen) -> Option<Value> {
     let rendered = last.objects.iter().find(|it| it.target == foreseen.target)?;
-    let applied =
-        PruneProtection::Unchanged.annotated(&rendered.target.gvk, &rendered.object, foreseen.before.as_ref());
+    let applied = PruneProtection::Unchanged.annotated(&rendered.object, foreseen.before.as_ref());
     Some(difference::without_traces(&applied))
 }
 

@@ -15,7 +15,6 @@ use barbless_domain::release::adoption::pin_annotations;
 use barbless_domain::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause};
 use barbless_domain::release::hook_policy::HelmHookPolicy;
 use barbless_domain::release::incomplete::IncompleteRender;
-use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
 use barbless_domain::release::revisions::ComparedRender;
@@ -231,7 +230,7 @@ impl Planner<'_> {
         let follows_success = last.is_some_and(|it| it.status == ReleaseStatus::Deployed) && !is_rename;
         let may_stay = released.as_ref().is_some_and(|it| it.digest == plan.digest || it.holds_against(&plan.digest));
         let InventoryCheck { missing, prunable } = match follows_success && (may_stay || maintenance) {
-            true => release.check_inventory(intent, &lasting(previous)).await?,
+            true => release.check_inventory(&lasting(previous)).await?,
             false => InventoryCheck::default(),
         };
         let known_claims = &proposal.findings.deployed_claims.uids;
@@ -265,7 +264,6 @@ impl Planner<'_> {
             identity.basis = stored::deployed(&history).and_then(|it| RenderBasis::recorded(intent, &it.identity()?));
         }
         Ok(Planned {
-            prune_protection: PruneProtection::of(intent),
             replaced_passwords,
             hook_notes,
             missing_request,

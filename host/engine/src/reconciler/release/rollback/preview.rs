@@ -62,7 +62,7 @@ pub(crate) async fn foresee(
     check_rbac(release, &plan, &CancellationToken::new()).await?;
 
     let rules = intent.conflict_rules(&plan, &maintenance_rules, apply_purpose(last, &plan))?;
-    let dry_runs = env.cluster.for_dry_runs().with_prune_protection(PruneProtection::of(intent));
+    let dry_runs = env.cluster.for_dry_runs().with_prune_protection(PruneProtection::On);
     let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false)).await.map_err(cluster_failure)?;
     writes.extend(live_secret_changes(&foreseen));
     let repairs = Box::pin(RepairPreview::of(env, history, &plan)).await?;

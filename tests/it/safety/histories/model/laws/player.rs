@@ -4,7 +4,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use barbless_domain::application::{CommandRequest, RollbackOnFailure};
-use barbless_domain::gitops::INSTANCE_LABEL;
 use barbless_domain::grant;
 use barbless_domain::release::hook_policy::HelmHookMode;
 use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
@@ -165,11 +164,7 @@ impl<'a> Player<'a> {
         self.migrations.is_running()
             || match action {
                 Action::Tenant(_) | Action::DeleteSecret => is_automatic,
-                Action::Track
-                | Action::Maintain
-                | Action::UpgradeOperator
-                | Action::RemoveAnnotations
-                | Action::Restore => false,
+                Action::Maintain | Action::UpgradeOperator | Action::RemoveAnnotations | Action::Restore => false,
                 _ => true,
             }
     }
@@ -180,6 +175,8 @@ impl<'a> Player<'a> {
         let jobs_before = self.migrations.started.len();
         let mut unsettled_at = begun;
         let mut noise = step.noise;
+        // Only a regular check finds these, and a stalled patch is repeated after it.
+        let limit = if step.action == Action::RemoveAnnotations { 2 * STEP_MAX } else { STEP_MAX };
         loop {
             sleep(POLL).await;
             Box::pin(self.pruning.check(&self.cluster)).await?;
@@ -202,7 +199,7 @@ impl<'a> Player<'a> {
             }
             match self.unfinished(step.action).await? {
                 None if self.operator.inflator.is_active() => unsettled_at = Instant::now(),
-                Some(violation) if begun.elapsed() > STEP_MAX => return Err(violation),
+                Some(violation) if begun.elapsed() > limit => return Err(violation),
                 Some(_) => unsettled_at = Instant::now(),
                 None if unsettled_at.elapsed() >= STABLE_FOR => return Ok(()),
                 None => {}
@@ -348,12 +345,14 @@ impl<'a> Player<'a> {
             }
             Action::AbandonedUpgrade => self.abandon_upgrade().await,
             Action::Restore => self.restore().await,
-            Action::Track => self.track().await,
             Action::Maintain => {
                 self.pruning.is_in_maintenance = true;
                 self.patch(json!({"spec": {"maintenance": "NoResourceReconciliation"}})).await;
             }
-            Action::RemoveAnnotations => self.pruning.remove_annotations(&self.cluster).await,
+            Action::RemoveAnnotations => {
+                self.log.coverage.push("removed annotations");
+                self.pruning.remove_annotations(&self.cluster).await;
+            }
             Action::UpgradeOperator => self.upgrade_operator(step.noise).await,
             Action::DeleteSecret => self.delete_secret().await,
             Action::Accident(accident, word) => Box::pin(self.play_accident(accident, word, step.noise)).await?,
@@ -423,13 +422,6 @@ impl<'a> Player<'a> {
         if self.script.flavor == Flavor::WithHooks {
             self.change_tenant(tenant).await;
         }
-    }
-
-    async fn track(&mut self) {
-        self.log.coverage.push("label tracking");
-        self.pruning.is_tracked = true;
-        self.pruning.remove_annotations(&self.cluster).await;
-        self.patch(json!({"metadata": {"labels": {INSTANCE_LABEL: "app"}}})).await;
     }
 
     async fn upgrade_operator(&mut self, noise: Noise) {

@@ -17,7 +17,6 @@ const SET_CLAIM: Object = ("PersistentVolumeClaim", "state-db-0");
 
 #[derive(Default)]
 pub(super) struct Pruning {
-    pub(super) is_tracked: bool,
     pub(super) is_in_maintenance: bool,
     has_edit: bool,
     claim_uid: Value,
@@ -37,10 +36,7 @@ impl Pruning {
 
     /// An object that has to get the annotations before the release counts as settled.
     pub(super) async fn find_unprotected(&self, cluster: &ModelCluster) -> Option<Object> {
-        let mut required = vec![RENDERED_CLAIM, SET];
-        required.extend(self.is_tracked.then_some(SET_CLAIM));
-        required.extend((self.is_tracked || self.is_in_maintenance).then_some(CONFIG));
-        for object in required {
+        for object in [CONFIG, RENDERED_CLAIM, SET, SET_CLAIM] {
             if !is_protected(&metadata(cluster, object).await) {
                 return Some(object);
             }

@@ -51,11 +51,9 @@ pub(super) enum Action {
     ChoosePassword(u8),
     /// It comes with a change of the setting.
     Accident(Accident, u8),
-    /// Argo CD labels the Application, and the objects lack their annotations against pruning, as those of 0.1.3 do.
-    Track,
     /// Enters maintenance mode.
     Maintain,
-    /// A new operator finds the objects without those annotations.
+    /// A new operator finds the objects without their annotations against pruning, as those of 0.1.3 are.
     UpgradeOperator,
     /// A user removes those annotations, as `kubectl replace` does.
     RemoveAnnotations,
@@ -293,15 +291,12 @@ impl Script {
             let step = Step::new(Action::Accident(accident, STEPS + 3), noise(&mut Rng::with_seed(seed + 1)));
             script.steps.insert(changes, step);
         }
-        let mut last = [Action::Track, Action::Maintain, Action::UpgradeOperator];
+        let mut last = [Action::RemoveAnnotations, Action::Maintain, Action::UpgradeOperator];
         rng.shuffle(&mut last);
         for action in last {
             if rng.u8(..3) > 0 {
                 script.steps.push(Step::new(action, noise(disturbances)));
             }
-        }
-        if script.steps.iter().any(|it| it.action == Action::Track) {
-            script.steps.push(Step::new(Action::RemoveAnnotations, noise(disturbances)));
         }
         script
     }
