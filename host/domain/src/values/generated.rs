@@ -13,6 +13,7 @@ use crate::attachment::{self, Content, Resolved};
 use crate::hook::{Stage, Trigger};
 use crate::operation::{Action, Operation};
 use crate::run::ValuesChange;
+use crate::sensitive::is_secret_variable_name;
 
 mod overwrite;
 mod search;
@@ -235,6 +236,34 @@ impl Patches {
             texts.iter().any(|it| search::contains(now, it) && !search::contains(then, it))
         };
         search::entries(current).into_iter().filter(is_undone).map(|it| it.0).collect()
+    }
+
+    /// The keys of Secrets in which a value of these changes takes the place of a password that `earlier` has generated, although no
+    /// hook has rotated it. Other code may have looked for the password at another path, or not have got it because of its schema.
+    pub fn displaced_keys<'a>(
+        &self,
+        manifests: impl IntoIterator<Item = &'a Value>,
+        earlier: &Self,
+        earlier_manifests: impl IntoIterator<Item = &'a Value>,
+    ) -> BTreeSet<SecretKey> {
+        let is_rotated = |pointer: &String| self.provenance.generated.get(pointer).is_some_and(|it| it.is_rotated);
+        let changes = self.entries.iter().map(|it| &it.change).filter(|it| !is_rotated(&it.pointer));
+        let texts = search::texts_of(changes.filter_map(|it| it.value.as_ref()));
+        let mut generated = Vec::new();
+        for (entry, value, _) in earlier.generated() {
+            leaves(&entry.change.pointer, value, &mut generated);
+        }
+        let passwords = generated.iter().filter(|(it, _)| it.rsplit('/').next().is_some_and(is_secret_variable_name));
+        let passwords = search::texts_of(passwords.map(|(_, value)| *value));
+        let all = search::texts_of(generated.iter().map(|(_, value)| *value));
+        let earlier_entries = search::entries(earlier_manifests);
+        let is_displaced = |(key, now): &(SecretKey, String)| {
+            let Some(then) = earlier_entries.get(key) else { return false };
+            let old = if is_secret_variable_name(&key.1) { &all } else { &passwords };
+            old.iter().any(|it| search::contains(then, it) && !search::contains(now, it))
+                && texts.iter().any(|it| search::contains(now, it) && !search::contains(then, it))
+        };
+        search::entries(manifests).into_iter().filter(is_displaced).map(|it| it.0).collect()
     }
 }
 

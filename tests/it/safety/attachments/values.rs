@@ -372,3 +372,25 @@ async fn an_installation_puts_no_new_password_on_an_old_volume() {
     run(&env, &format!("{install} --set dbPassword={first}"), 0).await;
     assert_eq!(password(&env).await, first);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_moves_to_another_path_is_not_replaced_beside_a_volume() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    write_chart(&env, &stateful_set());
+    std::fs::write(env.path("gen.js"), script(GENERATE)).unwrap();
+    run(&env, "install web web --attach gen.js --no-operator --yes", 0).await;
+    env.send("POST", "api/v1", "persistentvolumeclaims", &claim("data-db-0")).await.unwrap();
+    let first = password(&env).await;
+
+    for file in ["gen.js", "web/templates/all.yaml"] {
+        let text = std::fs::read_to_string(env.path(file)).unwrap();
+        std::fs::write(env.path(file), text.replace("dbPassword", "rootPassword")).unwrap();
+    }
+    let upgrade = "upgrade web web --attach gen.js --no-operator --yes";
+    let refused = run(&env, upgrade, 1).await;
+    assert!(refused.contains("generate a new password") && refused.contains("--allow-data-loss"), "{refused}");
+    assert_eq!(password(&env).await, first);
+    run(&env, &format!("{upgrade} --allow-data-loss"), 0).await;
+    assert_ne!(password(&env).await, first);
+}

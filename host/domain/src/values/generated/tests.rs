@@ -325,3 +325,18 @@ fn a_member_of_a_generated_object_stays_removed_without_the_hook_that_removed_it
         assert_eq!(*attach(&values, &scripts).own(), json!({"auth": {"one": FIRST}}), "{scripts:?}");
     }
 }
+
+#[test]
+fn a_password_is_displaced_by_a_value_at_another_path_and_not_by_its_rotation() {
+    let is_displaced = |before: &Values, after: &Values, content: &str| {
+        !after.patches().displaced_keys([&secret(content)], before.patches(), [&secret(FIRST)]).is_empty()
+    };
+    let before = generated(&[set("/password", FIRST)]);
+    let moved = before.apply_changes("h", &[set("/dbPassword", "random-one")]).unwrap();
+    assert!(is_displaced(&before, &moved, "random-one"));
+    assert!(!is_displaced(&before, &moved, FIRST));
+    assert!(!is_displaced(&before, &moved, "given-by-a-user"));
+    let rotated = after_random_run(before.clone(), |text| vec![set("/password", text)]);
+    assert!(!is_displaced(&before, &rotated, "random-one"));
+    assert!(!is_displaced(&generated(&[set("/host", FIRST)]), &moved, "random-one"));
+}

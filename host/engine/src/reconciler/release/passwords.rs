@@ -10,7 +10,8 @@ use barbless_domain::release::password_sources::{
     field_values, had_variable, is_redirected, literal_values, names_password, same_object,
 };
 use barbless_domain::release::rendering::secret_data;
-use barbless_domain::release::{Plan, ReleaseStatus};
+use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus};
+use barbless_domain::values::Patches;
 use barbless_template::Password;
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize as _;
@@ -169,6 +170,31 @@ pub(super) async fn replaced(
         keys.entry(object.clone()).or_default().insert(key.to_owned());
     }
     Ok(keys)
+}
+
+/// The keys of Secrets in which another package or attachment would replace a password of hooks that existing data knows.
+pub(super) async fn displaced(
+    env: &Environment,
+    plan: &Plan,
+    identity: &ReleaseIdentity,
+    patches: &Patches,
+    history: &[Record],
+) -> Result<Vec<(ObjectRef, String)>, Failure> {
+    let package_of = |it: &ReleaseIdentity| it.change.as_ref().map(|it| it.package.clone());
+    let has_same_code =
+        |it: ReleaseIdentity| package_of(&it) == package_of(identity) && it.attachments.all == identity.attachments.all;
+    let deployed = super::stored::deployed(history).filter(|it| !it.patches.is_empty());
+    let Some(deployed) = deployed.filter(|it| !it.identity().is_some_and(has_same_code)) else { return Ok(Vec::new()) };
+    let hooks = plan.running_hooks().map(|(_, it)| (&it.target, &it.object));
+    let planned = BTreeMap::from_iter(hooks.chain(plan.objects.iter().map(|it| (&it.target, &it.object))));
+    let manifests = Vec::from_iter(planned.values().copied());
+    let keys = patches.displaced_keys(manifests.iter().copied(), &deployed.patches, manifests_of(deployed));
+    if keys.is_empty() || !has_volumes(env, &manifests).await? {
+        return Ok(Vec::new());
+    }
+    let secret =
+        |name: &str| planned.keys().find(|it| it.gvk.is_core("Secret") && it.name == name).map(|&it| it.clone());
+    Ok(keys.into_iter().filter_map(|(name, key)| Some((secret(&name)?, key))).collect())
 }
 
 /// Whether the new manifests begin to use a PVC that exists, as when a database is switched on.

@@ -249,10 +249,14 @@ impl Planner<'_> {
         let mut hook_notes = last.map(Record::hook_journal).unwrap_or_default().notes(&request, &plan);
         hook_notes.extend(missing_request.iter().map(|it| format!("this revision waits: {}", it.message)));
         let earlier = (!made.generated.is_empty()).then(|| passwords::Earlier::of(&history, saved.as_ref())).flatten();
-        let replaced_passwords = match earlier {
+        let mut replaced_passwords = match earlier {
             Some(earlier) => Box::pin(passwords::replaced(&release.env, &plan, &made.generated, &earlier)).await?,
             None => BTreeMap::new(),
         };
+        let patches = release.packages.patches();
+        for (secret, key) in Box::pin(passwords::displaced(&release.env, &plan, &identity, &patches, &history)).await? {
+            replaced_passwords.entry(secret).or_default().insert(key);
+        }
         let repairs = match release.env.instance.is_preview() {
             true => Box::pin(RepairPreview::of(&release.env, &history, &plan)).await?,
             false => RepairPreview::default(),
