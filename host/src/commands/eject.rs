@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use barbless_cluster::crd::DeletionPolicy;
 use barbless_cluster::{Cluster, Error, Record, SeenApplication};
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::install::{ApplicationWrite, git_warning};
+use barbless_domain::install::{ApplicationWrite, git_warning, settings_secret};
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::reason::Code;
 use barbless_domain::release::history;
@@ -20,6 +20,7 @@ use barbless_template::GeneratedValues;
 use serde_json::json;
 
 use super::debug::Session;
+use super::install::secret_settings;
 use crate::cli::Eject;
 use crate::output;
 
@@ -70,6 +71,7 @@ pub(crate) async fn command(args: &Eject) -> Result<Exit, Report> {
         check_idle(&cluster.release_history(&id).await.map_err(refusal)?).map_err(|it| it.at(&place))?;
     }
     Box::pin(cluster.eject_release(&id)).await.map_err(refusal)?;
+    Box::pin(secret_settings::delete_all(&session, &id)).await;
     let (name, namespace) = (id.release_name(), id.namespace());
     output::print(&format!(
         "\nRelease {name} now belongs to Helm. To upgrade it:\n  helm upgrade {name} CHART -n {namespace} --reuse-values\n"
@@ -208,6 +210,10 @@ fn consequences(id: &ApplicationId, application: Option<&SeenApplication>, histo
             "Application {} is deleted. Health checks, drift detection and automatic updates stop.",
             id.name()
         ));
+        if let Some(name) = settings_secret::name_in(&json!(application.spec)) {
+            lines
+                .push(format!("Secret {name} is deleted. Helm has the values of each revision in its release record."));
+        }
         let of_git = git_warning(&serde_json::json!(application.metadata), ApplicationWrite::Delete);
         lines.extend(of_git.map(|it| format!("warning: {}", barbless_engine::report::printable(&it, false))));
         if !application.spec.resource_requests.is_empty() {

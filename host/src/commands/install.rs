@@ -40,7 +40,7 @@ mod release;
 mod repository;
 pub(super) mod rollback;
 pub(crate) mod run;
-mod secret_settings;
+pub(super) mod secret_settings;
 mod standalone;
 mod terminal;
 pub(crate) mod uninstall;

@@ -230,6 +230,7 @@ async fn an_uninstall_deletes_claims_only_with_the_flag(mode: Mode) {
 
     let said = run(env, "uninstall web --yes", 0).await;
     assert!(said.contains(&format!("data is kept for a reinstallation: {names}")), "{said}");
+    assert!(said.contains("/db gets whenDeleted: Retain"), "{said}");
     assert_eq!(env.object("apps/v1", "StatefulSet", "db").await, json!(null));
     let of_set = env.object("v1", "PersistentVolumeClaim", "data-db-0").await;
     assert!(of_set.is_object() && of_set["metadata"]["ownerReferences"][0].is_null(), "{of_set}");

@@ -8,7 +8,7 @@ use super::unrequested::{MIGRATION, running_migration};
 use super::upgrade::{Mode, ReleaseFixture, in_both_modes};
 use crate::support::{OperatorEnv, eventually};
 
-const CLAIM: (&str, &str) = (
+pub(super) const CLAIM: (&str, &str) = (
     "templates/claim.yaml",
     "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}",

@@ -156,6 +156,22 @@ async fn secret_values_are_stored_in_a_secret_from_the_installation_to_the_unins
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn secret_values_stay_with_kept_data_and_go_when_helm_has_them() {
+    let fixture = ReleaseFixture::start(Mode::Operator, &[LOGIN, super::empty_volumes::CLAIM]).await;
+    let env = &fixture.env;
+    fixture.upgrade("--set password=canary-first", 0).await;
+    let name = only_source(&fixture).await;
+    let said = run(env, "uninstall web --yes", 0).await;
+    assert!(said.contains("unless a PVC of the release stays") && said.contains("may need its passwords"), "{said}");
+    assert_eq!(settings_secrets(&fixture).await, [name]);
+
+    fixture.upgrade("--set password=canary-first", 0).await;
+    let said = run(env, "eject web --yes", 0).await;
+    assert!(said.contains("Secret barbless-settings.web."), "{said}");
+    assert_eq!(settings_secrets(&fixture).await, [Value::Null; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_moves_the_password_out_of_an_application() {
     let fixture = ReleaseFixture::start(Mode::Operator, &[LOGIN]).await;
     fixture.env.install("web", "web", json!({"password": "canary-inline", "a": 1})).await;

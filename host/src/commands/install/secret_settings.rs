@@ -1,11 +1,13 @@
 //! Keeps the secret settings out of the Application: moves them into a Secret, and deletes the Secrets that nothing uses.
 
-use barbless_cluster::crd;
+use barbless_cluster::{Record, crd};
+use barbless_domain::identity::ApplicationId;
 use barbless_domain::install::settings_secret::{self, SETTINGS_OF, SplitSettings};
 use barbless_domain::json::merge;
 use barbless_domain::package::Package;
 use barbless_domain::reason::Code;
 use barbless_domain::release::adoption::value_pointers;
+use barbless_domain::release::lost_values::has_data_of;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::redaction::Redactor;
 use barbless_engine::report::{Report, printable};
@@ -119,24 +121,46 @@ pub(super) async fn delete_replaced(session: &Session, release: &Release, draft:
     let earlier = release.application.as_ref().and_then(|it| settings_secret::name_in(&it["spec"]));
     let current = settings_secret::name_in(&draft.object["spec"]);
     if earlier != current {
-        delete_unused(session, release, |name| [earlier, current].contains(&Some(name))).await;
+        delete_unused(session, &release.id, |name| [earlier, current].contains(&Some(name))).await;
     }
 }
 
-/// After an uninstall: also deletes what interrupted commands have left.
-pub(super) async fn delete_all(session: &Session, release: &Release) {
-    if release.unreadable.is_none() {
-        delete_unused(session, release, |_| true).await;
+/// The line for the plan of an uninstall.
+pub(super) fn describe_removal(release: &Release) -> Option<String> {
+    let name = settings_secret::name_in(&release.application.as_ref()?["spec"])?;
+    let namespace = release.id.namespace();
+    release.unreadable.is_none().then(|| {
+        format!("delete Secret {namespace}/{name} with the secret settings, unless a PVC of the release stays")
+    })
+}
+
+/// After an uninstall. The Secrets stay if a PVC may, because its data needs their passwords.
+pub(super) async fn delete_unless_data_stays(session: &Session, release: &Release) {
+    if release.unreadable.is_some() {
+        return;
     }
+    let objects = Record::manifests_of(&release.history);
+    let manifests = Vec::from_iter(objects.iter().map(|it| &it.object));
+    let claims = ask(session, session.cluster.claims_in(release.id.namespace())).await.ok().flatten();
+    if claims.is_some_and(|all| !all.iter().any(|it| has_data_of(&release.id, &manifests, it))) {
+        delete_all(session, &release.id).await;
+    } else if let Some(name) = release.application.as_ref().and_then(|it| settings_secret::name_in(&it["spec"])) {
+        output::tell(&format!("Secret {} stays, because kept data may need its passwords", printable(name, false)));
+    }
+}
+
+/// Deletes the Secrets of an Application that is gone, also those that interrupted commands have left.
+pub(in crate::commands) async fn delete_all(session: &Session, application: &ApplicationId) {
+    delete_unused(session, application, |_| true).await;
 }
 
 /// A Secret that stays does no harm, so a failure is only a warning.
-async fn delete_unused(session: &Session, release: &Release, is_selected: impl Fn(&str) -> bool) {
+async fn delete_unused(session: &Session, application: &ApplicationId, is_selected: impl Fn(&str) -> bool) {
     let cluster = &session.cluster;
-    let namespace = Some(release.id.namespace());
+    let namespace = Some(application.namespace());
     let deletion = async {
-        let gvk = settings_secret::target(&release.id, "").gvk;
-        let selector = format!("{SETTINGS_OF}={}", release.id.label());
+        let gvk = settings_secret::target(application, "").gvk;
+        let selector = format!("{SETTINGS_OF}={}", application.label());
         let secrets = ask_if_allowed(session, cluster.list(&gvk, namespace, &selector)).await?.unwrap_or_default();
         if secrets.is_empty() {
             return Ok(());

@@ -155,6 +155,8 @@ impl Backend for OperatorUninstall<'_> {
         writes.extend(annotations.keys().map(|key| format!("annotate {name} with {key}")));
         writes.push(format!("delete {name}"));
         terminal::section("for the operator", writes)?;
+        let stays = is_unadopted || spec["deletionPolicy"] == "Orphan";
+        terminal::section("afterwards", super::secret_settings::describe_removal(release).filter(|_| !stays))?;
         terminal::section("WARNING", release.git_warning(ApplicationWrite::Delete))?;
         terminal::section("Applications that depend on it", dependents(session, release).await)?;
         if !args.dry_run {
@@ -238,7 +240,7 @@ async fn report_result(session: &Session, release: &Release, plan: &UninstallPla
         .hint("to delete its objects, run the command again with --no-operator"));
     }
     if !is_kept {
-        Box::pin(super::secret_settings::delete_all(session, release)).await;
+        Box::pin(super::secret_settings::delete_unless_data_stays(session, release)).await;
     }
     output::print(&match history {
         _ if is_kept => format!("\n{release}: the Application is deleted, and the release stays\n"),

@@ -58,6 +58,10 @@ impl RemovalPreview {
         };
         let Some(plan) = plan else { return Ok(()) };
         self.notes.extend(plan.kept_data.warning().map(|it| it.message));
+        let retaining = plan.kept_data.retaining_sets.iter();
+        self.notes.extend(
+            retaining.map(|it| format!("{it} gets whenDeleted: Retain before it is deleted, so its PVCs stay")),
+        );
         let found = async {
             let deleted = gate::endangered_by(&cluster, env, intent, &plan, &[]).await?;
             Ok::<_, Error>((deleted, Box::pin(env.cluster.foresee_release(&plan, &[], false)).await?))
