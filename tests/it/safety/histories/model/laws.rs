@@ -236,10 +236,15 @@ fn a_restart_does_not_merge_a_hook_value_into_the_running_change() {
 #[ignore = "model: plays many histories"]
 fn a_restore_changes_no_object_and_starts_no_job() {
     let packages = package::publish();
-    for flavor in [Flavor::Chart, Flavor::WithHooks] {
+    // By default, not even an upgrade after the repair would start a Job.
+    for (flavor, helm_hooks) in [
+        (Flavor::Chart, HelmHookMode::OnRequest),
+        (Flavor::WithHooks, HelmHookMode::OnRequest),
+        (Flavor::WithHooks, HelmHookMode::Automatic),
+    ] {
         for last in [Action::Word(1), Action::Rollback, Action::Version(package::BROKEN_VERSION)] {
             let actions = [Action::Install(Default::default()), Action::Version(2), last, Action::Restore];
-            let mut script = Script::of(flavor, &actions, Noise::None);
+            let mut script = Script { helm_hooks, ..Script::of(flavor, &actions, Noise::None) };
             script.auto_rollback = AutoRollback::Versions;
             let mut log = Log::default();
             let outcome = play(&script, packages.path(), &mut log);

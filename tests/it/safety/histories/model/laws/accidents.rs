@@ -7,7 +7,7 @@ use super::package::{self, Flavor};
 use super::steps::{Accident, Action, Complication, Interference, Noise, Rotation, Script};
 use super::{play, play_or_panic};
 
-const ACCIDENTS: [(Accident, &[&str]); 25] = [
+const ACCIDENTS: [(Accident, &[&str]); 29] = [
     (Accident::DuringMigration(Interference::DeleteSecret), &["1 1 0"]),
     (Accident::DuringMigration(Interference::DeleteSecretAndChangeMore), &["1 1 0", "1 2 0"]),
     (Accident::DuringMigration(Interference::EditPassword), &["1 1 0"]),
@@ -33,6 +33,10 @@ const ACCIDENTS: [(Accident, &[&str]); 25] = [
     (Accident::RotationMeetsFailedMigration, &["1 1 0", "1 1 0"]),
     (Accident::RepeatedRequestMeetsFailingMigration, &["1 1 0", "1 1 0"]),
     (Accident::MigrationOutlastsTimeout, &["1 1 0", "1 2 0"]),
+    (Accident::ClaimIsDeleted, &["1 1 0"]),
+    (Accident::DuringMigration(Interference::DeleteClaim), &["1 1 0"]),
+    (Accident::ClaimOfSetIsDeleted, &["1 1 0"]),
+    (Accident::SettingReplacesClaim, &["1 1 0"]),
 ];
 
 /// A hook changes a value during each.

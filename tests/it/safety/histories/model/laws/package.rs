@@ -61,7 +61,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: db, labels: {app.kubernetes.io/instance: app}}
+metadata: {name: {{ .Values.set | default "db" }}, labels: {app.kubernetes.io/instance: app}}
 spec:
   serviceName: db
   selector: {matchLabels: {app.kubernetes.io/instance: app}}

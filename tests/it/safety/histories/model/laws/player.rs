@@ -29,6 +29,7 @@ mod accidents;
 mod deletions;
 mod migrations;
 mod rollbacks;
+mod volumes;
 
 const POLL: Duration = Duration::from_secs(1);
 const TIMEOUT: &str = "40s";

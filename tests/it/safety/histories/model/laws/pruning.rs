@@ -44,6 +44,11 @@ impl Pruning {
         None
     }
 
+    /// A user has deleted the PVC of the StatefulSet.
+    pub(super) fn forget_claim(&mut self) {
+        self.claim_uid = Value::Null;
+    }
+
     /// Checks what has to hold after every write.
     pub(super) async fn check(&mut self, cluster: &ModelCluster) -> Result<(), Violation> {
         let has_set = metadata(cluster, SET).await.is_object();

@@ -114,6 +114,9 @@ pub(super) enum Accident {
     RepeatedRequestMeetsFailingMigration,
     /// It takes several timeouts, and a second change arrives meanwhile.
     MigrationOutlastsTimeout,
+    ClaimIsDeleted,
+    ClaimOfSetIsDeleted,
+    SettingReplacesClaim,
     /// It needs hooks.
     UpgradeLacksHookValue,
     /// It needs hooks too.
@@ -130,19 +133,23 @@ pub(super) enum Interference {
     /// The second attempt renders the edit.
     EditPasswordRetryAndDeleteSecret,
     Retry,
+    /// It needs no automatic rollback.
+    DeleteClaim,
     /// It needs hooks, and no fault.
     ForceBackup,
 }
 
 /// Those that can follow any history.
-const DRAWN_ACCIDENTS: [Accident; 7] = [
+const DRAWN_ACCIDENTS: [Accident; 9] = [
     Accident::DuringMigration(Interference::DeleteSecret),
+    Accident::ClaimIsDeleted,
     Accident::DuringMigration(Interference::DeleteSecretAndChangeMore),
     Accident::DuringMigration(Interference::Retry),
     Accident::EditedPasswordIsDeleted,
     Accident::EditedPasswordIsDeletedWithoutOperator,
     Accident::SecretIsDeletedWhileFrozen,
     Accident::SettingRemovesSecret,
+    Accident::SettingReplacesClaim,
 ];
 
 /// Those that follow any history of a package with hooks. A hook changes a value during each.

@@ -85,7 +85,8 @@ hook("edit", { afterRender: 0 }, (ctx) => {
   ctx.edit("CustomResourceDefinition", (crd) => { crd.spec.versions[0].schema.openAPIV3Schema.title = text; });
 });"#;
 
-const NOTES: &str = "Log in with {{ (.Values.account).login }} or {{ .Values.apiKey }}.";
+const NOTES: &str =
+    "Log in with {{ (.Values.account).login }} or {{ .Values.apiKey }}. Sign with {{ .Values.webhookSecret }}.";
 const VALUES: &str = "word: none, apiKey: none, mode: normal, dsn: none, region: none, shared: true";
 const FIRST_VALUES_SCHEMA: &str = "
 type: object
@@ -416,6 +417,8 @@ impl Desired {
         let is_invalid = self.skips_validation || self.mistake == Some(Mistake::InvalidValue);
         let tier = if is_invalid { json!(true) } else { json!("first") };
         let mut values = json!({"word": format!("word-{}", self.word), "apiKey": self.api_key(), "shared": !self.omits_shared, "tier": tier});
+        // It differs in each change, so that every plan has an old and a new secret. No object has it, so a rollback passes.
+        values["webhookSecret"] = format!("{CANARY}-hook-{}", self.word).into();
         values["chosen"] = self.chosen().into();
         values["fails"] = self.fails.into();
         values["rolls"] = self.has_trigger.into();

@@ -136,6 +136,13 @@ impl Player<'_> {
             Accident::RotationMeetsFailedMigration => Box::pin(self.rotate_after_failure(word, noise)).await?,
             Accident::RepeatedRequestMeetsFailingMigration => Box::pin(self.repeat_request(word, noise)).await?,
             Accident::MigrationOutlastsTimeout => Box::pin(self.outlast_timeout(word, noise)).await?,
+            Accident::ClaimIsDeleted => {
+                self.delete_claim().await;
+                self.change(next).await;
+                Box::pin(self.approve_missing_claim(noise)).await?;
+            }
+            Accident::ClaimOfSetIsDeleted => Box::pin(self.lose_claim_of_set(next, noise)).await?,
+            Accident::SettingReplacesClaim => Box::pin(self.mistype_set(next, noise)).await?,
             Accident::UpgradeLacksHookValue => Box::pin(self.upgrade_without_hook_value(word, noise)).await?,
             Accident::OrphanIsSetInTime => Box::pin(self.keep_release(word, noise)).await?,
         }
@@ -173,6 +180,10 @@ impl Player<'_> {
                 if was_down && self.live_password().await == recorded {
                     self.password = Some(recorded);
                 }
+            }
+            Interference::DeleteClaim => {
+                self.delete_claim().await;
+                Box::pin(self.approve_missing_claim(noise)).await?;
             }
             Interference::Retry => self.retry(word).await,
             Interference::ForceBackup => {
