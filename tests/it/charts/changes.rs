@@ -33,6 +33,7 @@ in_both_modes!(
     a_migration_that_outlasts_its_command_runs_once,
     a_newer_change_does_not_replace_a_migration_that_has_outlasted_its_timeout,
     a_time_to_live_begins_once_the_result_is_recorded,
+    a_rollback_to_a_revision_whose_migration_has_failed_is_refused,
     a_change_waits_for_an_ordinary_job_that_it_renames_changes_or_drops,
     a_conflict_fails_a_rollback_and_an_upgrade_can_follow,
     a_failed_atomic_upgrade_withdraws_its_rotation
@@ -126,6 +127,15 @@ async fn a_change_waits_for_an_ordinary_job_that_it_renames_changes_or_drops(mod
     finish_job(env, "first").await;
     fixture.upgrade("--set job=second --timeout 5m", 0).await;
     assert_eq!(jobs(env).await, ["second"]);
+}
+
+async fn a_rollback_to_a_revision_whose_migration_has_failed_is_refused(mode: Mode) {
+    let fixture = installed(mode, &[MIGRATION]).await;
+    let failed = fixture.deployed_revision().await + 1;
+    fixture.upgrade("--set migration=fail", 1).await;
+    let refusal = run(&fixture.env, &format!("rollback web {failed} --yes --wait"), 1).await;
+    assert!(refusal.contains("RollbackSkipsHook"), "{refusal}");
+    assert_eq!(fixture.values().await, json!({"word": "first"}));
 }
 
 async fn a_time_to_live_begins_once_the_result_is_recorded(mode: Mode) {

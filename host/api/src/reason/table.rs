@@ -643,6 +643,8 @@ reasons! {
             .fix("Run `barbless upgrade`, or give the annotation `packages.deckhouse.io/upgrade` a new value."),
         RetriesExceeded(Failed, "A Helm hook has failed, and does not run again without a request.")
             .fix("Correct the cause and run `barbless retry`, or roll back."),
+        RollbackSkipsHook(Failed, "The target of the rollback has failed before one of its Helm hooks succeeded.")
+            .fix("Roll back to a revision that has succeeded. Or correct the cause, and retry or upgrade."),
         RollbackUndoesRotation(Failed,
             "The rollback would put back a password that has since been replaced.")
             .fix("To keep the current password, set the version and the other settings of that revision instead, and remove an unfinished rotation from `rotate-secrets`. To return to the earlier one, give it first."),

@@ -2,8 +2,9 @@
 
 use super::history::{self, Revision};
 use super::hook_journal::ObjectStage;
-use super::{Plan, ReleaseIdentity, ReleaseStatus};
+use super::{HelmHook, HookEvent, Plan, ReleaseIdentity, ReleaseStatus};
 use crate::failure::Failure;
+use crate::reason::Code;
 use crate::release::comparison::Released;
 
 /// A release record without its objects.
@@ -86,6 +87,36 @@ pub fn check_rollback(
     } else {
         Err(super::rendering::rotated_since(target, rotated))
     }
+}
+
+/// Decides on a rollback to a revision that may have failed. `unfinished` are its Helm hooks that are not known to have succeeded.
+///
+/// # Errors
+/// If that would apply its objects without a Job or Pod that belongs to them, such as a migration.
+pub fn check_unfinished_hooks(
+    history: &[StoredRevision<'_>],
+    target: u32,
+    unfinished: &[&HelmHook],
+) -> Result<(), Failure> {
+    let has_succeeded = |it: &StoredRevision<'_>| it.is_deployed() || it.status == ReleaseStatus::Superseded;
+    // Another rollback runs the hooks of a failed one.
+    let Some(target) = history.iter().find(|it| it.number == target && it.rollback_of.is_none()) else { return Ok(()) };
+    if history.iter().any(|it| it.digest == target.digest && has_succeeded(it)) {
+        return Ok(());
+    }
+    // The first revisions may have been pruned.
+    let is_upgrade = history.iter().any(|it| it.number < target.number && has_succeeded(it));
+    let is_owed = |event: &HookEvent| match event {
+        HookEvent::PreInstall | HookEvent::PostInstall => !is_upgrade,
+        HookEvent::PreUpgrade | HookEvent::PostUpgrade => is_upgrade || target.number > 1,
+        _ => false,
+    };
+    let is_rollback = |event: &HookEvent| matches!(event, HookEvent::PreRollback | HookEvent::PostRollback);
+    let mut hooks = unfinished.iter().filter(|it| it.runs_once() && !it.events.iter().any(is_rollback));
+    let Some(hook) = hooks.find(|it| it.events.iter().any(is_owed)) else { return Ok(()) };
+    Err(Code::RollbackSkipsHook
+        .failure(format!("revision {} has failed, and its Helm hook {} has not succeeded", target.number, hook.target))
+        .hint("roll back to a revision that has succeeded; or correct the cause, and retry or upgrade"))
 }
 
 /// The digest that a rollback sets aside, if it holds. This decides for a target that does not store its inputs.
@@ -210,6 +241,33 @@ mod tests {
         assert_eq!(verdict(&[first, rollback], 1, &[]), Ok(RollbackVerdict::AlreadyDone));
         let failed = StoredRevision { status: ReleaseStatus::Failed, ..rollback };
         assert_eq!(verdict(&[first, failed], 1, &[]), Ok(RollbackVerdict::Proceed));
+    }
+
+    #[test]
+    fn a_rollback_to_a_failed_revision_does_not_skip_its_migration() {
+        use HookEvent::{PostInstall, PreRollback, PreUpgrade, Test};
+        use ReleaseStatus::{Deployed, Failed, Superseded};
+        let is_refused = |history: &[(ReleaseStatus, &str)], target, events: &[HookEvent]| {
+            let object = serde_json::json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate"}});
+            let hook = HelmHook {
+                target: crate::identity::ObjectRef::of(&object).unwrap(),
+                object,
+                source: String::new(),
+                events: events.iter().copied().collect(),
+                weight: 0,
+                delete_policies: [].into(),
+            };
+            let stored = Vec::from_iter((1..).zip(history).map(|(number, it)| revision(number, it.0, it.1)));
+            check_unfinished_hooks(&stored, target, &[&hook]).is_err()
+        };
+        let upgrade = [(Deployed, "a"), (Failed, "b")];
+        assert!(is_refused(&upgrade, 2, &[PreUpgrade]));
+        assert!(is_refused(&[(Failed, "a")], 1, &[PostInstall]));
+        assert!(!is_refused(&[(Failed, "a")], 1, &[PreUpgrade]));
+        assert!(!is_refused(&upgrade, 1, &[PostInstall, PreUpgrade]));
+        assert!(!is_refused(&upgrade, 2, &[PostInstall, Test]));
+        assert!(!is_refused(&upgrade, 2, &[PreUpgrade, PreRollback]));
+        assert!(!is_refused(&[(Superseded, "a"), (Failed, "b"), (Deployed, "b")], 2, &[PreUpgrade]));
     }
 
     #[test]

@@ -103,9 +103,10 @@ fn choose(history: &[Revision], wanted: Option<u32>) -> Result<u32, Report> {
     };
     found.ok_or_else(|| {
         let error = NoSuchRevision { wanted: wanted.unwrap_or_default(), kept };
-        let message =
-            wanted.map_or_else(|| "there is no earlier successful revision".to_owned(), |_| error.to_string());
-        Report::new(error.reason(), message).hint(error.hint())
+        match wanted {
+            Some(_) => Report::new(error.reason(), error.to_string()).hint(error.hint()),
+            None => Report::new(error.reason(), "there is no earlier successful revision").hint("see barbless history"),
+        }
     })
 }
 

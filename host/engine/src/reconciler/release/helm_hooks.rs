@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::Record;
+use barbless_cluster::{HookPhase, Record};
 use barbless_domain::application::FailedAttempts;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::ObjectRef;
@@ -12,7 +12,7 @@ use barbless_domain::release::hook_journal::RetryLimit;
 use barbless_domain::release::hook_policy::{HelmHookPolicy, RepairKind, has_new_data, retain_hooks};
 use barbless_domain::release::repair::restore_secrets_first;
 use barbless_domain::release::request::ReleaseRequest;
-use barbless_domain::release::{Plan, hook_images};
+use barbless_domain::release::{HelmHook, Plan, hook_images};
 
 use super::{Release, repair, stored};
 use crate::reconciler::gate::Proposal;
@@ -51,6 +51,22 @@ pub(super) fn missing_request(
     let deployed = stored::deployed(history).filter(|_| !policy.runs_hooks(cause, repair_kind(release)))?;
     let hooks = Vec::from_iter(deployed.hooks.iter().map(|it| &it.hook));
     hook_images::check(plan, &hooks, &deployed.objects).err()
+}
+
+/// The hooks of a revision that have succeeded neither in it nor in an earlier attempt.
+pub(super) fn unfinished(record: &Record) -> Vec<&HelmHook> {
+    let journal = record.hook_journal();
+    let by_event = record.hooks();
+    let was_skipped = |hook: &HelmHook| {
+        by_event.iter().any(|(event, hooks)| {
+            hooks
+                .iter()
+                .position(|it| it == hook)
+                .is_some_and(|index| journal.success_of(*event, hooks, index).is_some())
+        })
+    };
+    let hooks = record.hooks.iter().filter(|it| it.last_run.is_none_or(|run| run.phase != HookPhase::Succeeded));
+    hooks.map(|it| &it.hook).filter(|it| !was_skipped(it)).collect()
 }
 
 fn restore_removed_secrets(proposal: &mut Proposal, history: &[Record]) {

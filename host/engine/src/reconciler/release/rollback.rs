@@ -148,6 +148,10 @@ async fn is_needed(release: &Release, intent: &Intent, history: &[Record], revis
     let refuse = |refusal| Answer::Refused(generated::pending_rotations(intent, history).advise(refusal));
     match revisions::check_rollback(&stored, revision, &rotated).map_err(refuse)? {
         RollbackVerdict::Proceed => {
+            let unfinished = target.map(helm_hooks::unfinished).unwrap_or_default();
+            if !release.env.instance.skip_helm_hooks {
+                revisions::check_unfinished_hooks(&stored, revision, &unfinished).map_err(Answer::Refused)?;
+            }
             // Only an Application has settings of today.
             let is_requested = intent.mode == ReconcileMode::Continuous && !intent.is_rollback_automatic(revision);
             let requested = is_requested.then(|| intent.input.requested().settings());
