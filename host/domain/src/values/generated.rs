@@ -238,6 +238,21 @@ impl Patches {
         search::entries(current).into_iter().filter(is_undone).map(|it| it.0).collect()
     }
 
+    /// The keys that have a generated value in the `current` manifests, and none in the same Secret of the `earlier` ones.
+    pub fn added_keys<'a>(
+        &self,
+        current: impl IntoIterator<Item = &'a Value>,
+        earlier: impl IntoIterator<Item = &'a Value>,
+    ) -> BTreeSet<SecretKey> {
+        let earlier = Vec::from_iter(search::secrets(earlier));
+        let entries = search::entries(earlier.iter().copied());
+        let mut keys = self.generated_keys(current);
+        keys.retain(|key| {
+            earlier.iter().any(|it| it["metadata"]["name"] == key.0) && entries.get(key).is_none_or(String::is_empty)
+        });
+        keys
+    }
+
     /// The keys of Secrets in which a value of these changes takes the place of a password that `earlier` has generated, although no
     /// hook has rotated it. Other code may have looked for the password at another path, or not have got it because of its schema.
     pub fn displaced_keys<'a>(

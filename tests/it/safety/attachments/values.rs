@@ -394,3 +394,19 @@ async fn a_password_that_moves_to_another_path_is_not_replaced_beside_a_volume()
     run(&env, &format!("{upgrade} --allow-data-loss"), 0).await;
     assert_ne!(password(&env).await, first);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_does_not_empty_a_key_that_a_hook_has_filled_since() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    write_chart(&env, "");
+    let secret = SECRET.replace(" | default (randAlphaNum 24)", "");
+    std::fs::write(env.path("web/templates/all.yaml"), secret).unwrap();
+    std::fs::write(env.path("gen.js"), script(GENERATE)).unwrap();
+    run(&env, "install web web --no-operator --yes", 0).await;
+    run(&env, "upgrade web web --attach gen.js --no-operator --yes", 0).await;
+    let first = password(&env).await;
+    assert_eq!(first.len(), 36);
+    run(&env, "rollback web 1 --yes", 0).await;
+    assert_eq!(password(&env).await, first);
+}

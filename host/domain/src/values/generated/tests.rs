@@ -340,3 +340,13 @@ fn a_password_is_displaced_by_a_value_at_another_path_and_not_by_its_rotation() 
     assert!(!is_displaced(&before, &rotated, "random-one"));
     assert!(!is_displaced(&generated(&[set("/host", FIRST)]), &moved, "random-one"));
 }
+
+#[test]
+fn a_generated_key_is_added_only_to_a_secret_that_has_had_no_value_for_it() {
+    let values = installed();
+    let without_key = json!({"kind": "Secret", "metadata": {"name": "db"}});
+    let other = json!({"kind": "Secret", "metadata": {"name": "other"}});
+    for (earlier, expected) in [(without_key, 1), (secret(""), 1), (secret("older"), 0), (other, 0)] {
+        assert_eq!(values.patches().added_keys([&secret(FIRST)], [&earlier]).len(), expected, "{earlier}");
+    }
+}

@@ -166,6 +166,13 @@ pub(super) fn rotated_since(history: &[Record], revision: u32, current: Option<R
     Vec::from_iter(all)
 }
 
+/// The `SECRET/KEY` entries that hooks have filled since a revision. They keep their values, so a rollback must not empty them.
+pub(super) fn added_since(history: &[Record], target: &Record) -> Vec<String> {
+    let newest = history.last().into_iter().flat_map(|it| &it.objects).map(|it| &it.object);
+    let added = Record::patches_of(history).added_keys(newest, target.objects.iter().map(|it| &it.object));
+    added.iter().map(|(secret, key)| format!("{secret}/{key}")).collect()
+}
+
 /// Gives an identity the random Job names and Pod metadata of an earlier revision. Values that cannot be read stay as they are.
 pub(super) fn restore_triggers(identity: &mut ReleaseIdentity, target: &Record) {
     let values = |identity: &ReleaseIdentity| GeneratedValues::deserialize(identity.generated_values.as_ref()?).ok();

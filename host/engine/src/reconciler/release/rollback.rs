@@ -193,6 +193,13 @@ fn restored_objects(
     edits: &SecretEdits,
 ) -> RestoredObjects {
     let mut objects = target.rendered();
+    for entry in generated::added_since(history, target) {
+        rendering::carry_over(
+            &entry,
+            &mut objects,
+            history.last().into_iter().flat_map(|it| &it.objects).map(|it| &it.object),
+        );
+    }
     let pending = generated::pending_rotations(intent, history);
     let mut rotated = generated::rotated_since(history, target.revision, current);
     let kept = edits.keep_in_rollback(&mut objects, &mut rotated);
@@ -411,7 +418,9 @@ async fn apply_rollback(
     let mut identity = identity.map(|it| restored_identity(it, restored, intent));
     if let Some(identity) = identity.as_mut().filter(|it| restores_inputs(intent) || it.change.is_some()) {
         generated::restore_triggers(identity, target);
-        if !generated::rotated_since(history, revision, Some(identity.clone())).is_empty() {
+        if !generated::rotated_since(history, revision, Some(identity.clone())).is_empty()
+            || !generated::added_since(history, target).is_empty()
+        {
             // The restored objects have newer passwords than that render had.
             identity.render.iter_mut().for_each(|it| it.output = None);
         }
