@@ -116,6 +116,9 @@ async fn a_renamed_application_keeps_its_passwords_its_pvc_and_its_history() {
     env.shows("db", "word", json!("first")).await;
     assert_eq!(data(&env).await, before);
     assert_eq!(labelled(&env, "old").await, 0);
+    let _server = env.serve(env.api.router()).await;
+    let refusal = run(&env, "uninstall db --yes", 1).await;
+    assert!(refusal.contains("barbless uninstall new"), "{refusal}");
     env.delete("new").await;
     assert_eq!(env.config_map("db-config").await, Value::Null);
 }

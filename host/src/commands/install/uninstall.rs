@@ -34,7 +34,20 @@ pub(crate) async fn command(args: &Uninstall) -> Result<Exit, Report> {
     let session = Session::open(&args.connection).await?;
     let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
     let release = Box::pin(Release::find(&session, namespace, &args.name, args.no_operator)).await?;
+    check_not_renamed(&release)?;
     Box::pin(remove(&session, args, &release, &BTreeSet::new())).await.map(|()| Exit::Ok)
+}
+
+/// A release keeps its name in a rename, and whoever tidies up under the old name does not mean the new Application.
+fn check_not_renamed(release: &Release) -> Result<(), Report> {
+    let application = release.id.name();
+    if release.application.is_none() || application == release::identity(release.id.namespace(), &release.name)?.name()
+    {
+        return Ok(());
+    }
+    let message = format!("release {} belongs to the Application {application}; nothing was changed", release.name);
+    Err(Report::new(Code::ReleaseOfApplication.as_str(), message)
+        .hint(format!("to delete that Application and the release, run barbless uninstall {application}")))
 }
 
 /// Uninstalls a release that has been found, unless that would delete an object in `spared`.
