@@ -439,20 +439,18 @@ fn the_scan_sees_code_and_only_code() {
 }
 
 #[test]
-fn only_the_executor_writes_a_release_and_only_the_hook_writer_an_operation() {
+fn only_the_executor_writes_a_release() {
     let members = members();
     let engine = members.iter().find(|member| member.name == "barbless-engine").unwrap();
     let writes = [
         ".deploy(",
-        ".deploy_with_identity(",
+        ".begin_release(",
         ".apply_release(",
         ".remove_release(",
         ".uninstall(",
         ".undo_edit(",
-        ".find_edit(",
+        ".recreate_object(",
         ".purge_orphans(",
-        ".purge_selected_orphans(",
-        "cluster.perform(",
     ];
     let mut files = Vec::new();
     for file in sources(&members, engine).iter().filter(|file| !is_test(engine, file)) {

@@ -8,7 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead as _, Write as _};
 
 use anyhow::{Context as _, Result};
-use barbless_cluster::{Cluster, HookPhase, NewRevision, Record, RecordError, helm_marks};
+use barbless_cluster::{
+    ApplyPolicy, Cluster, Confirmation, ExpectedHistory, Fencing, Guards, HookPhase, NewRevision, Record, RecordError,
+    ReleaseWriter, helm_marks,
+};
 use barbless_devcluster::{Config, DevCluster};
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
@@ -100,7 +103,7 @@ impl Session {
                 Ok(history.iter().map(view).collect())
             }
             "helm" => {
-                let Some(release) = self.cluster.helm_release(&id).await? else { return Ok(Value::Null) };
+                let Some(release) = self.cluster.records().helm_release(&id).await? else { return Ok(Value::Null) };
                 let mut marked = Vec::new();
                 for item in release.inventory() {
                     let live = self.cluster.get(&item.target).await?;
@@ -123,7 +126,7 @@ impl Session {
     async fn begin(&mut self, id: &ApplicationId, request: &Value) -> Result<Value> {
         let mut records = self.cluster.release_history(id).await?;
         let take_over = request["take_over"].as_bool().unwrap_or(false);
-        if take_over && let Some(helm) = self.cluster.helm_release(id).await? {
+        if take_over && let Some(helm) = self.cluster.records().helm_release(id).await? {
             records.extend(helm.records);
         }
         let known: Vec<history::Revision> = records.iter().map(Record::revision).collect();
@@ -155,7 +158,10 @@ impl Session {
             take_over,
             kept_revisions: history::KEPT_REVISIONS,
         };
-        let record = self.cluster.begin_release(id, new).await?;
+        let guards =
+            Guards { fence: Fencing::Unfenced, confirmed: Confirmation::Unconfirmed, history: ExpectedHistory::Any };
+        let policy = ApplyPolicy::OWN_OBJECTS;
+        let record = ReleaseWriter::new(&self.cluster, &policy).begin_release(id, new, None, guards, None).await?;
         let answer = json!({
             "record": view(&record),
             "prune": planned.prune.iter().map(ToString::to_string).collect::<Vec<_>>(),

@@ -1,6 +1,7 @@
 //! Application objects: seen, marked, shown.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use barbless_domain::application::AnnotationRequests;
 use barbless_domain::application::Intent;
@@ -21,6 +22,7 @@ use crate::error::Error;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES, ESTABLISH_WAIT};
 use crate::request::{Target, annotation, metadata};
 use crate::seen::parse;
+use crate::standalone::LocalAnnotations;
 use crate::watch::{Observation, WatchEvent, WatchSpec};
 use crate::{Cluster, SeenApplication};
 
@@ -204,10 +206,13 @@ impl Cluster {
     }
 
     /// The same connection, which writes status, finalizers and requests only to the Application with this UID. Another
-    /// Application of the same name counts as absent.
+    /// Application of the same name counts as absent. A local Application stays local.
     #[must_use]
-    pub fn with_application_uid(&self, uid: &str) -> Self {
-        Self { application_uid: Some(uid.into()), ..self.clone() }
+    pub fn for_application(&self, uid: &str) -> Self {
+        match self.application {
+            ApplicationBinding::Local(_) => self.clone(),
+            _ => Self { application: ApplicationBinding::Uid(uid.into()), ..self.clone() },
+        }
     }
 
     /// Whether the namespace of an Application is being deleted. It is read without impersonation.
@@ -338,7 +343,7 @@ impl Cluster {
         old: &str,
         new: Option<&str>,
     ) -> Result<bool, Error> {
-        if let Some(local) = &self.local_annotations {
+        if let Some(local) = self.application.local() {
             return Ok(local.replace(name, old, new));
         }
         let changed =
@@ -351,7 +356,7 @@ impl Cluster {
     /// # Errors
     /// As [`Self::replace_annotation`].
     pub async fn clear_rollback(&self, id: &ApplicationId, intent: &Intent, revision: u32) -> Result<bool, Error> {
-        if self.local_annotations.is_some() || intent.change.is_none() {
+        if self.application.local().is_some() || intent.change.is_none() {
             return self.replace_annotation(id, ROLLBACK_TO, &revision.to_string(), None).await;
         }
         let changed = self.change(id, |live| {
@@ -499,7 +504,7 @@ impl Cluster {
         target: &ObjectRef,
         mut make: impl FnMut(&Value) -> Result<Option<Write>, Error> + Send,
     ) -> Result<Option<bool>, Error> {
-        if self.local_annotations.is_some() {
+        if self.application.local().is_some() {
             return Ok(None);
         }
         let resource = self.resolve(&target.gvk).await?;
@@ -507,8 +512,7 @@ impl Cluster {
         let mut pause = CONFLICT_PAUSE;
         let mut action = "patch";
         let mut in_doubt = false;
-        let is_other =
-            |live: &Value| self.application_uid.as_deref().is_some_and(|uid| metadata(live, "uid") != Some(uid));
+        let is_other = |live: &Value| self.application.excludes(live);
         let mut recent = self.host().inner.recent.take(target).filter(|it| !is_other(it));
         for _ in 0..CONFLICT_RETRIES + u32::from(recent.is_some()) {
             let is_read = recent.is_none();
@@ -705,6 +709,27 @@ impl Cluster {
             }))))
         })
         .await
+    }
+}
+
+/// Which Application a connection writes to.
+#[derive(Clone)]
+pub(crate) enum ApplicationBinding {
+    /// Whichever has the name.
+    Any,
+    /// Only the one with this UID.
+    Uid(Arc<str>),
+    /// One that exists only in this process.
+    Local(LocalAnnotations),
+}
+
+impl ApplicationBinding {
+    pub(crate) fn local(&self) -> Option<&LocalAnnotations> {
+        if let Self::Local(annotations) = self { Some(annotations) } else { None }
+    }
+
+    fn excludes(&self, live: &Value) -> bool {
+        matches!(self, Self::Uid(uid) if metadata(live, "uid") != Some(&**uid))
     }
 }
 

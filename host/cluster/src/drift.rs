@@ -4,6 +4,7 @@ use barbless_domain::drift::{self, EditState, ObjectEdit};
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement};
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::{ReleaseObject, changes_nothing};
 use serde_json::Value;
 
@@ -13,35 +14,9 @@ use crate::release::other_release;
 use crate::request::{Target, label, metadata};
 use crate::{Cluster, Error};
 
-/// How a live object differs from the release.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Edit {
-    /// The paths of the fields.
-    pub fields: Vec<String>,
-    /// Whether it was undone.
-    pub is_corrected: bool,
-}
-
 impl Cluster {
-    /// Compares an object with the live one, and undoes the difference if `correct` is set and that deletes no data. `rules`
-    /// must settle every conflict. An object that is absent or no longer the application's is left alone.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn find_edit(
-        &self,
-        application: &ApplicationId,
-        object: &ReleaseObject,
-        rules: &[Rule],
-        correct: bool,
-    ) -> Result<Option<Edit>, Error> {
-        let Some(edit) = self.compare_object(application, object, rules).await? else { return Ok(None) };
-        let is_corrected = correct && self.undo_edit(application, object, rules, &edit).await?;
-        Ok(Some(Edit { fields: edit.fields, is_corrected }))
-    }
-
-    /// Compares an object with the live one, and writes nothing.
+    /// Compares an object with the live one, and writes nothing. `rules` must settle every conflict. An object that is
+    /// absent or no longer the application's has no edit.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -87,7 +62,7 @@ impl Cluster {
                 let edit = ObjectEdit { target: object.target.clone(), fields: Vec::new(), fingerprint: 0, state };
                 return Ok(Some((edit, false)));
             }
-            let expected = self.prune_protection.annotated(&expected, Some(&live));
+            let expected = PruneProtection::Unchanged.annotated(&expected, Some(&live));
             if changes_nothing(&expected, &live, MANAGER) {
                 return Ok(None);
             }

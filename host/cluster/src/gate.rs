@@ -69,7 +69,7 @@ impl Cluster {
                 answer.await
             }
         });
-        Self { record_key: self.record_key.clone(), ..Self::with_transport(transport) }
+        Self { record_key: self.record_key.clone(), ..Self::new(transport) }
     }
 
     /// A connection that impersonates a ServiceAccount. What the host writes about an application, which is its
@@ -93,7 +93,7 @@ impl Cluster {
             }
         });
         let host = Some(Arc::new(self.clone()));
-        Self { host, record_key: self.record_key.clone(), ..Self::with_transport(transport) }
+        Self { host, record_key: self.record_key.clone(), ..Self::new(transport) }
     }
 }
 

@@ -24,10 +24,24 @@ use crate::request::{Target, label};
 use crate::{Cluster, Error, ForeseenOperation, Jq, WriteCheck};
 
 /// Applies the operations of one hook. It cannot be built without a check.
-#[derive(Debug)]
 pub struct HookWriter {
-    cluster: Cluster,
+    pub(crate) cluster: Cluster,
     application: ApplicationId,
+    pub(crate) guards: HookGuards,
+}
+
+/// What each write of a hook has to respect.
+pub(crate) struct HookGuards {
+    /// `None` only for [`HookWriter::unchecked`].
+    pub(crate) check: Option<Arc<dyn WriteCheck>>,
+    pub(crate) access: ReleaseAccess,
+    pub(crate) managers: HookManagers,
+}
+
+impl std::fmt::Debug for HookWriter {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("HookWriter").field("application", &self.application).finish_non_exhaustive()
+    }
 }
 
 /// What an operation has done.
@@ -49,12 +63,14 @@ impl HookWriter {
         managers: HookManagers,
         check: Arc<dyn WriteCheck>,
     ) -> Self {
-        let cluster = Cluster {
-            release_access: access,
-            hook_managers: Some(Arc::new(managers)),
-            ..cluster.with_write_check(check)
-        };
-        Self { cluster, application: application.clone() }
+        let guards = HookGuards { check: Some(check), access, managers };
+        Self { cluster: cluster.clone(), application: application.clone(), guards }
+    }
+
+    /// For the trial of an operation, whose write is checked when it is made.
+    pub(crate) fn unchecked(cluster: Cluster, application: &ApplicationId, managers: HookManagers) -> Self {
+        let guards = HookGuards { check: None, access: ReleaseAccess::Own, managers };
+        Self { cluster, application: application.clone(), guards }
     }
 
     /// The objects with data that these operations would delete, with their UIDs. An operation that cannot be examined yet,
@@ -64,7 +80,7 @@ impl HookWriter {
         let mut found = BTreeMap::new();
         for operation in operations {
             let Ok(Write { application, operation }) = Box::pin(self.attribute(operation)).await else { continue };
-            let finder = finders.entry(application).or_insert_with(|| DataLossFinder::new(&self.cluster, application));
+            let finder = finders.entry(application).or_insert_with(|| DataLossFinder::new(self, application));
             found.extend(Box::pin(finder.endangered_by(&operation, jq)).await.unwrap_or_default());
         }
         found
@@ -94,7 +110,7 @@ impl HookWriter {
         positions: &[usize],
         jq: &dyn Jq,
     ) -> Option<(usize, OperationResult)> {
-        let mut object = ObjectPrecheck::new(&self.cluster, jq, positions.iter().map(|it| &operations[*it]));
+        let mut object = ObjectPrecheck::new(self, jq, positions.iter().map(|it| &operations[*it]));
         for &position in positions {
             let result = match Box::pin(self.attribute(&operations[position])).await {
                 Ok(Write { application, operation }) => {
@@ -109,7 +125,16 @@ impl HookWriter {
         None
     }
 
-    /// See [`Cluster::perform`]. It fails if it would delete data that was not admitted, or if that cannot be found out.
+    /// Carries out an operation. It fails if it would delete data that was not admitted, or if that cannot be found out.
+    ///
+    /// # Guarantees
+    /// An object of another release, a release record or an object outside the application's namespace is not
+    /// changed, whatever the operation says; which namespaces a module reaches is up to its grant.
+    /// A patch cannot change name, namespace or uid. Owner references lead to
+    /// existing owners in the same namespace.
+    ///
+    /// # Assumptions
+    /// The operation has passed `grant::allows` with the scope that [`Cluster::resolve`] gives.
     ///
     /// # Errors
     /// If it is not sent.
@@ -121,12 +146,11 @@ impl HookWriter {
     ) -> Result<HookWrite, Failure> {
         let Write { application, operation } = Box::pin(self.attribute(operation)).await?;
         if admitted.is_restricted() {
-            let mut finder = DataLossFinder::new(&self.cluster, application);
+            let mut finder = DataLossFinder::new(self, application);
             admitted.check(&Box::pin(finder.endangered_by(&operation, jq)).await?)?;
         }
         let manager = hook_manager(application);
-        let Performed { result, before, after } =
-            self.cluster.perform_seen(application, &manager, &operation, jq).await;
+        let Performed { result, before, after } = self.perform(application, &manager, &operation, jq).await;
         let taken_over = match (&before, &after) {
             (Some(before), Some(after)) => Box::pin(self.take_over(application, &operation, before, after, jq)).await,
             _ => None,
@@ -148,7 +172,7 @@ impl HookWriter {
         after: &Value,
         jq: &dyn Jq,
     ) -> Option<Value> {
-        let managers = self.cluster.hook_managers.as_ref()?;
+        let managers = &self.guards.managers;
         let shared = hook_manager(application);
         let predecessor = managers.predecessor(&shared, operation, before)?;
         let applied = if managers.inherits(&shared, predecessor, before) {
@@ -156,7 +180,7 @@ impl HookWriter {
             let mut object = operation.action.object()?.clone();
             object["metadata"]["resourceVersion"] = after["metadata"]["resourceVersion"].clone();
             let own = Operation { action: managers.own_apply(object), ..operation.clone() };
-            self.cluster.perform_seen(application, &shared, &own, jq).await.after?
+            self.perform(application, &shared, &own, jq).await.after?
         } else {
             after.clone()
         };
@@ -175,11 +199,18 @@ impl HookWriter {
         self.cluster.apply_in(&target, part, predecessor, false, &rest).await.ok()
     }
 
-    /// See [`Cluster::foresee_operation`].
+    /// What an operation would do, by the same code that carries it out.
+    ///
+    /// # Assumptions
+    /// The client of the cluster is [`harmless`](crate::harmless).
     pub async fn foresee(&self, operation: &Operation, jq: &dyn Jq) -> ForeseenOperation {
         match Box::pin(self.attribute(operation)).await {
             Ok(Write { application, operation }) => {
-                self.cluster.foresee_operation(application, &hook_manager(application), &operation, jq).await
+                let Performed { result, before, after } =
+                    self.perform_dry(application, &hook_manager(application), &operation, jq).await;
+                let foreseen = ForeseenOperation { result, before, after };
+                self.cluster.predict(&operation, &foreseen).await;
+                foreseen
             }
             Err(failure) => ForeseenOperation { result: failed(failure), before: None, after: None },
         }
@@ -211,7 +242,7 @@ impl HookWriter {
 
     /// The former Application that has an object, or the StatefulSet of a PVC. It makes no request unless there is one.
     async fn former_owner(&self, target: &ObjectRef) -> Result<Option<&ApplicationId>, Error> {
-        let former = self.cluster.release_access.former();
+        let former = self.guards.access.former();
         if former.is_empty() {
             return Ok(None);
         }

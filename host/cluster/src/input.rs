@@ -166,7 +166,7 @@ impl Cluster {
             history => history?,
         };
         // Also if it was claimed: Helm or the command line may have installed another release of this name since.
-        if let Some(owner) = Box::pin(self.other_release_owner(id, &history)).await? {
+        if let Some(owner) = Box::pin(self.records().other_release_owner(id, &history)).await? {
             return Ok(Some(Retention::NotAdopted(owner)));
         }
         if is_claimed {

@@ -8,6 +8,7 @@ use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::operation::Propagation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::outlives_uninstall;
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{Directives, InventoryItem, ReleaseStatus};
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
@@ -18,7 +19,7 @@ use crate::discovery::Resource;
 use crate::error::Error;
 use crate::limits::PARALLEL;
 use crate::record::{Record, helm_marks, hook_identity};
-use crate::release::{foreign_owner, other_release};
+use crate::release::{foreign_owner, other_release, protection_patch};
 use crate::request::{Target, annotation, answered, metadata};
 
 /// The objects of an inventory that need a repair.
@@ -26,7 +27,7 @@ use crate::request::{Target, annotation, answered, metadata};
 pub struct InventoryCheck {
     /// Those that do not exist.
     pub missing: Vec<ObjectRef>,
-    /// Those that lack the annotations of [`Cluster::with_prune_protection`].
+    /// Those that lack the annotations against pruning.
     pub prunable: Vec<ObjectRef>,
 }
 
@@ -235,7 +236,7 @@ impl Cluster {
         application: &ApplicationId,
         references: &[ObjectRef],
     ) -> Result<Vec<ObjectRef>, Error> {
-        Ok(self.check_labelled(application, references).await?.missing)
+        Ok(self.check_labelled(application, references, &PruneProtection::Unchanged).await?.missing)
     }
 
     /// Makes one list of metadata for each kind and namespace. The result has the order of `references`.
@@ -243,6 +244,7 @@ impl Cluster {
         &self,
         application: &ApplicationId,
         references: &[ObjectRef],
+        protection: &PruneProtection,
     ) -> Result<InventoryCheck, Error> {
         let mut collections: BTreeMap<(&Gvk, &str), BTreeMap<&str, &ObjectRef>> = BTreeMap::new();
         for target in references {
@@ -255,7 +257,7 @@ impl Cluster {
                 let list = self.labelled_metadata(gvk, (!namespace.is_empty()).then_some(namespace), labels).await?;
                 let found = list.iter().filter_map(|live| {
                     let target = *wanted.get(metadata(live, "name")?)?;
-                    Some((target, self.protection_patch(application, live).is_some()))
+                    Some((target, protection_patch(protection, application, live).is_some()))
                 });
                 Ok::<_, Error>(Vec::from_iter(found))
             }
@@ -279,26 +281,15 @@ impl Cluster {
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    pub async fn missing_items(
-        &self,
-        application: &ApplicationId,
-        items: &[InventoryItem],
-    ) -> Result<Vec<ObjectRef>, Error> {
-        Ok(self.check_inventory(application, items).await?.missing)
-    }
-
-    /// As [`Self::missing_items`], with the same requests.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
     pub async fn check_inventory(
         &self,
         application: &ApplicationId,
         items: &[InventoryItem],
+        protection: &PruneProtection,
     ) -> Result<InventoryCheck, Error> {
         let targets: Vec<ObjectRef> = items.iter().map(|item| item.target.clone()).collect();
         let shared: BTreeSet<&ObjectRef> = items.iter().filter(|item| item.shared).map(|item| &item.target).collect();
-        let labelled = self.check_labelled(application, &targets).await?;
+        let labelled = self.check_labelled(application, &targets, protection).await?;
         let mut missing = Vec::new();
         for target in labelled.missing {
             if !shared.contains(&target) || !self.exists_in_any_version(&target).await? {
@@ -338,6 +329,11 @@ impl Cluster {
         Ok(Vec::new())
     }
 
+    /// The orphans that [`Self::purge_orphans`] would delete, as the unselected ones of a purge that deletes nothing.
+    pub async fn find_orphans(&self, application: &ApplicationId, kinds: &[(String, String)]) -> SelectivePurge {
+        self.purge_orphans(application, kinds, &|_| false).await
+    }
+
     /// Deletes what a deleted application may have left: objects of these kinds, given as `(kind, version)`, in its
     /// namespace and with its label. A version is `<group>/<version>`, or `<version>` for every group that serves the
     /// kind at that version.
@@ -345,17 +341,9 @@ impl Cluster {
     /// Deletion is in the background, for the object with that uid only, and not waited for. Left are objects that
     /// already go, objects that `helm.sh/resource-policy: keep` protects, cluster-scoped kinds and kinds that are not
     /// served. An API error does not stop the rest; the report has a [`PurgeReport::failure`] then.
-    pub async fn purge_orphans(&self, application: &ApplicationId, kinds: &[(String, String)]) -> PurgeReport {
-        self.purge_selected_orphans(application, kinds, &|_| true).await.report
-    }
-
-    /// The orphans that [`Self::purge_orphans`] would delete, as the unselected ones of a purge that deletes nothing.
-    pub async fn find_orphans(&self, application: &ApplicationId, kinds: &[(String, String)]) -> SelectivePurge {
-        self.purge_selected_orphans(application, kinds, &|_| false).await
-    }
-
-    /// As [`Self::purge_orphans`], but deletes only the orphans that `is_selected` accepts.
-    pub async fn purge_selected_orphans(
+    ///
+    /// Only the orphans that `is_selected` accepts are deleted.
+    pub async fn purge_orphans(
         &self,
         application: &ApplicationId,
         kinds: &[(String, String)],

@@ -9,7 +9,6 @@
 use std::sync::{Arc, OnceLock};
 
 use barbless_domain::identity::Gvk;
-use barbless_domain::release::prune_protection::PruneProtection;
 
 mod application;
 mod approval;
@@ -72,7 +71,6 @@ pub use capabilities::Capabilities;
 pub use crd::{Application, ApplicationSpec, ApplicationStatus, FINALIZER, crds};
 pub use diagnosis::LeaseHolder;
 pub use discovery::Resource;
-pub use drift::Edit;
 pub use error::{ApiError, Cause, ConflictingField, Error, FieldConflict};
 pub use event::EventType;
 pub use finalizers::{FinalizerWriter, Swept};
@@ -88,15 +86,15 @@ pub use policy::stored_exemptions;
 pub use predicted::{PredictedWrites, ReplacedPredictions};
 pub use preview::{ForeseenOperation, harmless};
 pub use record::ChangeAttempt;
-pub use record::RevisionFence;
+pub use record::{Confirmation, ExpectedHistory, Fencing, Guards, ReleaseStore, RevisionFence};
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
     SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,
 };
 pub use record::{ListedRelease, RecordSnapshot, UnrecordedValues};
 pub use release::{
-    AfterRemoval, Applied, Change, DeployError, Foreign, PodTrouble, Progress, ReadyFn, ReleaseError, ReleaseOptions,
-    Remaining, Removed, SeeFn,
+    AfterRemoval, Applied, ApplyPolicy, Change, ClaimLists, DeployError, Foreign, PodTrouble, Progress, ReadyFn,
+    ReleaseError, ReleaseOptions, ReleaseWriter, Remaining, Removed, SeeFn, UnownedObjects,
 };
 pub use review::{Access, User};
 pub use seen::SeenApplication;
@@ -110,39 +108,11 @@ pub struct Cluster {
     inner: Arc<Inner>,
     /// The connection of the host itself, if this one impersonates.
     host: Option<Arc<Self>>,
-    /// See [`Self::with_application_uid`].
-    application_uid: Option<Arc<str>>,
-    /// See [`Self::with_local_application`].
-    local_annotations: Option<standalone::LocalAnnotations>,
-    /// See [`Self::with_verified_hooks`].
-    verified_hooks: Option<Arc<Vec<serde_json::Value>>>,
-    /// See [`Self::with_record_source`].
-    record_source: Option<Arc<str>>,
-    /// See [`Self::with_record_snapshot`].
-    record_snapshot: Option<Arc<RecordSnapshot>>,
-    /// See [`Self::listing_claims_once`].
-    claim_lists: Option<Arc<release::ClaimLists>>,
-    /// See [`Self::expecting_first_revision`].
-    expects_first_revision: bool,
-    /// See [`Self::taking_unowned_objects`].
-    takes_unowned_objects: bool,
-    /// See [`Self::with_prune_protection`].
-    prune_protection: PruneProtection,
-    /// See [`Self::with_revision_fence`].
-    revision_fence: Option<Arc<RevisionFence>>,
-    /// See [`Self::with_confirmed_plan`].
-    confirmed_plan: Option<Arc<barbless_domain::release::scope::PlanScope>>,
-    /// See [`Self::with_attempt`].
-    attempt: Option<Arc<ChangeAttempt>>,
+    /// The Application whose status, finalizers and requests it writes.
+    application: application::ApplicationBinding,
     /// See [`Self::load_record_key`].
     record_key: record::CurrentKey,
-    /// See [`Self::with_write_check`].
-    write_check: Option<Arc<dyn WriteCheck>>,
-    /// See [`HookWriter::new`].
-    release_access: barbless_domain::release::access::ReleaseAccess,
-    /// See [`HookWriter::new`].
-    hook_managers: Option<Arc<barbless_domain::operation::managers::HookManagers>>,
-    /// See [`Self::with_predicted_writes`].
+    /// See [`Self::for_prediction`].
     predicted: Option<PredictedWrites>,
     /// See [`Self::take_warnings`].
     warnings: warnings::ApiWarnings,
@@ -168,37 +138,17 @@ struct Inner {
 }
 
 impl Cluster {
-    /// Makes a connection of a client.
+    /// Makes a connection of a client, or of a [`Transport`] around one.
     #[must_use]
-    pub fn new(client: kube::Client) -> Self {
-        Self::with_transport(Transport::new(client))
+    pub fn new(transport: impl Into<Transport>) -> Self {
+        Self::connect(transport.into(), watch::WatchTimeouts::default())
     }
 
-    /// The same for a client with layers around it.
-    #[must_use]
-    pub fn with_transport(transport: Transport) -> Self {
-        Self::with_patience(transport, watch::WatchTimeouts::default())
-    }
-
-    pub(crate) fn with_patience(transport: Transport, patience: watch::WatchTimeouts) -> Self {
+    fn connect(transport: Transport, patience: watch::WatchTimeouts) -> Self {
         Self {
             host: None,
-            application_uid: None,
-            local_annotations: None,
-            verified_hooks: None,
-            record_source: None,
-            record_snapshot: None,
-            claim_lists: None,
-            expects_first_revision: false,
-            takes_unowned_objects: false,
-            prune_protection: PruneProtection::default(),
-            revision_fence: None,
-            confirmed_plan: None,
-            attempt: None,
+            application: application::ApplicationBinding::Any,
             record_key: record::CurrentKey::default(),
-            write_check: None,
-            hook_managers: None,
-            release_access: barbless_domain::release::access::ReleaseAccess::Own,
             predicted: None,
             warnings: warnings::ApiWarnings::default(),
             inner: Arc::new(Inner {
@@ -218,19 +168,6 @@ impl Cluster {
         }
     }
 
-    /// The same connection, on which an uninstall also applies these Helm hook objects outside of the application's namespace.
-    /// They must come from a render that passed the grant, not from a release record.
-    #[must_use]
-    pub fn with_verified_hooks(&self, objects: Vec<serde_json::Value>) -> Self {
-        Self { verified_hooks: Some(Arc::new(objects)), ..self.clone() }
-    }
-
-    /// The same connection, which applies and previews the objects of a release with this protection.
-    #[must_use]
-    pub fn with_prune_protection(&self, prune_protection: PruneProtection) -> Self {
-        Self { prune_protection, ..self.clone() }
-    }
-
     /// The client. It asks again what the API server was too busy for, or did not answer.
     #[must_use]
     pub fn client(&self) -> &kube::Client {
@@ -243,7 +180,6 @@ impl Cluster {
         // Around `self.client()`, each retry would be retried.
         Self {
             record_key: self.record_key.clone(),
-            takes_unowned_objects: self.takes_unowned_objects,
             host: self.host.as_ref().map(|it| Arc::new(it.for_dry_runs())),
             ..Self::new(harmless(self.inner.plain.clone().into_client()))
         }

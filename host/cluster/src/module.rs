@@ -138,24 +138,11 @@ impl Cluster {
         self.delete_in(&at, Propagation::Background, None).await.map(drop)
     }
 
-    /// Shows on a ModuleConfig the version of the schema in which it was accepted, or why it was not.
+    /// Shows on a ModuleConfig the version of the schema in which it was accepted, with `message`, or why it was not.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn report_module_config(
-        &self,
-        name: &str,
-        generation: i64,
-        verdict: Result<u32, &Failure>,
-    ) -> Result<(), Error> {
-        self.report_module_config_with(name, generation, verdict, "").await
-    }
-
-    /// As [`Self::report_module_config`], with a message for the condition of an accepted ModuleConfig.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn report_module_config_with(
         &self,
         name: &str,
         generation: i64,

@@ -6,7 +6,6 @@
 //! exactly what was checked. Another writer in between means: read again, decide again.
 
 use std::fmt;
-use std::sync::Arc;
 
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{Denial, Scope};
@@ -18,13 +17,14 @@ use barbless_domain::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::{Map, Value};
 
-use crate::Cluster;
 use crate::bounded_list::ListBound;
 use crate::discovery::Resource;
 use crate::error::Error;
+use crate::hook_writer::HookGuards;
 use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES};
 use crate::request::{Target, metadata};
 use crate::write_recovery::Written;
+use crate::{Cluster, HookWriter};
 
 mod checks;
 mod jq;
@@ -48,17 +48,15 @@ pub trait WriteCheck: Send + Sync {
         after: &'a Value,
     ) -> BoxFuture<'a, Result<(), Failure>>;
 
-    /// The same while the earlier operations of the run are not applied yet. It must pass if they could make the write
-    /// pass, and have no effect.
+    /// The same while the earlier operations of the run are not applied yet. It must pass if they could make the write pass, and
+    /// have no effect.
     fn precheck<'a>(
         &'a self,
-        _target: &'a ObjectRef,
-        _before: Option<&'a Value>,
-        _after: &'a Value,
-        _earlier: EarlierOperations<'a>,
-    ) -> BoxFuture<'a, Result<(), Failure>> {
-        Box::pin(async { Ok(()) })
-    }
+        target: &'a ObjectRef,
+        before: Option<&'a Value>,
+        after: &'a Value,
+        earlier: EarlierOperations<'a>,
+    ) -> BoxFuture<'a, Result<(), Failure>>;
 }
 
 /// Why an operation was not done.
@@ -123,36 +121,10 @@ impl Refusal {
     }
 }
 
-impl Cluster {
-    /// The same connection, on which [`Self::perform`] writes only what passes this check.
-    #[must_use]
-    pub fn with_write_check(&self, check: Arc<dyn WriteCheck>) -> Self {
-        Self { write_check: Some(check), ..self.clone() }
-    }
-
+impl HookWriter {
     /// Carries out an operation of a hook of `application`, as field manager `manager`; `jq` evaluates the program of a
     /// jq patch.
-    ///
-    /// # Guarantees
-    /// An object of another release, a release record or an object outside the application's namespace is not
-    /// changed, whatever the operation says; which namespaces a module reaches is up to its grant.
-    /// A patch cannot change name, namespace or uid. Owner references lead to
-    /// existing owners in the same namespace.
-    ///
-    /// # Assumptions
-    /// The operation has passed `grant::allows` with the scope that [`Cluster::resolve`] gives.
-    pub async fn perform(
-        &self,
-        application: &ApplicationId,
-        manager: &str,
-        operation: &Operation,
-        jq: &dyn Jq,
-    ) -> OperationResult {
-        self.perform_seen(application, manager, operation, jq).await.result
-    }
-
-    /// The same, with what was seen of the object.
-    pub(crate) async fn perform_seen(
+    pub(crate) async fn perform(
         &self,
         application: &ApplicationId,
         manager: &str,
@@ -172,7 +144,7 @@ impl Cluster {
         jq: &dyn Jq,
     ) -> Performed {
         let namespace = &operation.target.namespace;
-        let is_made_earlier = namespace == application.namespace() || self.predicts_namespace(namespace);
+        let is_made_earlier = namespace == application.namespace() || self.cluster.predicts_namespace(namespace);
         match self.try_perform(application, manager, operation, jq).await {
             Ok(performed) => performed,
             Err(Refusal::Request(error)) if is_made_earlier && error.is_missing_namespace() => {
@@ -198,7 +170,16 @@ impl Cluster {
                 match settle(application, &mut operation, resource.scope) {
                     Ok(()) => {
                         let operation = &operation;
-                        let work = Work { cluster: self, application, manager, operation, resource, jq, pending: None };
+                        let work = Work {
+                            cluster: &self.cluster,
+                            guards: &self.guards,
+                            application,
+                            manager,
+                            operation,
+                            resource,
+                            jq,
+                            pending: None,
+                        };
                         Box::pin(work.perform()).await
                     }
                     Err(refusal) => Err(refusal),
@@ -211,13 +192,13 @@ impl Cluster {
     /// `None` if no version of the kind is served, so that the object cannot exist, and the operation tolerates that.
     async fn resolve_target(&self, operation: &Operation) -> Result<Option<Resource>, Error> {
         let gvk = &operation.target.gvk;
-        match self.resolve(gvk).await {
+        match self.cluster.resolve(gvk).await {
             Err(Error::KindNotServed { .. }) if operation.tolerates_missing_object() => {}
             resolved => return resolved.map(Some),
         }
         // The cached answer may be older than the CRD.
-        self.inner.discovery.forget_version(&gvk.api_version());
-        match self.resolve_any(gvk).await {
+        self.cluster.inner.discovery.forget_version(&gvk.api_version());
+        match self.cluster.resolve_any(gvk).await {
             Err(Error::KindNotServed { .. }) => Ok(None),
             Ok(resource) if resource.api.version != gvk.version => Err(Error::KindNotServed { gvk: gvk.clone() }),
             resolved => resolved.map(Some),
@@ -319,6 +300,7 @@ fn settle_object(object: &mut Value, target: &ObjectRef, part: Option<Subresourc
 /// One operation under way.
 struct Work<'a> {
     cluster: &'a Cluster,
+    guards: &'a HookGuards,
     application: &'a ApplicationId,
     manager: &'a str,
     operation: &'a Operation,
@@ -446,10 +428,7 @@ impl Work<'_> {
     async fn send_apply(&self, cluster: &Cluster, live: Option<&Value>, object: &Value) -> Result<Value, Error> {
         let target = self.target();
         let subresource = self.operation.subresource.map(Subresource::as_str);
-        let manager = match &self.cluster.hook_managers {
-            Some(managers) => managers.manager(self.manager, self.operation, live),
-            None => self.operation.field_manager(self.manager),
-        };
+        let manager = self.guards.managers.manager(self.manager, self.operation, live);
         let is_among_hooks = |error: &Error| {
             let is_default = |manager: &str| managers::is_default(self.manager, manager);
             let conflict = error.field_conflict(&self.operation.target);

@@ -162,11 +162,11 @@ impl Cluster {
     /// The same connection, on which reads and dry runs see these writes, and each foreseen operation adds to them.
     /// Its client must be [`harmless`](crate::harmless).
     #[must_use]
-    pub fn with_predicted_writes(&self, writes: &PredictedWrites) -> Self {
+    pub fn for_prediction(&self, writes: &PredictedWrites) -> Self {
         Self { predicted: Some(writes.clone()), ..self.clone() }
     }
 
-    /// See [`Self::with_predicted_writes`].
+    /// See [`Self::for_prediction`].
     #[must_use]
     pub fn predicted_writes(&self) -> Option<&PredictedWrites> {
         self.predicted.as_ref()
@@ -174,6 +174,11 @@ impl Cluster {
 }
 
 impl Cluster {
+    /// A connection on which one write is tried over the same predictions.
+    pub(crate) fn for_trial(&self) -> Self {
+        Self { predicted: self.predicted.clone(), ..Self::new(crate::harmless(self.client().clone())) }
+    }
+
     pub(crate) fn prediction(&self, target: &ObjectRef) -> Option<Prediction> {
         self.predicted.as_ref()?.lock().get(target).cloned()
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::identity::Gvk;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::operation::OperationResult;
 use barbless_domain::reason::Code;
 use barbless_domain::release::changes_nothing;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
@@ -31,14 +31,13 @@ use serde_json::{Value, json};
 use crate::error::{ApiError, Error};
 use crate::limits::PARALLEL;
 use crate::live_objects::LiveMemory;
-use crate::perform::{Jq, Performed};
 use crate::record::{HookIdentity, hook_identity};
 use crate::release::{
     claimed_by, foreign_owner, is_immutable, is_job, is_replaceable, is_updated_in_place, must_be_ours, other_release,
     owner_before_deletion, owner_by_label, with_creator,
 };
 use crate::request::Target;
-use crate::{Cluster, helm_marks, renamed};
+use crate::{ApplyPolicy, Cluster, ReleaseStore, helm_marks, renamed};
 
 mod client;
 
@@ -72,7 +71,14 @@ impl Cluster {
     ///
     /// # Errors
     /// If the API server does not answer. What it refuses is part of the answer.
-    pub async fn foresee_release(&self, plan: &Plan, rules: &[Rule], take_over: bool) -> Result<Vec<Foreseen>, Error> {
+    pub async fn foresee_release(
+        &self,
+        plan: &Plan,
+        rules: &[Rule],
+        take_over: bool,
+        policy: &ApplyPolicy,
+    ) -> Result<Vec<Foreseen>, Error> {
+        let records = ReleaseStore::new(self, None, policy.record_source.as_deref());
         let definitions = plan.definitions.iter().map(|it| &it.object);
         let defined = defined_by(plan.objects().map(|it| &it.object).chain(definitions));
         let identity =
@@ -80,11 +86,11 @@ impl Cluster {
         let managed: BTreeSet<_> = plan.previous.iter().map(identity).collect();
         let rules: Vec<Rule> = rules.iter().cloned().chain(conflict::own_rules(&plan.objects)).collect();
         let (hooks_of_helm, mut managers_of_helm) = match take_over {
-            true => (self.hooks_of_helm(&plan.application).await?, self.managers_of_helm(plan).await?),
+            true => (records.hooks_of_helm(&plan.application).await?, self.managers_of_helm(plan).await?),
             false => (BTreeSet::new(), BTreeSet::new()),
         };
         let application = &plan.application;
-        let former = if take_over { Box::pin(self.former_applications(application)).await? } else { Vec::new() };
+        let former = if take_over { Box::pin(records.former_applications(application)).await? } else { Vec::new() };
         // An earlier rename has patched the marks, and this one patches them again before the apply.
         managers_of_helm.extend((!former.is_empty()).then(|| MANAGER.to_owned()));
         let targets = Vec::from_iter(plan.objects.iter().map(|it| &it.target));
@@ -98,6 +104,7 @@ impl Cluster {
         let look = Look {
             known,
             cluster: self,
+            policy,
             application,
             former,
             defined,
@@ -141,28 +148,12 @@ impl Cluster {
         }
         Ok(forecast)
     }
-
-    /// What an operation of a hook would do, by the same code that carries it out.
-    ///
-    /// # Assumptions
-    /// The client of this cluster is [`harmless`].
-    pub async fn foresee_operation(
-        &self,
-        application: &ApplicationId,
-        manager: &str,
-        operation: &Operation,
-        jq: &dyn Jq,
-    ) -> ForeseenOperation {
-        let Performed { result, before, after } = self.perform_dry(application, manager, operation, jq).await;
-        let foreseen = ForeseenOperation { result, before, after };
-        self.predict(operation, &foreseen).await;
-        foreseen
-    }
 }
 
 /// What is needed to foresee one object.
 struct Look<'a> {
     cluster: &'a Cluster,
+    policy: &'a ApplyPolicy,
     application: &'a ApplicationId,
     /// The Applications whose objects become ours first.
     former: Vec<ApplicationId>,
@@ -276,7 +267,7 @@ impl Look<'_> {
             seen.outlook = outlook;
             return Ok(seen);
         }
-        let protection = if seen.role == Role::Object { &self.cluster.prune_protection } else { &PruneProtection::Off };
+        let protection = if seen.role == Role::Object { &self.policy.protection } else { &PruneProtection::Off };
         let object = &*protection.annotated(object, seen.before.as_ref());
         seen.after = Some(object.clone());
         let mut object = with_creator(self.application, target, object, as_renamed.as_ref()).into_owned();
@@ -380,7 +371,7 @@ impl Look<'_> {
     }
 
     fn imports(&self, target: &ObjectRef, live: &Value) -> bool {
-        self.cluster.imports(self.application, target, live)
+        self.policy.unowned_objects.imports(self.application, target, live)
     }
 
     /// What an apply that failed means.

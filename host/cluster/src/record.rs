@@ -21,10 +21,10 @@ use barbless_domain::values::Patches;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-use crate::Cluster;
 use crate::error::Error;
 use crate::limits::RECORD_BYTES;
 use crate::request::label;
+use crate::{Cluster, ReleaseWriter};
 
 mod attempt;
 mod chart_files;
@@ -51,7 +51,7 @@ mod suspended;
 mod takeover;
 
 pub use attempt::ChangeAttempt;
-pub use fence::RevisionFence;
+pub use fence::{Confirmation, ExpectedHistory, Fencing, Guards, RevisionFence};
 pub use fields::adopt_fields;
 pub use hook_values::UnrecordedValues;
 pub use listing::ListedRelease;
@@ -59,7 +59,7 @@ pub(crate) use managers::helm_managers;
 pub use signature::SIGN_RECORDS;
 use signature::Signature;
 pub(crate) use signature::{CurrentKey, RecordKey};
-pub use snapshot::RecordSnapshot;
+pub use snapshot::{RecordSnapshot, ReleaseStore};
 pub use suspended::SuspendedRelease;
 pub use takeover::{HelmMarks, HelmRelease, helm_marks};
 pub(crate) use takeover::{HookIdentity, hook_identity};
@@ -507,19 +507,135 @@ pub struct NewRevision<'a> {
     pub kept_revisions: usize,
 }
 
+impl ReleaseWriter<'_> {
+    /// Begins a revision: writes it as pending. Everything that forbids it is found out before anything is written.
+    ///
+    /// The revisions beyond those that are kept go, but never the newest deployed one or the target of a rollback. A pending
+    /// revision whose process is dead becomes failed.
+    ///
+    /// # Errors
+    /// See [`RecordError`].
+    pub async fn begin_release(
+        self,
+        application: &ApplicationId,
+        new: NewRevision<'_>,
+        identity: Option<&ReleaseIdentity>,
+        guards: Guards<'_>,
+        attempt: Option<&ChangeAttempt>,
+    ) -> Result<Record, RecordError> {
+        let (cluster, records) = (self.cluster, self.records());
+        let expects_first_revision = guards.history == ExpectedHistory::Empty;
+        // This list finds records that were restored since the plan read them: their numbers need not collide with ours.
+        let mut stored = match expects_first_revision {
+            // The plan found no ConfigMaps of Helm's. The objects of a release that Helm has installed since are protected by the
+            // check of ownership and by the precondition of each apply.
+            true => cluster.decoded(application, records.record_secrets(application).await?).await?,
+            false => records.stored_anywhere(application).await?,
+        };
+        if let Some(theirs) = stored.iter().rev().find(|it| !it.ours)
+            && !new.take_over
+        {
+            return Err(RecordError::BelongsToHelm { application: application.clone(), revision: theirs.revision });
+        }
+        let known: Vec<Revision> = stored.iter().map(store::Stored::known).collect();
+        let refused = |refusal| RecordError::Refused { application: application.clone(), refusal };
+        let fence = match guards.fence {
+            Fencing::Fenced(fence) => Some(fence),
+            Fencing::Unfenced => None,
+        };
+        if let Some(fence) = fence {
+            let newest = stored.iter().rposition(|it| it.record.is_some()).and_then(|index| known.get(index));
+            fence.check(newest, new.owner).map_err(refused)?;
+        }
+        history::may_begin(&known, new.action, new.owner, new.now).map_err(refused)?;
+        if let Some(newest) = known.last().filter(|_| expects_first_revision) {
+            let by = newest.owner.as_ref().map(|it| it.name.clone());
+            return Err(refused(Refusal::InProgress { revision: newest.number, status: newest.status, by }));
+        }
+        let number = history::next_number(known.iter().map(|it| it.number));
+        let first_deployed = stored.iter().rev().find_map(|it| it.record.as_ref()?.first_deployed);
+        let revisions = Vec::from_iter(stored.iter().map(store::Stored::revision_objects));
+        let protected = attempt.and_then(|it| it.protected_revision).into_iter().chain(new.rollback_of);
+        let mut pruned = history::pruned(&revisions, new.kept_revisions, protected);
+        if let Confirmation::Plan(confirmed) = guards.confirmed {
+            pruned.retain(|old| revisions.iter().any(|it| it.number == *old && confirmed.allows_pruning(it)));
+        }
+        let carried = history::carried_forward(&revisions, &pruned, &new.plan.prune);
+        // An old record stays until the new one lists its objects.
+        let pruned_later = if carried.is_empty() { Vec::new() } else { std::mem::take(&mut pruned) };
+        let mut out_of_reach = cluster.out_of_reach(&new.plan.prune).await?;
+        out_of_reach.retain(|it| !carried.contains(it));
+        out_of_reach.extend(carried);
+        let mut record = Record::new(application, number, first_deployed, out_of_reach, &new);
+        record.signature = cluster.record_key.get().map_or(Signature::Unchecked, Signature::Valid);
+        if let Some(identity) = identity {
+            record.set_identity(identity);
+            record.set_copied_secrets(&identity.copied_secrets);
+        }
+        if let Some((attempt, last)) = attempt.zip(stored.last().and_then(|it| it.record.as_ref())) {
+            record.set_hook_journal(&last.journal_for(attempt, new.plan));
+            record.set_secret_edits(&last.secret_edits());
+        }
+        if let Some(attempt) = attempt {
+            record.take_claim_uids(&attempt.expected_claims.of_sets)?;
+        }
+        let payload = record.fitting()?;
+        if payload.len() > RECORD_BYTES {
+            return Err(RecordError::TooLarge { bytes: payload.len(), largest: record.largest() });
+        }
+
+        for theirs in stored.iter().filter(|it| !it.ours) {
+            cluster.adopt_record(application, theirs, &new.plan.package, new.now).await?;
+        }
+        if let (Some(last), Some(facts)) = (stored.last_mut(), known.last())
+            && let Some(last) = last.record.as_mut()
+            && (last.status.is_pending() || last.status == ReleaseStatus::Uninstalling)
+        {
+            // Either nobody works on it any more, or this is the way out of it.
+            cluster.give_up(last, facts, new.now).await?;
+        }
+        for old in pruned {
+            cluster.delete_secret(&store::secret_ref(application, old)).await?;
+        }
+        // Creation is the lock: of two processes one gets an existing object.
+        match cluster.create_record(&record, &payload, new.now).await {
+            Err(error) if error.is_already_exists() => {
+                let refusal = cluster.lost_race(&record).await?;
+                if let Some(fence) = fence
+                    && matches!(refusal, RecordError::Refused { .. })
+                {
+                    fence.mark_overtaken();
+                }
+                Err(refusal)
+            }
+            created => {
+                created?;
+                fence.inspect(|it| it.advance(number));
+                for old in pruned_later {
+                    // The revision has begun, and the next one prunes again.
+                    if let Err(error) = cluster.delete_secret(&store::secret_ref(application, old)).await {
+                        tracing::warn!(%application, revision = old, error = error.chain(), "cannot prune a revision");
+                    }
+                }
+                Ok(record)
+            }
+        }
+    }
+}
+
 impl Cluster {
-    /// All revisions that are kept, oldest first. A record that cannot be read is left out with a warning: one bad
-    /// Secret must not make an application undeletable.
+    /// Reads records as they are now, in the namespace of their release.
+    #[must_use]
+    pub fn records(&self) -> ReleaseStore<'_> {
+        ReleaseStore::new(self, None, None)
+    }
+
+    /// The [history](ReleaseStore::history) as it is now.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn release_history(&self, application: &ApplicationId) -> Result<Vec<Record>, Error> {
-        let stored = self.own_records(application).await?;
-        let mut records: Vec<Record> = stored.into_iter().filter_map(|it| it.record).collect();
-        for record in &mut records {
-            self.place(record).await?;
-        }
-        Ok(records)
+        self.records().history(application).await
     }
 
     /// The last revision. Reads only that one.
@@ -535,122 +651,6 @@ impl Cluster {
             }
         }
         Ok(None)
-    }
-
-    /// Begins a revision: writes it as pending. Everything that forbids it is found out before anything is written.
-    ///
-    /// The revisions beyond those that are kept go, but never the newest deployed one or the target of a rollback. A pending
-    /// revision whose process is dead becomes failed.
-    ///
-    /// # Errors
-    /// See [`RecordError`].
-    pub async fn begin_release(
-        &self,
-        application: &ApplicationId,
-        new: NewRevision<'_>,
-    ) -> Result<Record, RecordError> {
-        self.begin_release_with(application, new, None).await
-    }
-
-    /// As [`Self::begin_release`], and stores the identity of the release.
-    pub(crate) async fn begin_release_with(
-        &self,
-        application: &ApplicationId,
-        new: NewRevision<'_>,
-        identity: Option<&ReleaseIdentity>,
-    ) -> Result<Record, RecordError> {
-        // This list finds records that were restored since the plan read them: their numbers need not collide with ours.
-        let mut stored = match self.expects_first_revision {
-            // The plan found no ConfigMaps of Helm's. The objects of a release that Helm has installed since are protected by the
-            // check of ownership and by the precondition of each apply.
-            true => self.decoded(application, self.record_secrets(application).await?).await?,
-            false => self.stored_anywhere(application).await?,
-        };
-        if let Some(theirs) = stored.iter().rev().find(|it| !it.ours)
-            && !new.take_over
-        {
-            return Err(RecordError::BelongsToHelm { application: application.clone(), revision: theirs.revision });
-        }
-        let known: Vec<Revision> = stored.iter().map(store::Stored::known).collect();
-        let refused = |refusal| RecordError::Refused { application: application.clone(), refusal };
-        let fence = self.revision_fence.as_deref();
-        if let Some(fence) = fence {
-            let newest = stored.iter().rposition(|it| it.record.is_some()).and_then(|index| known.get(index));
-            fence.check(newest, new.owner).map_err(refused)?;
-        }
-        history::may_begin(&known, new.action, new.owner, new.now).map_err(refused)?;
-        if let Some(newest) = known.last().filter(|_| self.expects_first_revision) {
-            let by = newest.owner.as_ref().map(|it| it.name.clone());
-            return Err(refused(Refusal::InProgress { revision: newest.number, status: newest.status, by }));
-        }
-        let number = history::next_number(known.iter().map(|it| it.number));
-        let first_deployed = stored.iter().rev().find_map(|it| it.record.as_ref()?.first_deployed);
-        let revisions = Vec::from_iter(stored.iter().map(store::Stored::revision_objects));
-        let protected = self.attempt.as_ref().and_then(|it| it.protected_revision).into_iter().chain(new.rollback_of);
-        let mut pruned = history::pruned(&revisions, new.kept_revisions, protected);
-        if let Some(confirmed) = &self.confirmed_plan {
-            pruned.retain(|old| revisions.iter().any(|it| it.number == *old && confirmed.allows_pruning(it)));
-        }
-        let carried = history::carried_forward(&revisions, &pruned, &new.plan.prune);
-        // An old record stays until the new one lists its objects.
-        let pruned_later = if carried.is_empty() { Vec::new() } else { std::mem::take(&mut pruned) };
-        let mut out_of_reach = self.out_of_reach(&new.plan.prune).await?;
-        out_of_reach.retain(|it| !carried.contains(it));
-        out_of_reach.extend(carried);
-        let mut record = Record::new(application, number, first_deployed, out_of_reach, &new);
-        record.signature = self.record_key.get().map_or(Signature::Unchecked, Signature::Valid);
-        if let Some(identity) = identity {
-            record.set_identity(identity);
-            record.set_copied_secrets(&identity.copied_secrets);
-        }
-        if let Some((attempt, last)) = self.attempt.as_ref().zip(stored.last().and_then(|it| it.record.as_ref())) {
-            record.set_hook_journal(&last.journal_for(attempt, new.plan));
-            record.set_secret_edits(&last.secret_edits());
-        }
-        if let Some(attempt) = &self.attempt {
-            record.take_claim_uids(&attempt.expected_claims.of_sets)?;
-        }
-        let payload = record.fitting()?;
-        if payload.len() > RECORD_BYTES {
-            return Err(RecordError::TooLarge { bytes: payload.len(), largest: record.largest() });
-        }
-
-        for theirs in stored.iter().filter(|it| !it.ours) {
-            self.adopt_record(application, theirs, &new.plan.package, new.now).await?;
-        }
-        if let (Some(last), Some(facts)) = (stored.last_mut(), known.last())
-            && let Some(last) = last.record.as_mut()
-            && (last.status.is_pending() || last.status == ReleaseStatus::Uninstalling)
-        {
-            // Either nobody works on it any more, or this is the way out of it.
-            self.give_up(last, facts, new.now).await?;
-        }
-        for old in pruned {
-            self.delete_secret(&store::secret_ref(application, old)).await?;
-        }
-        // Creation is the lock: of two processes one gets an existing object.
-        match self.create_record(&record, &payload, new.now).await {
-            Err(error) if error.is_already_exists() => {
-                let refusal = self.lost_race(&record).await?;
-                if let Some(fence) = fence
-                    && matches!(refusal, RecordError::Refused { .. })
-                {
-                    fence.mark_overtaken();
-                }
-                Err(refusal)
-            }
-            created => {
-                created?;
-                fence.inspect(|it| it.advance(number));
-                for old in pruned_later {
-                    // The revision has begun, and the next one prunes again.
-                    if let Err(error) = self.delete_secret(&store::secret_ref(application, old)).await {
-                        tracing::warn!(%application, revision = old, error = error.chain(), "cannot prune a revision");
-                    }
-                }
-                Ok(record)
-            }
-        }
     }
 
     /// Writes what hooks have set in the values into a record that nobody works on, if it says something else.

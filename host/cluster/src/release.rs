@@ -45,21 +45,27 @@ mod remove;
 mod resize;
 mod running_jobs;
 mod waiter;
+mod writer;
 
 pub(crate) use apply::{is_immutable, is_job, is_replaceable};
-pub(crate) use data_loss::{ClaimLists, DataLossFinder};
+pub use data_loss::ClaimLists;
+pub(crate) use data_loss::DataLossFinder;
 pub use deploy::{AfterRemoval, DeployError};
 pub use executor::{Applied, Removed};
 pub(crate) use hooks::is_updated_in_place;
+pub use import::UnownedObjects;
 pub(crate) use ownership::{
     claimed_by, creator, foreign_owner, must_be_ours, other_release, owner_before_deletion, owner_by_label,
     with_creator,
 };
 pub use pods::PodTrouble;
+pub(crate) use protect::protection_patch;
+pub use writer::{ApplyPolicy, ReleaseWriter};
 
 use barbless_domain::release::forecast;
 use deploy::ReleaseRecorder;
 use waiter::{Ask, Goal};
+use writer::ReleaseOperation;
 
 /// Says how far an object is.
 pub type ReadyFn = Arc<dyn Fn(&Value) -> Readiness + Send + Sync>;
@@ -450,6 +456,7 @@ impl fmt::Display for StillThere<'_> {
 /// An operation under way: what its steps need.
 struct Run<'a> {
     cluster: &'a Cluster,
+    operation: ReleaseOperation<'a>,
     plan: &'a Plan,
     options: &'a ReleaseOptions,
     started: Instant,

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use barbless_domain::identity::ApplicationId;
 use serde_json::Value;
 
-use crate::application::reference;
+use crate::application::{ApplicationBinding, reference};
 use crate::seen::parse;
 use crate::{Cluster, Error, MalformedApplication, SeenApplication};
 
@@ -44,20 +44,23 @@ impl SeenApplication {
 impl Cluster {
     /// The same connection, on which this Application is neither read from the cluster nor written to it.
     #[must_use]
-    pub fn with_local_application(&self, application: &SeenApplication) -> Self {
+    pub fn for_local_application(&self, application: &SeenApplication) -> Self {
         let annotations = application.application.metadata.annotations.clone().unwrap_or_default();
-        Self { local_annotations: Some(LocalAnnotations(Arc::new(Mutex::new(annotations)))), ..self.clone() }
+        Self {
+            application: ApplicationBinding::Local(LocalAnnotations(Arc::new(Mutex::new(annotations)))),
+            ..self.clone()
+        }
     }
 
     /// The same connection, for a reconciler that has no Application.
     #[must_use]
     pub fn without_application(&self) -> Self {
-        Self { local_annotations: Some(LocalAnnotations(Arc::default())), ..self.clone() }
+        Self { application: ApplicationBinding::Local(LocalAnnotations(Arc::default())), ..self.clone() }
     }
 
     /// The live Application or Module, if the cluster has one.
     pub(crate) async fn application_object(&self, id: &ApplicationId) -> Result<Option<Value>, Error> {
-        if self.local_annotations.is_some() {
+        if self.application.local().is_some() {
             return Ok(None);
         }
         self.get(&reference(id)).await

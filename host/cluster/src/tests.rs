@@ -8,7 +8,8 @@ use std::time::Duration;
 use barbless_devcluster::{Config, DevCluster};
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::operation::{Action, Operation, Propagation};
+use barbless_domain::operation::managers::HookManagers;
+use barbless_domain::operation::{Action, Operation, OperationResult, Propagation};
 use barbless_domain::release::{
     HelmHook, HookEvent, InventoryItem, Plan, PlanInput, Readiness, ReleaseAction, RemovalInput, Rendered, defined_by,
     plan, plan_removal,
@@ -18,7 +19,10 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::request::Target;
-use crate::{Cluster, Progress, ReleaseOptions};
+use crate::{
+    Applied, ApplyPolicy, Cluster, Confirmation, DeployError, ExpectedHistory, Fencing, Guards, HookWriter, Jq,
+    NewRevision, Progress, Record, RecordError, ReleaseError, ReleaseOptions, ReleaseWriter, Removed,
+};
 
 mod applications;
 mod directives;
@@ -75,6 +79,9 @@ pub(crate) fn config_map(name: &str, data: Value) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "demo"}, "data": data})
 }
 
+const UNGUARDED: Guards<'static> =
+    Guards { fence: Fencing::Unfenced, confirmed: Confirmation::Unconfirmed, history: ExpectedHistory::Any };
+
 impl Cluster {
     /// Creates an object as somebody else.
     pub(crate) async fn put(&self, object: Value) -> Value {
@@ -88,6 +95,39 @@ impl Cluster {
     pub(crate) async fn touch(&self, target: &ObjectRef, patch: Value) -> Value {
         let resource = self.resolve(&target.gvk).await.expect("a served kind");
         self.merge_in(&Target { resource: &resource, object: target }, "somebody", &patch).await.expect("patched")
+    }
+
+    fn writer(&self) -> ReleaseWriter<'_> {
+        ReleaseWriter::new(self, const { &ApplyPolicy::OWN_OBJECTS })
+    }
+
+    async fn apply_release(&self, plan: &Plan, options: &ReleaseOptions) -> Result<Applied, ReleaseError> {
+        self.writer().apply_release(plan, options).await
+    }
+
+    async fn uninstall(&self, plan: &Plan, options: &ReleaseOptions) -> Result<Removed, ReleaseError> {
+        self.writer().uninstall(plan, options).await
+    }
+
+    async fn begin_release(&self, id: &ApplicationId, new: NewRevision<'_>) -> Result<Record, RecordError> {
+        self.writer().begin_release(id, new, None, UNGUARDED, None).await
+    }
+
+    async fn deploy(
+        &self,
+        id: &ApplicationId,
+        new: NewRevision<'_>,
+        options: &ReleaseOptions,
+    ) -> Result<Applied, DeployError> {
+        self.writer().deploy(id, new, None, UNGUARDED, None, options).await
+    }
+
+    fn hook_writer(&self) -> HookWriter {
+        HookWriter::unchecked(self.clone(), &app(), HookManagers::new("hook", []))
+    }
+
+    async fn perform(&self, id: &ApplicationId, manager: &str, operation: &Operation, jq: &dyn Jq) -> OperationResult {
+        self.hook_writer().perform(id, manager, operation, jq).await.result
     }
 
     pub(crate) async fn read(&self, target: &ObjectRef) -> Option<Value> {
@@ -244,7 +284,7 @@ async fn kinds_are_resolved_with_scope_and_subresources() {
 /// Stands for an evaluator: a program is what `.data.k` becomes, and an empty one an error.
 struct SetsK;
 
-impl crate::Jq for SetsK {
+impl Jq for SetsK {
     fn evaluate<'a>(
         &'a self,
         program: &'a str,
@@ -276,7 +316,7 @@ async fn all_work_can_be_spawned() {
     is_send(cluster.uninstall(&plan, &options));
     is_send(cluster.perform(&id, "m", &delete, &SetsK));
     is_send(cluster.missing(&id, std::slice::from_ref(&target)));
-    is_send(cluster.purge_orphans(&id, &[]));
+    is_send(cluster.purge_orphans(&id, &[], &|_| true));
     is_send(cluster.release_history(&id));
     is_send(cluster.latest_release(&id));
     is_send(cluster.delete_releases(&id));

@@ -16,10 +16,8 @@ pub struct Transport {
     namespace: Arc<str>,
 }
 
-impl Transport {
-    /// Sends with this client.
-    #[must_use]
-    pub fn new(client: kube::Client) -> Self {
+impl From<kube::Client> for Transport {
+    fn from(client: kube::Client) -> Self {
         let namespace = client.default_namespace().into();
         let send = move |request| -> BoxFuture<'static, Outcome> {
             let client = client.clone();
@@ -27,7 +25,9 @@ impl Transport {
         };
         Self { send: Arc::new(send), namespace }
     }
+}
 
+impl Transport {
     /// A transport that gives each request to `layer`, together with this one.
     #[must_use]
     pub fn wrap<F>(&self, layer: impl Fn(Self, Request<Body>) -> F + Send + Sync + 'static) -> Self

@@ -48,23 +48,18 @@ fn blank(object: &ObjectRef) -> Value {
 }
 
 impl TrustStore {
-    /// That of the operator of a namespace, with the name of its ValidatingWebhookConfiguration.
+    /// That of the operator of a namespace, with the name of its ValidatingWebhookConfiguration. If it may have
+    /// `modules`, their webhooks get the bundle too.
     #[must_use]
-    pub fn new(cluster: Cluster, namespace: &str, webhooks: Option<&str>) -> Self {
+    pub fn new(cluster: Cluster, namespace: &str, webhooks: Option<&str>, modules: bool) -> Self {
         Self {
             cluster,
-            modules: false,
+            modules,
             secret: v1("", "Secret", namespace, "barbless-tls"),
             config_map: v1("", "ConfigMap", namespace, "barbless-ca"),
             webhooks: webhooks
                 .map(|name| v1("admissionregistration.k8s.io", "ValidatingWebhookConfiguration", "", name)),
         }
-    }
-
-    /// The same for an operator that may have modules, whose webhooks need the bundle too.
-    #[must_use]
-    pub fn with_modules(self, modules: bool) -> Self {
-        Self { modules, ..self }
     }
 
     /// Writes bundle and tokens to the webhooks of modules, where they differ.

@@ -55,10 +55,11 @@ fn parse(mut header: &str) -> Vec<String> {
 }
 
 impl Cluster {
-    /// The same connection, whose warnings are kept apart from those of its other clones.
+    /// The same connection for one reconciler, whose warnings are kept apart from those of the others. With `uid`, it is also
+    /// [`Self::for_application`].
     #[must_use]
-    pub fn with_own_warnings(&self) -> Self {
-        Self { warnings: ApiWarnings::default(), ..self.clone() }
+    pub fn for_reconciler(&self, uid: Option<&str>) -> Self {
+        Self { warnings: ApiWarnings::default(), ..uid.map_or_else(|| self.clone(), |uid| self.for_application(uid)) }
     }
 
     /// The warnings that no earlier call has returned. They can quote secrets.

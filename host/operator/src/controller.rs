@@ -101,7 +101,7 @@ impl Operator {
     ) -> Result<Self, Report> {
         let metrics = Metrics::default();
         let probes = probes::Probes::start(config.listen, &metrics).await?;
-        let cluster = Cluster::with_transport(metrics.process().metered_transport(client.clone()));
+        let cluster = Cluster::new(metrics.process().metered_transport(client.clone()));
         let configuration = surroundings::first(&cluster, &config).await?;
         let fleet = Fleet::new(configuration, surroundings::unlisted_modules(&cluster, &config).await);
         let runs = match &config.data_dir {

@@ -63,7 +63,7 @@ impl Server {
         let listener = TcpListener::bind(address).await.map_err(taken)?;
         let address = listener.local_addr().map_err(taken)?;
         let advertised = advertise_address.clone().or_else(|| address.ip().is_loopback().then(|| address.to_string()));
-        let store = TrustStore::new(cluster.clone(), namespace, webhook_configuration.as_deref()).with_modules(modules);
+        let store = TrustStore::new(cluster.clone(), namespace, webhook_configuration.as_deref(), modules);
         let origin = advertised
             .as_ref()
             .map_or(Origin::Service(service_name.clone()), |it| Origin::Url(format!("https://{it}")));

@@ -115,7 +115,7 @@ async fn application(cluster: &Cluster, id: &ApplicationId) -> Result<Option<See
 }
 
 async fn nothing_to_eject(cluster: &Cluster, id: &ApplicationId, has_application: bool) -> Result<Exit, Report> {
-    if !has_application && cluster.helm_release(id).await.map_err(refusal)?.is_some() {
+    if !has_application && cluster.records().helm_release(id).await.map_err(refusal)?.is_some() {
         output::print(&format!("Release {} already belongs to Helm.\n", id.release_name()))?;
         return Ok(Exit::Ok);
     }
@@ -181,7 +181,7 @@ async fn delete_keeping_release(cluster: &Cluster, seen: &SeenApplication, args:
 
 async fn wait_until_gone(cluster: &Cluster, deleted: &SeenApplication, args: &Eject) -> Result<(), Report> {
     if args.remove_finalizer {
-        cluster.with_application_uid(&deleted.uid).remove_finalizer(&deleted.id).await.map_err(refusal)?;
+        cluster.for_application(&deleted.uid).remove_finalizer(&deleted.id).await.map_err(refusal)?;
     }
     let begun = Instant::now();
     while let Some(live) = application(cluster, &deleted.id).await? {

@@ -218,7 +218,7 @@ impl Target {
         check: impl Fn(&Release, Reconciler) -> Result<(), Report>,
     ) -> Result<Self, Report> {
         let args = request.args;
-        let mut session = Session::open(&args.connection).await?;
+        let session = Session::open(&args.connection).await?;
         let namespace = args.namespace.as_deref().unwrap_or(&session.config.default_namespace);
         let find = || Box::pin(Release::find(&session, namespace, &args.name, args.no_operator));
         let mut release = find().await?;
@@ -226,9 +226,6 @@ impl Target {
             release = Box::pin(wait::after_rollback(release, find, request.timeout())).await?;
         }
         let reconciler = release.reconciler(args.no_operator, args.take_ownership)?;
-        if reconciler == Reconciler::ThisProcess && args.take_ownership {
-            session.cluster = session.cluster.taking_unowned_objects();
-        }
         check(&release, reconciler)?;
         let draft = Draft::new(request, &release, reconciler)?;
         Ok(Self { session, release, reconciler, draft })

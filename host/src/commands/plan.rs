@@ -117,10 +117,9 @@ pub(crate) async fn predict(
 ) -> Result<Prediction, Report> {
     let notes = local.notes.into_iter().chain(PlanSubject::pause_note(&input)).collect();
     let mut input = input.for_preview();
-    let cluster = cluster.with_record_source(input.requests.take_over_from.as_deref());
     let sources = input.spec.settings_sources();
     input.spec.settings =
-        Some(Box::pin(reconciler::resolve_settings(&cluster, &instance, &sources, input.settings())).await?);
+        Some(Box::pin(reconciler::resolve_settings(cluster, &instance, &sources, input.settings())).await?);
     let subject = PlanSubject {
         rules: settings.rules.clone(),
         notes,
@@ -128,6 +127,6 @@ pub(crate) async fn predict(
         ..PlanSubject::new(&instance.id, &input, settings.cluster.clone())
     };
     let (_platform, facts) = watch::channel(local.platform);
-    let services = Services::temporary(cluster, sandbox, "plan", facts);
+    let services = Services::temporary(cluster.clone(), sandbox, "plan", facts);
     Box::pin(Prediction::make(services, instance.for_plan(settings.now), input, subject)).await
 }

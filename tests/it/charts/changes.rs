@@ -501,7 +501,8 @@ async fn a_conflict_during_a_repair_is_not_taken_for_an_existing_object() {
     let fixture = installed(Mode::Standalone, &[]).await;
     let env = &fixture.env;
     let record = env.cluster.latest_release(&env.id("web")).await.unwrap().unwrap();
-    let recreate = async || env.cluster.recreate_object(&env.id("web"), &record.objects[0]).await;
+    let protection = barbless_domain::release::prune_protection::PruneProtection::Unchanged;
+    let recreate = async || env.cluster.recreate_object(&env.id("web"), &record.objects[0], &protection).await;
     assert!(!recreate().await.unwrap());
 
     env.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();

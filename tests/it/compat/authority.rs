@@ -11,7 +11,7 @@ async fn signatures(cluster: &RecordedCluster, key_namespace: &str) -> (Vec<bool
     let api = Cluster::new(barbless_engine::setup::client_by(cluster.server.router(), "default"));
     api.load_record_key(key_namespace, [0; 32]).await.unwrap();
     let history = api.release_history(&application()).await.unwrap();
-    let suspended = api.suspended_release(&ApplicationId::new("team-a", "dependent").unwrap()).await.unwrap();
+    let suspended = api.records().suspended_release(&ApplicationId::new("team-a", "dependent").unwrap()).await.unwrap();
     (history.iter().map(|record| record.is_authentic()).collect(), !suspended.unwrap().is_forged)
 }
 

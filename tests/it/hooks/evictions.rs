@@ -1,7 +1,14 @@
 //! A hook evicts a Pod by creating an Eviction.
 
-use barbless_cluster::{Cluster, JqFailure};
+use std::sync::Arc;
+
+use barbless_cluster::{Cluster, HookWriter, JqFailure, WriteCheck};
+use barbless_domain::event::Failure;
+use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::OperationResult;
+use barbless_domain::operation::managers::HookManagers;
+use barbless_domain::operation::precheck::EarlierOperations;
+use barbless_domain::release::access::ReleaseAccess;
 use barbless_domain::run::RunEnd;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
@@ -55,7 +62,9 @@ async fn an_eviction_needs_the_permission_to_delete_and_spares_what_a_deletion_w
     // As `plan` sends it.
     let preview = Cluster::new(barbless_cluster::harmless(engine.cluster.client().clone()));
     let operation = &denied.record.operations[0].0;
-    assert_eq!(preview.perform(&denied.app.id, "test", operation, &NoJq).await, OperationResult::Done);
+    let managers = HookManagers::new("perform", []);
+    let writer = HookWriter::new(&preview, &denied.app.id, ReleaseAccess::Own, managers, Arc::new(AnyWrite));
+    assert_eq!(writer.foresee(operation, &NoJq).await.result, OperationResult::Done);
     assert!(!is_terminating(&denied, "own").await && !is_terminating(&denied, "foreign").await);
 
     let evicted = evict(&engine, "allowed", eviction("own")).await;
@@ -90,5 +99,23 @@ struct NoJq;
 impl barbless_cluster::Jq for NoJq {
     fn evaluate<'a>(&'a self, _: &'a str, _: &'a Value) -> BoxFuture<'a, Result<Vec<Value>, JqFailure>> {
         unreachable!("an eviction has no jq program")
+    }
+}
+
+struct AnyWrite;
+
+impl WriteCheck for AnyWrite {
+    fn check<'a>(&'a self, _: &'a ObjectRef, _: Option<&'a Value>, _: &'a Value) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn precheck<'a>(
+        &'a self,
+        target: &'a ObjectRef,
+        before: Option<&'a Value>,
+        after: &'a Value,
+        _: EarlierOperations<'a>,
+    ) -> BoxFuture<'a, Result<(), Failure>> {
+        self.check(target, before, after)
     }
 }

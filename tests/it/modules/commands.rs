@@ -170,7 +170,7 @@ async fn both_queue_systems_and_each_module_are_shown_with_nothing_but_a_kubecon
 
     let written = kube::config::Kubeconfig::read_from(&kubeconfig).unwrap();
     let config = kube::Config::from_custom_kubeconfig(written, &Default::default()).await.unwrap();
-    let cluster = barbless_cluster::Cluster::new(config.try_into().unwrap());
+    let cluster = barbless_cluster::Cluster::new(kube::Client::try_from(config).unwrap());
     let greedy =
         json!({"apiVersion": "example.com/v1", "kind": "Team", "metadata": {"name": "a"}, "spec": {"pods": 51}});
     let refusal = cluster.apply_object("test", "", &greedy).await.unwrap_err().chain();

@@ -104,7 +104,7 @@ async fn a_standby_asks_no_server_that_has_another_certificate() {
 async fn only_a_replica_gets_machine_code_and_only_what_the_leader_compiled() {
     let (platform, leader) = platform_with_leader(&[HTTPS]).await;
     let (file, namespace) = (compiled(&platform, "first").await, platform.env.api.namespace());
-    let keys = TrustStore::new(platform.env.cluster.clone(), namespace, None).keys().await.unwrap();
+    let keys = TrustStore::new(platform.env.cluster.clone(), namespace, None, false).keys().await.unwrap();
     let key = serde_json::from_slice::<Value>(&keys.document).unwrap()[0]["webhook_key"].as_str().unwrap().to_owned();
     let endpoint =
         Endpoint { namespace: String::new(), origin: Origin::Url(String::new()), bundle: String::new(), key };

@@ -174,7 +174,7 @@ async fn a_standby_forwards_and_registrations_follow_certificates_and_grants() {
     // Another name takes another generation of certificates.
     let standby = platform.operator(&[HTTPS[0], "--tls-san=other.example.com"]).await;
     let bundle = eventually("two CAs", async || {
-        let bundle = TrustStore::new(platform.env.cluster.clone(), own, None).bundle().await.unwrap().unwrap();
+        let bundle = TrustStore::new(platform.env.cluster.clone(), own, None, false).bundle().await.unwrap().unwrap();
         if bundle.matches("BEGIN").count() == 2 { Ok(bundle) } else { Err(bundle) }
     });
     let bundle = base64::engine::general_purpose::STANDARD.encode(bundle.await);

@@ -400,17 +400,10 @@ async fn a_failed_hook_after_a_removal_is_an_error() {
 }
 
 #[tokio::test]
-async fn tests_run_on_request_only() {
+async fn an_installation_runs_no_test() {
     let release = TestRelease::new().await;
     release.install(&with_hooks([pod("tst").hook("test")])).await.unwrap();
     assert_eq!(release.changes(), seq("R1 pending-install; A ConfigMap/cm; R1 deployed"));
-    release.test().await.unwrap();
-    assert_eq!(
-        release.log(),
-        seq("R1 deployed; A Pod/tst; R1 deployed"),
-        "written before and after, as recorded of Helm"
-    );
-    assert_eq!(release.history().await, [(1, "deployed")]);
 }
 
 #[tokio::test]

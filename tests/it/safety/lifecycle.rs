@@ -129,7 +129,7 @@ async fn a_recreated_application_gets_no_writes_meant_for_the_old_one() {
     let env = OperatorEnv::new().await;
     let (cluster, id) = (&env.cluster, env.id("web"));
     let create = async || {
-        cluster.with_application_uid(&cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap().uid)
+        cluster.for_application(&cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap().uid)
     };
     let old = create().await;
     env.delete("web").await;

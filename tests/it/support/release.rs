@@ -1,4 +1,4 @@
-//! A release on a cluster: what `helm install`, `upgrade`, `rollback`, `uninstall` and `test` do, done with the
+//! A release on a cluster: what `helm install`, `upgrade`, `rollback` and `uninstall` do, done with the
 //! release engine of the host.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,7 +6,9 @@ use std::io::{Read as _, Write as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_cluster::{AfterRemoval, Cluster, Record};
+use barbless_cluster::{
+    AfterRemoval, ApplyPolicy, Cluster, Confirmation, ExpectedHistory, Fencing, Guards, Record, ReleaseWriter,
+};
 use barbless_devcluster::Config;
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
@@ -542,6 +544,10 @@ impl TestRelease {
         }
     }
 
+    fn writer(&self) -> ReleaseWriter<'_> {
+        ReleaseWriter::new(&self.cluster, const { &ApplyPolicy::OWN_OBJECTS })
+    }
+
     async fn deploy(
         &self,
         plan: &Plan,
@@ -565,7 +571,9 @@ impl TestRelease {
             take_over: self.options.take_over,
             kept_revisions: self.options.kept_revisions,
         };
-        Ok(self.cluster.deploy(&self.id, new, &self.release_options()).await.map(drop)?)
+        let guards =
+            Guards { fence: Fencing::Unfenced, confirmed: Confirmation::Unconfirmed, history: ExpectedHistory::Any };
+        Ok(self.writer().deploy(&self.id, new, None, guards, None, &self.release_options()).await.map(drop)?)
     }
 
     pub(crate) async fn uninstall(&self) -> Result<Vec<String>, Failed> {
@@ -580,15 +588,8 @@ impl TestRelease {
             skip_hooks: !self.options.hooks,
         });
         let after = if self.options.keep_history { AfterRemoval::KeepHistory } else { AfterRemoval::Forget };
-        let (owner, options) = (&self.options.owner, self.release_options());
-        let removed = self.cluster.remove_release(&plan, &mut record, owner, after, &options).await?;
+        let (owner, options) = (self.options.owner.as_str(), self.release_options());
+        let removed = self.writer().remove_release(&plan, (&mut record, owner), after, &[], None, &options).await?;
         Ok(removed.left.into_iter().map(|(target, why)| format!("{target}: {why}")).collect())
-    }
-
-    pub(crate) async fn test(&self) -> Result<(), Failed> {
-        let history = self.records().await?;
-        let mut record = history.last().cloned().expect("a release");
-        let plan = release::plan_test(&self.id, "t", &record.hooks());
-        Ok(self.cluster.test_release(&plan, &mut record, &self.release_options()).await.map(drop)?)
     }
 }

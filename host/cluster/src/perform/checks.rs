@@ -9,7 +9,6 @@ use barbless_domain::reason::Code;
 use serde_json::{Map, Value};
 
 use super::{LIVE_BOUND, Refusal, Work, jq, lost_race, patch, set_version};
-use crate::Cluster;
 use crate::error::Error;
 use crate::release::other_release;
 use crate::request::{Target, label, metadata};
@@ -155,7 +154,7 @@ impl<'a> Work<'a> {
     /// Refuses what the grant takes for the application's own: an object that Helm has taken from its release, and one of a
     /// release of the same name that it has not adopted.
     fn check_release(&self, live: &Value) -> Result<(), Refusal> {
-        let unadopted = || self.cluster.release_access.other_owner(self.application, live);
+        let unadopted = || self.guards.access.other_owner(self.application, live);
         match other_release(self.application, live).or_else(unadopted) {
             Some(owner) => Err(Refusal::bad(Code::ForeignObject.as_str(), format_args!("it belongs to {owner}"))),
             None => Ok(()),
@@ -164,7 +163,7 @@ impl<'a> Work<'a> {
 
     async fn check_write(&self, before: Option<&Value>, after: &Value) -> Result<(), Refusal> {
         // Neither status nor scale can change a spec that the policy looks at.
-        let Some(check) = self.cluster.write_check.as_ref().filter(|_| self.operation.subresource.is_none()) else {
+        let Some(check) = self.guards.check.as_ref().filter(|_| self.operation.subresource.is_none()) else {
             return Ok(());
         };
         let checked = match self.pending {
@@ -177,12 +176,10 @@ impl<'a> Work<'a> {
     /// The API server merges an apply into the live object, so a dry run has to show the resulting spec.
     async fn check_apply(&self, live: Option<&Value>, object: &Value) -> Result<(), Refusal> {
         let is_merged = live.is_some() && self.operation.subresource.is_none();
-        if !is_merged || self.cluster.write_check.is_none() || !policy::is_checked_as_whole(&self.operation.target) {
+        if !is_merged || self.guards.check.is_none() || !policy::is_checked_as_whole(&self.operation.target) {
             return self.check_write(live, object).await;
         }
-        let mut dry_run = Cluster::new(crate::harmless(self.cluster.client().clone()));
-        dry_run.predicted.clone_from(&self.cluster.predicted);
-        match self.send_apply(&dry_run, live, object).await {
+        match self.send_apply(&self.cluster.for_trial(), live, object).await {
             Ok(merged) => self.check_write(live, &merged).await,
             Err(error) if error.is_not_found() => Err(lost_race(&self.operation.target)),
             Err(error) => Err(error.into()),

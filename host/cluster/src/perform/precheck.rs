@@ -10,7 +10,7 @@ use barbless_domain::release::volumes::is_stateful_set;
 use serde_json::Value;
 
 use super::{CheckedWrite, Jq, Refusal, Work, reads_object, settle};
-use crate::Cluster;
+use crate::HookWriter;
 
 /// What an object would be after the operations so far.
 enum ObjectState {
@@ -26,7 +26,7 @@ enum ObjectState {
 
 /// Follows one object through its operations. It writes nothing.
 pub(crate) struct ObjectPrecheck<'a> {
-    cluster: &'a Cluster,
+    writer: &'a HookWriter,
     jq: &'a dyn Jq,
     /// Whether any of the operations reads the object. If none does, the hook may lack the permission.
     is_read: bool,
@@ -35,11 +35,11 @@ pub(crate) struct ObjectPrecheck<'a> {
 
 impl<'a> ObjectPrecheck<'a> {
     pub(crate) fn new<'o>(
-        cluster: &'a Cluster,
+        writer: &'a HookWriter,
         jq: &'a dyn Jq,
         mut operations: impl Iterator<Item = &'o Operation>,
     ) -> Self {
-        Self { cluster, jq, is_read: operations.any(reads_object), state: ObjectState::Unread }
+        Self { writer, jq, is_read: operations.any(reads_object), state: ObjectState::Unread }
     }
 
     /// The failure of the next operation, if it is denied or the API server is unavailable.
@@ -78,10 +78,11 @@ impl<'a> ObjectPrecheck<'a> {
             ObjectState::Predicted(Some(_)) if needs_stored_object => return Ok(ObjectState::Unknown),
             _ => {}
         }
-        let resource = self.cluster.resolve(&operation.target.gvk).await?;
+        let resource = self.writer.cluster.resolve(&operation.target.gvk).await?;
         settle(application, &mut operation, resource.scope)?;
         let work = Work {
-            cluster: self.cluster,
+            cluster: &self.writer.cluster,
+            guards: &self.writer.guards,
             application,
             manager: &hook_manager(application),
             operation: &operation,

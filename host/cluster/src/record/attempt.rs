@@ -15,12 +15,11 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::{HookPhase, Record, RecordedHook, chart_files};
-use crate::Cluster;
 
 /// A file of the chart, so that the signature covers it.
 const FILE: &str = "barbless-hooks.json";
 
-/// One attempt at a change.
+/// One attempt at a change. In it, Helm hooks that are running or have succeeded do not start again.
 #[derive(Debug)]
 pub struct ChangeAttempt {
     /// What it is an attempt at.
@@ -46,21 +45,15 @@ pub struct ChangeAttempt {
     pub progress: watch::Sender<AttemptProgress>,
 }
 
-impl Cluster {
-    /// The same connection, on which Helm hooks that are running or have succeeded do not start again.
-    #[must_use]
-    pub fn with_attempt(&self, attempt: ChangeAttempt) -> Self {
-        Self { attempt: Some(Arc::new(attempt)), ..self.clone() }
-    }
-
+impl ChangeAttempt {
     /// The keys with generated values, if the target is such a Secret of the attempt's release.
     pub(crate) fn generated_keys(&self, target: &ObjectRef) -> Option<&BTreeSet<String>> {
-        self.attempt.as_ref()?.generated_keys.get(&target.name).filter(|_| target.gvk.is_core("Secret"))
+        self.generated_keys.get(&target.name).filter(|_| target.gvk.is_core("Secret"))
     }
 
     /// The last state of such a Secret that is gone.
     pub(crate) fn deleted_secret(&self, target: &ObjectRef) -> Option<Value> {
-        self.attempt.as_ref()?.deleted_secrets.lock().unwrap_or_else(PoisonError::into_inner).get(target).cloned()
+        self.deleted_secrets.lock().unwrap_or_else(PoisonError::into_inner).get(target).cloned()
     }
 }
 

@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::{Record, RecordError, chart_files, store};
-use crate::Cluster;
 use crate::error::Error;
 use crate::limits::RECORD_BYTES;
 use crate::request::metadata;
+use crate::{ClaimLists, Cluster};
 
 /// A file of the chart, so that the signature covers it.
 const FILE: &str = "barbless-claims.json";
@@ -56,12 +56,12 @@ impl Cluster {
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn review_claims(&self, known: &ClaimUids, objects: &[ReleaseObject]) -> Result<ClaimReview, Error> {
-        let cluster = self.listing_claims_once();
+        let lists = ClaimLists::default();
         // A grant's ServiceAccount needs no access to the PVCs of a StatefulSet.
         let reader = self.host.as_deref().unwrap_or(self);
         let mut review = ClaimReview::default();
         for set in objects.iter().filter(|it| has_lasting_claims(it)) {
-            let Some(mut claims) = cluster.claims_in(&set.target.namespace).await? else {
+            let Some(mut claims) = lists.of(self, &set.target.namespace).await? else {
                 review.add(known, set, None, &[]);
                 continue;
             };

@@ -5,8 +5,7 @@ use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::release::ReleaseStatus;
 
-use super::{Record, rename, suspended};
-use crate::Cluster;
+use super::{Record, ReleaseStore, rename, suspended};
 use crate::error::Error;
 use crate::request::label;
 
@@ -23,7 +22,7 @@ impl Record {
     }
 }
 
-impl Cluster {
+impl ReleaseStore<'_> {
     /// Who has the release of an application with this history, unless it is the application itself or nobody.
     ///
     /// # Errors
@@ -65,7 +64,8 @@ impl Cluster {
         // A state whose Application and PVCs are gone only waits for the garbage collector.
         let is_abandoned = match rename::namesake(application, name) {
             Some(other) => {
-                matches!(self.suspended_release(&other).await, Ok(None)) && !self.application_exists(&other).await?
+                matches!(self.suspended_release(&other).await, Ok(None))
+                    && !self.cluster.application_exists(&other).await?
             }
             None => false,
         };

@@ -1,6 +1,5 @@
 //! Makes sure that a revision is begun only on top of the one that its plan was made from.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use barbless_domain::release::ReleaseStatus;
@@ -8,7 +7,44 @@ use barbless_domain::release::history::{Refusal, Revision};
 use barbless_domain::release::scope::{BaseRevision, PlanScope, ReleaseOwner};
 
 use super::Record;
-use crate::Cluster;
+
+/// What a new revision is checked against before it begins.
+#[derive(Debug, Clone, Copy)]
+pub struct Guards<'a> {
+    /// The revision that it may follow.
+    pub fence: Fencing<'a>,
+    /// The revisions that it may prune.
+    pub confirmed: Confirmation<'a>,
+    /// Whether it has to be the first.
+    pub history: ExpectedHistory,
+}
+
+/// The revision that a new one may follow.
+#[derive(Debug, Clone, Copy)]
+pub enum Fencing<'a> {
+    /// Only the one that the fence expects.
+    Fenced(&'a RevisionFence),
+    /// Whichever is the newest: this process has shown no plan to a user.
+    Unfenced,
+}
+
+/// What a user has confirmed.
+#[derive(Debug, Clone, Copy)]
+pub enum Confirmation<'a> {
+    /// This plan. Only the revisions that it allows are pruned.
+    Plan(&'a PlanScope),
+    /// Nothing: the change was asked for without a plan.
+    Unconfirmed,
+}
+
+/// The records that a plan was made from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExpectedHistory {
+    /// There were none. The revision begins only if a new list of the Secrets is still empty.
+    Empty,
+    /// There may be some.
+    Any,
+}
 
 /// The newest revision that a process expects. It advances with each revision that the process begins.
 #[derive(Debug)]
@@ -53,20 +89,6 @@ impl RevisionFence {
 
     pub(super) fn advance(&self, revision: u32) {
         self.expected.store(revision, Ordering::Relaxed);
-    }
-}
-
-impl Cluster {
-    /// The same connection, on which each new revision has to pass the fence.
-    #[must_use]
-    pub fn with_revision_fence(&self, fence: Option<Arc<RevisionFence>>) -> Self {
-        Self { revision_fence: fence, ..self.clone() }
-    }
-
-    /// The same connection, on which a new revision prunes only what this plan allows.
-    #[must_use]
-    pub fn with_confirmed_plan(&self, plan: Option<Arc<PlanScope>>) -> Self {
-        Self { confirmed_plan: plan, ..self.clone() }
     }
 }
 

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::store::{self, MANAGER};
-use super::{Record, RecordError, chart_files};
+use super::{Record, RecordError, ReleaseStore, chart_files};
 use crate::Cluster;
 use crate::application::reference;
 use crate::error::Error;
@@ -70,21 +70,6 @@ impl Cluster {
         }
     }
 
-    /// The records that other Applications have under this application's release name, oldest first.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn records_of_others(&self, application: &ApplicationId) -> Result<Vec<Record>, Error> {
-        let secrets = self.sorted_record_secrets(application).await?;
-        let names = BTreeSet::from_iter(secrets.iter().filter_map(|it| label(it, INSTANCE_LABEL)));
-        let mut records = Vec::new();
-        for other in names.into_iter().filter_map(|it| namesake(application, it)).filter(|it| it != application) {
-            records.extend(self.release_history(&other).await?);
-        }
-        records.sort_by_key(|it| it.revision);
-        Ok(records)
-    }
-
     /// Carries out the rename of an admitted plan. The newest record gets `hook_values`. It can be repeated.
     ///
     /// # Errors
@@ -101,7 +86,7 @@ impl Cluster {
                 return Err(Obstacle::Exists.failure(release, former.name()));
             }
         }
-        let secrets = self.sorted_record_secrets(application).await.map_err(request_failure)?;
+        let secrets = self.records().sorted_record_secrets(application).await.map_err(request_failure)?;
         let mut moves = Vec::new();
         for secret in &secrets {
             let Some(owner) = label(secret, INSTANCE_LABEL).filter(|it| *it != application.label()) else { continue };
@@ -123,19 +108,28 @@ impl Cluster {
     }
 }
 
-struct RecordMove<'a> {
-    from: &'a ApplicationId,
-    to: &'a ApplicationId,
-    secret: &'a Value,
-}
+impl ReleaseStore<'_> {
+    /// The records that other Applications have under this application's release name, oldest first.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn records_of_others(&self, application: &ApplicationId) -> Result<Vec<Record>, Error> {
+        let secrets = self.sorted_record_secrets(application).await?;
+        let names = BTreeSet::from_iter(secrets.iter().filter_map(|it| label(it, INSTANCE_LABEL)));
+        let mut records = Vec::new();
+        for other in names.into_iter().filter_map(|it| namesake(application, it)).filter(|it| it != application) {
+            records.extend(self.history(&other).await?);
+        }
+        records.sort_by_key(|it| it.revision);
+        Ok(records)
+    }
 
-impl Cluster {
     /// For a preview, whose plan exists only if the rename is allowed.
     pub(crate) async fn former_applications(&self, application: &ApplicationId) -> Result<Vec<ApplicationId>, Error> {
         if application.is_module() {
             return Ok(Vec::new());
         }
-        let mut history = self.release_history(application).await?;
+        let mut history = self.history(application).await?;
         history.extend(self.records_of_others(application).await?);
         history.sort_by_key(|it| it.revision);
         Ok(Record::former_applications(application, &history))
@@ -147,7 +141,15 @@ impl Cluster {
         secrets.sort_by_key(store::revision_of);
         Ok(secrets)
     }
+}
 
+struct RecordMove<'a> {
+    from: &'a ApplicationId,
+    to: &'a ApplicationId,
+    secret: &'a Value,
+}
+
+impl Cluster {
     /// Only a record with a valid signature is signed for the new name. Of two Applications that race, one fails the
     /// precondition on the first record.
     async fn move_record(

@@ -1,6 +1,4 @@
-//! Lets several questions about the records of a release share one request for each place where records can be.
-
-use std::sync::Arc;
+//! Reads the records of a release. Several questions can share one request for each place where records can be.
 
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ApplicationId;
@@ -8,7 +6,7 @@ use serde_json::Value;
 use tokio::sync::OnceCell;
 
 use super::store::{self, Stored, core_kind};
-use super::suspended;
+use super::{Record, suspended};
 use crate::Cluster;
 use crate::error::Error;
 use crate::request::label;
@@ -44,49 +42,63 @@ impl RecordSnapshot {
     }
 }
 
-impl Cluster {
-    /// The same connection, which reads the records of one release through a snapshot. It is not for writing them.
-    #[must_use]
-    pub fn with_record_snapshot(&self, snapshot: &Arc<RecordSnapshot>) -> Self {
-        Self { record_snapshot: Some(Arc::clone(snapshot)), ..self.clone() }
-    }
-
-    /// The same connection, for a plan that was made when the release had no records. Its revision begins only if a
-    /// new list of the Secrets is still empty.
-    #[must_use]
-    pub fn expecting_first_revision(&self) -> Self {
-        Self { expects_first_revision: true, ..self.clone() }
-    }
+/// Reads the records of a release.
+#[derive(Clone, Copy)]
+pub struct ReleaseStore<'a> {
+    pub(super) cluster: &'a Cluster,
+    snapshot: Option<&'a RecordSnapshot>,
+    pub(super) source: Option<&'a str>,
 }
 
-impl Cluster {
+impl<'a> ReleaseStore<'a> {
+    /// Without a `snapshot`, each question makes requests of its own. `source` is another namespace in which a take-over looks
+    /// for Helm's records; the caller checks the grant.
+    #[must_use]
+    pub fn new(cluster: &'a Cluster, snapshot: Option<&'a RecordSnapshot>, source: Option<&'a str>) -> Self {
+        Self { cluster, snapshot, source }
+    }
+
+    /// All revisions that are kept, oldest first. A record that cannot be read is left out with a warning: one bad
+    /// Secret must not make an application undeletable.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn history(&self, application: &ApplicationId) -> Result<Vec<Record>, Error> {
+        let stored = self.own_records(application).await?;
+        let mut records: Vec<Record> = stored.into_iter().filter_map(|it| it.record).collect();
+        for record in &mut records {
+            self.cluster.place(record).await?;
+        }
+        Ok(records)
+    }
+
     /// The records of the application itself, oldest first.
     pub(super) async fn own_records(&self, application: &ApplicationId) -> Result<Vec<Stored>, Error> {
-        if self.record_snapshot.is_none() {
-            return self.stored_releases(application, &store::ours(application)).await;
+        if self.snapshot.is_none() {
+            return self.cluster.stored_releases(application, &store::ours(application)).await;
         }
         let instance = application.label();
         let mut secrets = self.record_secrets(application).await?;
         secrets.retain(|it| label(it, INSTANCE_LABEL) == Some(instance.as_str()));
-        self.decoded(application, secrets).await
+        self.cluster.decoded(application, secrets).await
     }
 
     /// The Secrets with the labels of a record under the release name.
     pub(super) async fn record_secrets(&self, application: &ApplicationId) -> Result<Vec<Value>, Error> {
-        let cell = self.record_snapshot.as_deref().map(|it| &it.secrets);
+        let cell = self.snapshot.map(|it| &it.secrets);
         read_once(cell, self.list_records(application, "Secret", application.namespace())).await
     }
 
     /// The ConfigMaps with the labels of a record under the release name.
     pub(super) async fn record_config_maps(&self, application: &ApplicationId) -> Result<Vec<Value>, Error> {
-        let cell = self.record_snapshot.as_deref().map(|it| &it.config_maps);
+        let cell = self.snapshot.map(|it| &it.config_maps);
         read_once(cell, self.list_records(application, "ConfigMap", application.namespace())).await
     }
 
     /// The Secret that a suspension saved under the release name.
     pub(super) async fn saved_state_secret(&self, application: &ApplicationId) -> Result<Option<Value>, Error> {
-        let cell = self.record_snapshot.as_deref().map(|it| &it.saved_state);
-        read_once(cell, self.get(&suspended::secret_ref(application))).await
+        let cell = self.snapshot.map(|it| &it.saved_state);
+        read_once(cell, self.cluster.get(&suspended::secret_ref(application))).await
     }
 
     pub(super) async fn list_records(
@@ -95,7 +107,7 @@ impl Cluster {
         kind: &str,
         namespace: &str,
     ) -> Result<Vec<Value>, Error> {
-        self.list(&core_kind(kind), Some(namespace), &store::anybodys(application)).await
+        self.cluster.list(&core_kind(kind), Some(namespace), &store::anybodys(application)).await
     }
 }
 

@@ -6,22 +6,14 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use serde_json::Value;
 
-use super::Record;
 use super::store::Stored;
-use crate::Cluster;
+use super::{Record, ReleaseStore};
 use crate::error::{ApiError, Error};
 
-impl Cluster {
-    /// The same connection, on which a take-over also looks for Helm's records in this namespace, and moves them.
-    /// The caller checks the grant.
-    #[must_use]
-    pub fn with_record_source(&self, namespace: Option<&str>) -> Self {
-        Self { record_source: namespace.map(Into::into), ..self.clone() }
-    }
-
+impl ReleaseStore<'_> {
     /// All records of the release, ours and Helm's, oldest first.
     pub(super) async fn stored_anywhere(&self, application: &ApplicationId) -> Result<Vec<Stored>, Error> {
-        let mut stored = self.decoded(application, self.record_secrets(application).await?).await?;
+        let mut stored = self.cluster.decoded(application, self.record_secrets(application).await?).await?;
         // Once we have written a revision, everything has been moved.
         if stored.iter().any(|it| it.ours && !it.record.as_ref().is_some_and(Record::is_rendered_by_helm)) {
             return Ok(stored);
@@ -29,7 +21,7 @@ impl Cluster {
         if stored.iter().all(|it| it.ours) {
             merge(&mut stored, self.stored_in(application, self.record_config_maps(application).await?).await?);
         }
-        let Some(source) = self.record_source.as_deref().filter(|it| *it != application.namespace()) else {
+        let Some(source) = self.source.filter(|it| *it != application.namespace()) else {
             return Ok(stored);
         };
         for kind in ["Secret", "ConfigMap"] {
@@ -50,7 +42,7 @@ impl Cluster {
 
     async fn stored_in(&self, application: &ApplicationId, mut holders: Vec<Value>) -> Result<Vec<Stored>, Error> {
         holders.retain(|it| it.pointer("/data/release").is_some());
-        self.decoded(application, holders).await
+        self.cluster.decoded(application, holders).await
     }
 }
 

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::signed_secret::SignedSecret;
-use super::{Record, RecordKey, chart_files, store};
-use crate::Cluster;
+use super::{Record, RecordKey, ReleaseStore, chart_files, store};
 use crate::error::Error;
 use crate::request::{annotation, metadata};
+use crate::{ClaimLists, Cluster};
 
 const KEY: &str = "barbless-release.json";
 const CLAIM: &str = "PersistentVolumeClaim";
@@ -93,18 +93,7 @@ impl Cluster {
     /// Saves the state of a release that is about to be uninstalled. Its PVCs own the Secret, and so does its Application
     /// unless that is being deleted, so the Secret is garbage collected with the last of them. Without either, nothing is
     /// saved. The Secret of a module has no owner: a Module also goes when its folder is missing by mistake.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn save_suspended_release(
-        &self,
-        application: &ApplicationId,
-        release: &SuspendedRelease,
-    ) -> Result<(), Error> {
-        self.save_release_state(application, release).await.map(drop)
-    }
-
-    /// As [`Self::save_suspended_release`]. Returns whether anything was saved.
+    /// Returns whether anything was saved.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -112,6 +101,7 @@ impl Cluster {
         &self,
         application: &ApplicationId,
         release: &SuspendedRelease,
+        claims: &ClaimLists,
     ) -> Result<bool, Error> {
         let mut owners = Vec::new();
         if !application.is_module() {
@@ -126,7 +116,7 @@ impl Cluster {
             if live.is_none() && kept.volumes().any(is_remote) {
                 return self.write_release_state(application, release, &[]).await.map(|()| true);
             }
-            match self.claims_in(application.namespace()).await? {
+            match claims.of(self, application.namespace()).await? {
                 Some(claims) => {
                     let own = claims.iter().filter(|it| {
                         data_loss::is_claim_of(application, &release.manifests, &release.identity.claim_templates, it)
@@ -164,12 +154,8 @@ impl Cluster {
         SignedSecret { cluster: self, application, target: secret_ref(application), key: KEY }
     }
 
-    async fn own_state(&self, application: &ApplicationId) -> Result<Option<Value>, Error> {
-        Ok(self.saved_state_secret(application).await?.filter(|it| saved_by_other(application, it).is_none()))
-    }
-
     async fn remove_state_owners(&self, application: &ApplicationId) -> Result<(), Error> {
-        match self.suspended_release(application).await?.filter(|it| !it.is_forged) {
+        match self.records().suspended_release(application).await?.filter(|it| !it.is_forged) {
             Some(release) => self.write_release_state(application, &release, &[]).await,
             None => Ok(()),
         }
@@ -192,6 +178,29 @@ impl Cluster {
         state.apply(&secret).await
     }
 
+    pub(super) async fn sign_suspended_release(
+        &self,
+        application: &ApplicationId,
+        key: &RecordKey,
+    ) -> Result<(), Error> {
+        let Some(secret) = self.records().own_state(application).await? else { return Ok(()) };
+        self.state_secret(application).sign(&secret, key).await
+    }
+
+    /// Deletes the saved state, once a release record has it again.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn delete_suspended_release(&self, application: &ApplicationId) -> Result<(), Error> {
+        self.delete_secret(&secret_ref(application)).await
+    }
+}
+
+impl ReleaseStore<'_> {
+    async fn own_state(&self, application: &ApplicationId) -> Result<Option<Value>, Error> {
+        Ok(self.saved_state_secret(application).await?.filter(|it| saved_by_other(application, it).is_none()))
+    }
+
     /// The saved state, unless all its owners are gone. A restored Secret has no owner.
     ///
     /// # Errors
@@ -202,37 +211,24 @@ impl Cluster {
         let owners = secret["metadata"]["ownerReferences"].as_array().map_or(&[][..], Vec::as_slice);
         let is_owner = |live: &Value| owners.iter().any(|it| it["uid"] == live["metadata"]["uid"]);
         let is_left_behind =
-            owners.is_empty() || !self.application_object(application).await?.as_ref().is_some_and(is_owner);
+            owners.is_empty() || !self.cluster.application_object(application).await?.as_ref().is_some_and(is_owner);
         if is_left_behind && !owners.is_empty() {
             let has_claim = owners.iter().any(|it| it["kind"] == CLAIM)
-                && self.claims_in(application.namespace()).await?.is_none_or(|claims| claims.iter().any(is_owner));
+                && self
+                    .cluster
+                    .claims_in(application.namespace())
+                    .await?
+                    .is_none_or(|claims| claims.iter().any(is_owner));
             if !has_claim {
                 return Ok(None);
             }
         }
-        let is_forged = self.state_secret(application).is_forged(&secret);
+        let is_forged = self.cluster.state_secret(application).is_forged(&secret);
         chart_files::decode(&secret["data"][KEY])
             .map(|release| Some(SuspendedRelease { is_forged, is_left_behind, ..release }))
             .ok_or_else(|| Error::Malformed {
                 object: target.to_string(),
                 why: format!("{KEY} cannot be read; restore the Secret, or delete it to install a new release"),
             })
-    }
-
-    pub(super) async fn sign_suspended_release(
-        &self,
-        application: &ApplicationId,
-        key: &RecordKey,
-    ) -> Result<(), Error> {
-        let Some(secret) = self.own_state(application).await? else { return Ok(()) };
-        self.state_secret(application).sign(&secret, key).await
-    }
-
-    /// Deletes the saved state, once a release record has it again.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn delete_suspended_release(&self, application: &ApplicationId) -> Result<(), Error> {
-        self.delete_secret(&secret_ref(application)).await
     }
 }

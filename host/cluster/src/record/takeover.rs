@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use super::codec::{self, SECRET_TYPE};
 use super::store::{self, MANAGER, Stored, core_kind};
-use super::{Record, RecordError};
+use super::{Record, RecordError, ReleaseStore};
 use crate::Cluster;
 use crate::error::Error;
 use crate::limits::CONFLICT_RETRIES;
@@ -78,7 +78,7 @@ pub fn helm_marks(object: &Value) -> Option<HelmMarks> {
     })
 }
 
-impl Cluster {
+impl ReleaseStore<'_> {
     /// The release that Helm has under the name of an application, if it has one that is not ours already.
     ///
     /// # Errors
@@ -89,27 +89,9 @@ impl Cluster {
         store::check_not_copied(application, &stored)?;
         let mut records: Vec<Record> = stored.into_iter().filter(|it| !it.ours).filter_map(|it| it.record).collect();
         for record in &mut records {
-            self.place(record).await?;
+            self.cluster.place(record).await?;
         }
         Ok((!records.is_empty()).then_some(HelmRelease { records }))
-    }
-
-    /// The annotations of an Application or Module; none if it does not exist, as in a plan made beforehand.
-    ///
-    /// # Errors
-    /// If the API server refuses or does not answer.
-    pub async fn application_annotations(
-        &self,
-        application: &ApplicationId,
-    ) -> Result<BTreeMap<String, String>, Error> {
-        if let Some(local) = &self.local_annotations {
-            return Ok(local.lock().clone());
-        }
-        let object = match self.application_object(application).await {
-            Err(Error::KindNotServed { .. }) => Value::Null,
-            found => found?.unwrap_or_default(),
-        };
-        Ok(serde_json::from_value(object["metadata"]["annotations"].clone()).unwrap_or_default())
     }
 
     /// The objects of hooks that the records of Helm name, those included that have become ours.
@@ -120,10 +102,30 @@ impl Cluster {
         let stored = self.stored_anywhere(application).await?;
         let mut hooks = BTreeSet::new();
         for mut record in stored.into_iter().filter_map(|it| it.record).filter(|record| record.written_by_helm) {
-            self.place(&mut record).await?;
+            self.cluster.place(&mut record).await?;
             hooks.extend(record.hooks.iter().map(|it| hook_identity(&it.hook.target)));
         }
         Ok(hooks)
+    }
+}
+
+impl Cluster {
+    /// The annotations of an Application or Module; none if it does not exist, as in a plan made beforehand.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn application_annotations(
+        &self,
+        application: &ApplicationId,
+    ) -> Result<BTreeMap<String, String>, Error> {
+        if let Some(local) = self.application.local() {
+            return Ok(local.lock().clone());
+        }
+        let object = match self.application_object(application).await {
+            Err(Error::KindNotServed { .. }) => Value::Null,
+            found => found?.unwrap_or_default(),
+        };
+        Ok(serde_json::from_value(object["metadata"]["annotations"].clone()).unwrap_or_default())
     }
 
     /// Makes what is left of the hooks of Helm ours, as far as a plan has the same hooks: their fields, and by our label
@@ -131,12 +133,18 @@ impl Cluster {
     ///
     /// # Errors
     /// If the API server refuses or does not answer, or other writers win each of several races.
-    pub(crate) async fn adopt_hooks(&self, plan: &Plan, from: &[&str], manager: &str) -> Result<(), Error> {
+    pub(crate) async fn adopt_hooks(
+        &self,
+        plan: &Plan,
+        records: ReleaseStore<'_>,
+        from: &[&str],
+        manager: &str,
+    ) -> Result<(), Error> {
         let hooks = plan.managed_hooks();
         if hooks.is_empty() {
             return Ok(());
         }
-        let of_helm = self.hooks_of_helm(&plan.application).await?;
+        let of_helm = records.hooks_of_helm(&plan.application).await?;
         for hook in hooks {
             let is_release = Directives::of(&hook.object).ownership == Ownership::Release;
             if is_release && of_helm.contains(&hook_identity(&hook.target)) {

@@ -93,7 +93,7 @@ impl Run<'_> {
         }
         let edited = Box::pin(self.with_late_edits(target, object)).await?;
         let object = edited.as_ref().unwrap_or(object);
-        let object = &*self.cluster.prune_protection.annotated(object, before);
+        let object = &*self.operation.policy.protection.annotated(object, before);
         let object = &*with_creator(self.application(), target, object, before);
         let mut recreated = false;
         match before {
@@ -140,14 +140,14 @@ impl Run<'_> {
     }
 
     fn is_expected_claim(&self, target: &ObjectRef) -> bool {
-        self.cluster.attempt.as_ref().is_some_and(|it| it.expected_claims.rendered.contains(target))
+        self.operation.attempt.is_some_and(|it| it.expected_claims.rendered.contains(target))
     }
 
     /// A Secret with the passwords that somebody has chosen while the Helm hooks ran.
     async fn with_late_edits(&self, target: &ObjectRef, manifest: &Value) -> Result<Option<Value>, ReleaseError> {
         let keys = self.unchanged_keys.get(target).filter(|_| repair::has_early_hook(self.plan));
         let Some(keys) = keys else { return Ok(None) };
-        let live = self.cluster.get(target).await?.or_else(|| self.cluster.deleted_secret(target));
+        let live = self.cluster.get(target).await?.or_else(|| self.operation.attempt?.deleted_secret(target));
         Ok(live.and_then(|it| secret_edits::with_late_edits(manifest, keys, &it)))
     }
 
@@ -157,7 +157,7 @@ impl Run<'_> {
         let Some(object) = maintenance::labelled(target, manifest, &live, &self.options.manager) else {
             return Ok(Ended::of(Outcome::Unchanged));
         };
-        let object = self.cluster.prune_protection.annotated(&object, Some(&live));
+        let object = self.operation.policy.protection.annotated(&object, Some(&live));
         Ok(Ended::of(self.bring(step, target, &object, Some(&live), false).await?.0))
     }
 

@@ -1,7 +1,6 @@
 //! Finds the live PVCs, Namespaces and CRDs that a plan would delete, directly or through the garbage collector.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::release::Plan;
@@ -32,16 +31,22 @@ struct ClaimOwners {
     scaled: Vec<(Value, std::ops::Range<u64>)>,
 }
 
-/// The responses that [`Cluster::listing_claims_once`] keeps, by namespace.
-pub(crate) type ClaimLists = tokio::sync::Mutex<BTreeMap<String, Vec<Value>>>;
+/// The lists of PVCs, by namespace, that questions share which follow each other without a wait or a deletion.
+#[derive(Debug, Default)]
+pub struct ClaimLists(tokio::sync::Mutex<BTreeMap<String, Vec<Value>>>);
 
 /// Lists the metadata of the PVCs of each namespace once.
 struct Claims<'a> {
     cluster: &'a Cluster,
+    shared: Option<&'a ClaimLists>,
     by_namespace: BTreeMap<String, Option<Vec<Value>>>,
 }
 
-impl Claims<'_> {
+impl<'a> Claims<'a> {
+    fn new(cluster: &'a Cluster, shared: Option<&'a ClaimLists>) -> Self {
+        Self { cluster, shared, by_namespace: BTreeMap::new() }
+    }
+
     /// The PVCs that are not being deleted, or `None` without permission to list them. An empty name means all namespaces.
     async fn of(&mut self, namespace: &str) -> Result<Option<&[Value]>, Error> {
         if !self.by_namespace.contains_key(namespace) {
@@ -55,7 +60,7 @@ impl Claims<'_> {
     }
 
     async fn shared_list(&self, namespace: &str) -> Result<Vec<Value>, Error> {
-        let Some(lists) = &self.cluster.claim_lists else { return self.list(namespace).await };
+        let Some(ClaimLists(lists)) = self.shared else { return self.list(namespace).await };
         let mut lists = lists.lock().await;
         if !lists.contains_key(namespace) {
             lists.insert(namespace.to_owned(), self.list(namespace).await?);
@@ -74,23 +79,24 @@ impl Claims<'_> {
     }
 }
 
+impl ClaimLists {
+    /// See [`Cluster::claims_in`].
+    pub(crate) async fn of(&self, cluster: &Cluster, namespace: &str) -> Result<Option<Vec<Value>>, Error> {
+        Ok(Claims::new(cluster, Some(self)).of(namespace).await?.map(<[Value]>::to_vec))
+    }
+}
+
 fn identify(live: &Value) -> Option<(ObjectRef, String)> {
     Some((ObjectRef::of(live).ok()?, metadata(live, "uid").unwrap_or_default().to_owned()))
 }
 
 impl Cluster {
-    /// The same connection, for questions about PVCs that follow each other without a wait or a deletion.
-    #[must_use]
-    pub fn listing_claims_once(&self) -> Self {
-        Self { claim_lists: Some(Arc::default()), ..self.clone() }
-    }
-
     /// The metadata of the PVCs of a namespace that are not being deleted, or `None` without permission to list them.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
     pub async fn claims_in(&self, namespace: &str) -> Result<Option<Vec<Value>>, Error> {
-        Ok(Claims { cluster: self, by_namespace: BTreeMap::new() }.of(namespace).await?.map(<[Value]>::to_vec))
+        ClaimLists::default().of(self, namespace).await
     }
 
     /// The objects with data that a plan would delete, with their UIDs. Those in `also` count whatever their kind. Nothing is
@@ -98,10 +104,15 @@ impl Cluster {
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    pub async fn endangered_by(&self, plan: &Plan, also: &[&ObjectRef]) -> Result<BTreeMap<ObjectRef, String>, Error> {
+    pub async fn endangered_by(
+        &self,
+        plan: &Plan,
+        also: &[&ObjectRef],
+        lists: &ClaimLists,
+    ) -> Result<BTreeMap<ObjectRef, String>, Error> {
         let mut found = BTreeMap::new();
         let mut owners: BTreeMap<&str, ClaimOwners> = BTreeMap::new();
-        let mut claims = Claims { cluster: self, by_namespace: BTreeMap::new() };
+        let mut claims = Claims::new(self, Some(lists));
         for candidate in candidates(plan) {
             let target = candidate.target;
             if plan.kept_data.retaining_sets.contains(target) {

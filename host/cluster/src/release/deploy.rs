@@ -12,9 +12,8 @@ use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 
 use super::executor::{Applied, Prepared, Removed};
-use super::{ReleaseError, ReleaseOptions};
-use crate::Cluster;
-use crate::record::{HEARTBEAT, HookPhase, NewRevision, Record, RecordError};
+use super::{ReleaseError, ReleaseOperation, ReleaseOptions, ReleaseWriter};
+use crate::record::{ChangeAttempt, Guards, HEARTBEAT, HookPhase, NewRevision, Record, RecordError};
 
 /// Moments that nobody has written down yet. Hooks follow each other, so there are never more than a few.
 const MOMENTS: usize = 16;
@@ -128,7 +127,7 @@ pub enum AfterRemoval {
     KeepHistory,
 }
 
-impl Cluster {
+impl ReleaseWriter<'_> {
     /// Deploys a plan as a new revision. Ownership of all objects, the state of the release and the size of its record are
     /// looked at before anything is written.
     ///
@@ -140,30 +139,20 @@ impl Cluster {
     /// # Errors
     /// See [`DeployError`].
     pub async fn deploy(
-        &self,
-        application: &ApplicationId,
-        revision: NewRevision<'_>,
-        options: &ReleaseOptions,
-    ) -> Result<Applied, DeployError> {
-        self.deploy_with_identity(application, revision, None, options).await
-    }
-
-    /// As [`Self::deploy`], and stores the identity of the release in the new revision.
-    ///
-    /// # Errors
-    /// See [`DeployError`].
-    pub async fn deploy_with_identity(
-        &self,
+        self,
         application: &ApplicationId,
         revision: NewRevision<'_>,
         identity: Option<&ReleaseIdentity>,
+        guards: Guards<'_>,
+        attempt: Option<&ChangeAttempt>,
         options: &ReleaseOptions,
     ) -> Result<Applied, DeployError> {
+        let operation = self.operation(attempt, &[]);
         let (plan, take_over) = (revision.plan, revision.take_over);
-        let prepared = match Box::pin(self.prepare(plan, options, take_over)).await {
+        let prepared = match Box::pin(operation.prepare(plan, options, take_over)).await {
             // Objects of Helm are most likely those of its release: that is the thing to say.
             Err(ReleaseError::NotOurs { objects }) if !take_over => {
-                let theirs = self.helm_release(application).await.map_err(RecordError::from)?;
+                let theirs = operation.records.helm_release(application).await.map_err(RecordError::from)?;
                 return Err(match theirs.and_then(|release| Some(release.records.last()?.revision)) {
                     Some(revision) => RecordError::BelongsToHelm { application: application.clone(), revision }.into(),
                     None => ReleaseError::NotOurs { objects }.into(),
@@ -171,14 +160,14 @@ impl Cluster {
             }
             prepared => prepared?,
         };
-        let mut record = self.begin_release_with(application, revision, identity).await?;
-        if let Some(attempt) = &self.attempt {
+        let mut record = self.begin_release(application, revision, identity, guards, attempt).await?;
+        if let Some(attempt) = attempt {
             attempt.progress.send_modify(|it| it.revision = Some(record.revision));
         }
         let kept = Kept { record: &mut record, owner: "", take_over };
-        let mut result = self.keep(kept, plan, prepared, options).await?;
+        let mut result = operation.keep(kept, plan, prepared, options).await?;
         if !options.cancel.is_cancelled()
-            && let Err(error) = Box::pin(self.protect_set_claims(application, &plan.objects)).await
+            && let Err(error) = Box::pin(self.cluster.protect_set_claims(application, &plan.objects)).await
         {
             // The operator reports it at its next drift check, and any deletion of the StatefulSet does.
             tracing::debug!(%application, error = error.chain(), "cannot annotate the PVCs of a StatefulSet");
@@ -197,13 +186,13 @@ impl Cluster {
             Ok(_) => (ReleaseStatus::Deployed, "applied".to_owned()),
             Err(error) => (ReleaseStatus::Failed, error.chain()),
         };
-        self.finish_release(&mut record, status, &description, Timestamp::now()).await?;
+        self.cluster.finish_release(&mut record, status, &description, Timestamp::now()).await?;
         Ok(result?)
     }
 
     /// Adds the PVCs of StatefulSets to a revision that is applied. Returns one that has come back empty meanwhile.
-    async fn record_claims(&self, record: &mut Record, plan: &Plan) -> Result<Option<ObjectRef>, RecordError> {
-        match self.review_claims(&record.claim_uids(), &plan.objects).await {
+    async fn record_claims(self, record: &mut Record, plan: &Plan) -> Result<Option<ObjectRef>, RecordError> {
+        match self.cluster.review_claims(&record.claim_uids(), &plan.objects).await {
             Ok(review) => {
                 record.take_claim_uids(&review.uids)?;
                 Ok(review.recreated.into_keys().next())
@@ -219,59 +208,48 @@ impl Cluster {
     /// Removes a release: the plan of a removal of its last revision. The revision counts as being removed once the hooks
     /// before have allowed it, and not before.
     ///
+    /// Of the Helm hooks outside of the application's namespace, only `verified_hooks` are applied. They must come from a render
+    /// that passed the grant, not from a release record.
+    ///
     /// # Errors
     /// See [`DeployError`].
     pub async fn remove_release(
-        &self,
+        self,
         plan: &Plan,
-        record: &mut Record,
-        owner: &str,
+        (record, owner): (&mut Record, &str),
         after: AfterRemoval,
+        verified_hooks: &[Value],
+        attempt: Option<&ChangeAttempt>,
         options: &ReleaseOptions,
     ) -> Result<Removed, DeployError> {
+        let operation = self.operation(attempt, verified_hooks);
         let application = plan.application.clone();
         let revision = record.revision();
         history::may_remove(std::slice::from_ref(&revision), owner, Timestamp::now())
             .map_err(|refusal| RecordError::Refused { application: application.clone(), refusal })?;
-        let prepared = Box::pin(self.prepare(plan, options, false)).await?;
-        if let Some(attempt) = &self.attempt {
+        let prepared = Box::pin(operation.prepare(plan, options, false)).await?;
+        if let Some(attempt) = attempt {
             record.set_hook_journal(&record.journal_for(attempt, plan));
         }
         let kept = Kept { record, owner, take_over: false };
-        let applied = self.keep(kept, plan, prepared, options).await??;
+        let applied = operation.keep(kept, plan, prepared, options).await??;
         match after {
-            AfterRemoval::Forget => self.delete_releases(&application).await.map_err(RecordError::from)?,
-            AfterRemoval::KeepHistory => self.mark_uninstalled(record, "removed", Timestamp::now()).await?,
+            AfterRemoval::Forget => self.cluster.delete_releases(&application).await.map_err(RecordError::from)?,
+            AfterRemoval::KeepHistory => self.cluster.mark_uninstalled(record, "removed", Timestamp::now()).await?,
         }
         Ok(Removed { deleted: applied.pruned, left: applied.left })
     }
+}
 
-    /// Runs the tests of the last revision, and notes in its record how they ended.
-    ///
-    /// # Errors
-    /// See [`DeployError`].
-    pub async fn test_release(
-        &self,
-        plan: &Plan,
-        record: &mut Record,
-        options: &ReleaseOptions,
-    ) -> Result<Applied, DeployError> {
-        let prepared = Box::pin(self.prepare(plan, options, false)).await?;
-        let kept = Kept { record, owner: "", take_over: false };
-        let result = self.keep(kept, plan, prepared, options).await?;
-        let (status, description) = (record.status, record.description.clone());
-        self.finish_release(record, status, &description, Timestamp::now()).await?;
-        Ok(result?)
-    }
-
+impl ReleaseOperation<'_> {
     /// Gives our manager the fields that Helm has of the objects of a plan, and makes ours what Helm's hooks left.
     async fn adopt(&self, plan: &Plan, manager: &str) -> Result<(), crate::error::Error> {
-        let managers = self.managers_of_helm(plan).await?;
+        let managers = self.cluster.managers_of_helm(plan).await?;
         let from = Vec::from_iter(managers.iter().map(String::as_str));
         // The objects come last: after an interruption, only they can show who the managers were.
-        self.adopt_hooks(plan, &from, manager).await?;
+        self.cluster.adopt_hooks(plan, self.records, &from, manager).await?;
         for object in plan.definitions.iter().filter(|it| !is_create_only(&it.object)).chain(&plan.objects) {
-            match self.adopt_fields(&object.target, &from, manager).await {
+            match self.cluster.adopt_fields(&object.target, &from, manager).await {
                 Ok(_) | Err(crate::error::Error::KindNotServed { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -294,7 +272,7 @@ impl Cluster {
         let stop = options.cancel.child_token();
         let options = ReleaseOptions { cancel: stop.clone(), ..options.clone() };
         let (told, mut moments) = mpsc::channel(MOMENTS);
-        let journal = self.attempt.as_ref().map(|_| record.hook_journal()).unwrap_or_default();
+        let journal = self.attempt.map(|_| record.hook_journal()).unwrap_or_default();
         // Those of earlier attempts are waited for first.
         self.report_running_hooks(&journal);
         let recorder = ReleaseRecorder { moments: Some(told), journal: Arc::new(Mutex::new(journal)) };
@@ -323,13 +301,13 @@ impl Cluster {
                     let stores_journal = matches!(moment, Moment::JournalChanged(_));
                     let written = self.note(record, owner, moment, &recorder, &mut history).await;
                     if stores_journal && written.is_ok() {
-                        self.let_recorded_hooks_expire(&record.hook_journal(), &options.manager).await;
+                        self.cluster.let_recorded_hooks_expire(&record.hook_journal(), &options.manager).await;
                     }
                     written
                 }
                 result = &mut work => break result,
                 () = tokio::time::sleep(HEARTBEAT), if record.owner.is_some() => {
-                    match self.release_heartbeat(record, Timestamp::now()).await {
+                    match self.cluster.release_heartbeat(record, Timestamp::now()).await {
                         // A missed sign of life is made up for by the next.
                         Err(RecordError::Request(error)) => {
                             tracing::warn!(application = %record.application, error = error.chain(), "failed to renew the release heartbeat");
@@ -355,7 +333,7 @@ impl Cluster {
     }
 
     fn report_running_hooks(&self, journal: &HookJournal) {
-        if let Some(attempt) = &self.attempt {
+        if let Some(attempt) = self.attempt {
             let hooks = Vec::from_iter(journal.unfinished().map(|it| it.target.clone()));
             attempt.progress.send_if_modified(|it| std::mem::replace(&mut it.running_hooks, hooks.clone()) != hooks);
         }
@@ -376,22 +354,22 @@ impl Cluster {
             Moment::JournalChanged(written) => {
                 if record.hook_journal() != journal {
                     record.set_hook_journal(&journal);
-                    self.store_progress(record, now).await?;
+                    self.cluster.store_progress(record, now).await?;
                 }
                 let _ = written.send(());
             }
             Moment::HookBegins(hook, written) => {
                 record.set_hook_journal(&journal);
-                self.hook_started(record, &hook, now).await?;
+                self.cluster.hook_started(record, &hook, now).await?;
                 let _ = written.send(());
             }
             Moment::HookEnds(hook, phase) => record.hook_ended(&hook, phase, now),
             Moment::SecretGoes(target, live, written) => {
-                Box::pin(self.keep_last_edit(record, history, &target, &live)).await?;
+                Box::pin(self.cluster.keep_last_edit(record, history, &target, &live)).await?;
                 let _ = written.send(());
             }
             Moment::RemovalBegins(written) => {
-                self.mark_uninstalling(record, owner, now).await?;
+                self.cluster.mark_uninstalling(record, owner, now).await?;
                 let _ = written.send(());
             }
         }

@@ -208,7 +208,7 @@ impl Run<'_> {
     }
 
     pub(super) fn count_failure(&self, target: &ObjectRef, uid: &str, start: HookStart) {
-        if let Some(attempt) = &self.cluster.attempt {
+        if let Some(attempt) = self.operation.attempt {
             self.chronicle.journal().count_failure(&attempt.request, target, uid, start, now());
         }
     }

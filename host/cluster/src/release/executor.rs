@@ -24,8 +24,7 @@ use tokio::time::Instant;
 
 use super::deploy::{Moment, ReleaseRecorder};
 use super::waiter::{Ask, Goal, Verdict, Waiter, Waiting, Wanted, established, finalizers, still_runs};
-use super::{Change, Ended, Progress, ReleaseError, ReleaseOptions, Remaining, Run};
-use crate::Cluster;
+use super::{Change, Ended, Progress, ReleaseError, ReleaseOperation, ReleaseOptions, ReleaseWriter, Remaining, Run};
 use crate::error::Error;
 use crate::limits::{CLEAN_UP, DRAIN, LATE_FINISH, PARALLEL};
 use crate::record::HookPhase;
@@ -53,17 +52,18 @@ pub struct Removed {
     pub left: Vec<(ObjectRef, String)>,
 }
 
-impl Cluster {
-    /// Carries out a plan that applies: install, upgrade or rollback, or the run of tests.
+impl ReleaseWriter<'_> {
+    /// Carries out a plan that applies, without a release record.
     ///
     /// # Guarantees
     /// Nothing is written if an object exists that is somebody else's. Fields of other managers are not taken.
     ///
     /// # Errors
     /// See [`ReleaseError`]. What was applied before the error stays.
-    pub async fn apply_release(&self, plan: &Plan, options: &ReleaseOptions) -> Result<Applied, ReleaseError> {
-        let prepared = Box::pin(self.prepare(plan, options, false)).await?;
-        self.carry_out_prepared(plan, options, prepared, ReleaseRecorder::default()).await
+    pub async fn apply_release(self, plan: &Plan, options: &ReleaseOptions) -> Result<Applied, ReleaseError> {
+        let operation = self.operation(None, &[]);
+        let prepared = Box::pin(operation.prepare(plan, options, false)).await?;
+        operation.carry_out_prepared(plan, options, prepared, ReleaseRecorder::default()).await
     }
 
     /// Carries out the plan of a removal. Objects that are somebody else's, or that the resource policy keeps, are left.
@@ -71,11 +71,13 @@ impl Cluster {
     /// # Errors
     /// [`ReleaseError::Remaining`] if objects are still there when the time is up, with the finalizers that hold them;
     /// otherwise see [`ReleaseError`].
-    pub async fn uninstall(&self, plan: &Plan, options: &ReleaseOptions) -> Result<Removed, ReleaseError> {
+    pub async fn uninstall(self, plan: &Plan, options: &ReleaseOptions) -> Result<Removed, ReleaseError> {
         let applied = self.apply_release(plan, options).await?;
         Ok(Removed { deleted: applied.pruned, left: applied.left })
     }
+}
 
+impl ReleaseOperation<'_> {
     /// Looks at what is there. Nothing is written. With `take_over`, objects of Helm's release of the same name are ours.
     pub(super) async fn prepare(
         &self,
@@ -87,7 +89,7 @@ impl Cluster {
         let mut prepared = Prepared { started, live: BTreeMap::new(), unchanged_keys: BTreeMap::new() };
         if plan.action != ReleaseAction::Uninstall {
             let (asks, _asked) = mpsc::channel(1);
-            let run = Run::new(self, plan, options, prepared.clone(), asks, ReleaseRecorder::default());
+            let run = Run::new(*self, plan, options, prepared.clone(), asks, ReleaseRecorder::default());
             prepared.live = run.in_time(run.owned_objects(take_over)).await?;
             for it in &plan.objects {
                 if let Some((keys, live)) = self.generated_keys(&it.target).zip(prepared.live.get(&it.target)) {
@@ -109,10 +111,10 @@ impl Cluster {
         take_over: bool,
     ) -> Result<Prepared, ReleaseError> {
         let unfinished = Vec::from_iter(recorder.journal().unfinished().cloned());
-        let Some(attempt) = self.attempt.as_ref().filter(|_| !unfinished.is_empty()) else { return Ok(prepared) };
+        let Some(attempt) = self.attempt.filter(|_| !unfinished.is_empty()) else { return Ok(prepared) };
         let mut started = prepared.started;
         let unchanged_keys = prepared.unchanged_keys.clone();
-        let run = Run::new(self, plan, options, prepared, mpsc::channel(1).0, recorder.clone());
+        let run = Run::new(*self, plan, options, prepared, mpsc::channel(1).0, recorder.clone());
         for entry in &unfinished {
             options
                 .cancel
@@ -144,7 +146,7 @@ impl Cluster {
     ) -> Result<Applied, ReleaseError> {
         // A step asks once at a time, and so many work at once.
         let (asks, asked) = mpsc::channel(PARALLEL);
-        let run = Run::new(self, plan, options, prepared, asks, chronicle);
+        let run = Run::new(*self, plan, options, prepared, asks, chronicle);
         Box::pin(run.repeat_hooks_without_output()).await?;
         let mut performance = PlanExecutor::new(&run, asked);
         Box::pin(performance.perform()).await?;
@@ -164,7 +166,7 @@ pub(super) struct Prepared {
 
 impl<'a> Run<'a> {
     fn new(
-        cluster: &'a Cluster,
+        operation: ReleaseOperation<'a>,
         plan: &'a Plan,
         options: &'a ReleaseOptions,
         prepared: Prepared,
@@ -174,11 +176,14 @@ impl<'a> Run<'a> {
         let mut rules = options.rules.clone();
         rules.extend(own_rules(&plan.objects));
         let Prepared { started, live, unchanged_keys } = prepared;
-        let imported = live.iter().filter(|(target, object)| cluster.imports(&plan.application, target, object));
+        let imported = live
+            .iter()
+            .filter(|(target, object)| operation.policy.unowned_objects.imports(&plan.application, target, object));
         rules.extend(imported.map(|(target, _)| take_object(target)));
         let until = started + options.deadline;
         Self {
-            cluster,
+            cluster: operation.cluster,
+            operation,
             plan,
             options,
             started,
@@ -443,10 +448,10 @@ impl<'r> PlanExecutor<'r> {
         let is_passed = |(step, state): &(&Step, &StepState)| {
             !matches!(step.work, Work::Hook { .. } | Work::HookEnd { .. }) || matches!(state, StepState::Completed(_))
         };
-        if let Some(attempt) = run.cluster.attempt.as_ref().filter(|_| steps[..last_object].iter().all(is_passed)) {
+        if let Some(attempt) = run.operation.attempt.filter(|_| steps[..last_object].iter().all(is_passed)) {
             attempt.progress.send_if_modified(|it| !std::mem::replace(&mut it.has_passed_early_hooks, true));
         }
-        if let Some(attempt) = &run.cluster.attempt
+        if let Some(attempt) = run.operation.attempt
             && !self.execution.states().any(is_left)
         {
             attempt.progress.send_if_modified(|it| !std::mem::replace(&mut it.has_applied_objects, true));

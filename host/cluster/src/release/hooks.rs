@@ -30,7 +30,7 @@ impl Run<'_> {
         if self.has_lost_namespace(target).await? {
             return Ok(Ended::left("its namespace has been deleted already"));
         }
-        let journaled = self.cluster.attempt.as_ref().filter(|_| hook.runs_once());
+        let journaled = self.operation.attempt.filter(|_| hook.runs_once());
         if journaled.is_none() {
             self.record_start(target).await?;
         }
@@ -107,7 +107,7 @@ impl Run<'_> {
     /// and of the host are left out. What was rendered has been looked at when the plan was made, and so have the hooks
     /// in the removal of a module.
     async fn disbelieved(&self, hook: &HelmHook) -> Result<Option<&'static str>, ReleaseError> {
-        let is_verified = self.cluster.verified_hooks.as_ref().is_some_and(|it| it.contains(&hook.object))
+        let is_verified = self.operation.verified_hooks.contains(&hook.object)
             && ObjectRef::of(&hook.object).is_ok_and(|named| named == hook.target);
         if is_verified || !matches!(self.plan.action, ReleaseAction::Uninstall | ReleaseAction::Test) {
             return Ok(None);

@@ -10,19 +10,22 @@ use barbless_domain::release::{APPLICATION_ANNOTATION, CREATOR_ANNOTATION, belon
 use serde_json::Value;
 
 use crate::application::USER_MANAGER;
+use crate::helm_marks;
 use crate::request::{annotation, label};
-use crate::{Cluster, helm_marks};
 
-impl Cluster {
-    /// The same connection, on which a release also takes objects that belong to no release.
-    #[must_use]
-    pub fn taking_unowned_objects(&self) -> Self {
-        Self { takes_unowned_objects: true, ..self.clone() }
-    }
+/// What a release does with a live object that it renders, and that has no marks of any release.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UnownedObjects {
+    /// The apply fails.
+    Refuse,
+    /// The object becomes part of the release.
+    Take,
+}
 
+impl UnownedObjects {
     /// Whether a release that renders this live object imports it, with all fields that it sets.
     #[must_use]
-    pub fn imports(&self, application: &ApplicationId, target: &ObjectRef, live: &Value) -> bool {
+    pub fn imports(self, application: &ApplicationId, target: &ObjectRef, live: &Value) -> bool {
         let is_claimed = label(live, INSTANCE_LABEL).is_some()
             || annotation(live, APPLICATION_ANNOTATION).is_some()
             || annotation(live, CREATOR_ANNOTATION).is_some()
@@ -30,7 +33,7 @@ impl Cluster {
         !is_claimed
             && match helm_marks(live) {
                 Some(marks) => marks.are_of(application) && is_marked_by_user(live),
-                None => self.takes_unowned_objects && annotation(live, RELEASE_NAME).is_none(),
+                None => self == Self::Take && annotation(live, RELEASE_NAME).is_none(),
             }
     }
 }

@@ -210,9 +210,10 @@ impl Run<'_> {
             .await?;
 
         let hooks_of_helm = match take_over {
-            true => self.cluster.hooks_of_helm(self.application()).await?,
+            true => self.operation.records.hooks_of_helm(self.application()).await?,
             false => BTreeSet::new(),
         };
+        let unowned = self.operation.policy.unowned_objects;
         let mut foreign: Vec<Foreign> = Vec::new();
         for (target, own) in targets {
             let Some(object) = live.get(target).filter(|_| !left_alone.contains(target)) else { continue };
@@ -222,7 +223,7 @@ impl Run<'_> {
             let is_object = || plan.objects().any(|it| it.target == *target);
             let takes_back = take_over && is_object();
             let owner = match own {
-                true if self.cluster.imports(self.application(), target, object) && is_object() => None,
+                true if unowned.imports(self.application(), target, object) && is_object() => None,
                 true if takes_back => owner_by_label(self.application(), target, object, of_helm || is_managed(target)),
                 true => foreign_owner(self.application(), target, object, of_helm || is_managed(target)),
                 false => claimed_by(self.application(), target, object),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::prune_protection::PATCH_MANAGER;
+use barbless_domain::release::prune_protection::{PATCH_MANAGER, PruneProtection};
 use barbless_domain::release::volumes::is_stateful_set;
 use serde_json::Value;
 
@@ -16,21 +16,29 @@ use crate::limits::CONFLICT_RETRIES;
 use crate::request::{Target, annotation, label, metadata};
 use crate::{Cluster, Record};
 
-impl Cluster {
-    /// `None` if the object needs none, or is no longer the application's.
-    pub(crate) fn protection_patch(&self, application: &ApplicationId, live: &Value) -> Option<Value> {
-        let patch = self.prune_protection.patch(live)?;
-        let is_ours =
-            label(live, INSTANCE_LABEL) == Some(&application.label()) && other_release(application, live).is_none();
-        is_ours.then_some(patch)
-    }
+/// `None` if the object needs none, or is no longer the application's.
+pub(crate) fn protection_patch(
+    protection: &PruneProtection,
+    application: &ApplicationId,
+    live: &Value,
+) -> Option<Value> {
+    let patch = protection.patch(live)?;
+    let is_ours =
+        label(live, INSTANCE_LABEL) == Some(&application.label()) && other_release(application, live).is_none();
+    is_ours.then_some(patch)
+}
 
+impl Cluster {
     /// Protects the objects of all stored revisions, the PVCs that were kept, and those of StatefulSets.
     /// One refusal does not stop the others.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    pub async fn protect_objects(&self, application: &ApplicationId) -> Result<(), Error> {
+    pub async fn protect_objects(
+        &self,
+        application: &ApplicationId,
+        protection: &PruneProtection,
+    ) -> Result<(), Error> {
         let history = self.release_history(application).await?;
         if Record::awaiting_adoption(&history).is_some() {
             return Ok(());
@@ -38,7 +46,7 @@ impl Cluster {
         let mut covered = BTreeSet::new();
         let mut sets = Vec::new();
         for recorded in history.into_iter().filter(|it| !it.is_forged()).flat_map(|it| it.objects) {
-            if self.prune_protection.patch(&recorded.object).is_some() {
+            if protection.patch(&recorded.object).is_some() {
                 covered.insert(recorded.target.clone());
             }
             if is_stateful_set(&recorded.target.gvk) {
@@ -48,11 +56,11 @@ impl Cluster {
         let covered = Vec::from_iter(covered);
         let mut result = self.protect_set_claims(application, &sets).await;
         for found in [
-            self.prunable_claims(application).await,
-            self.check_labelled(application, &covered).await.map(|it| it.prunable),
+            self.prunable_claims(application, protection).await,
+            self.check_labelled(application, &covered, protection).await.map(|it| it.prunable),
         ] {
             for target in found.iter().flatten() {
-                let patch = |live: &Value| self.protection_patch(application, live);
+                let patch = |live: &Value| protection_patch(protection, application, live);
                 result = result.and(self.protect_object(target, patch).await);
             }
             result = result.and(found.map(drop));
@@ -61,7 +69,11 @@ impl Cluster {
     }
 
     /// The PVCs that a revision has applied. They can outlast its record, for example in a suspension.
-    async fn prunable_claims(&self, application: &ApplicationId) -> Result<Vec<ObjectRef>, Error> {
+    async fn prunable_claims(
+        &self,
+        application: &ApplicationId,
+        protection: &PruneProtection,
+    ) -> Result<Vec<ObjectRef>, Error> {
         let gvk = core_kind("PersistentVolumeClaim");
         let namespace = application.namespace();
         let listed = match self.list(&gvk, Some(namespace), &format!("{INSTANCE_LABEL}={}", application.label())).await
@@ -78,7 +90,9 @@ impl Cluster {
         for live in &listed {
             let name = metadata(live, "name").unwrap_or_default().to_owned();
             let target = ObjectRef { gvk: gvk.clone(), namespace: namespace.to_owned(), name };
-            if self.protection_patch(application, live).is_some() && self.get(&target).await?.is_some_and(is_applied) {
+            if protection_patch(protection, application, live).is_some()
+                && self.get(&target).await?.is_some_and(is_applied)
+            {
                 claims.push(target);
             }
         }

@@ -1,6 +1,7 @@
 //! Recreates a missing object of a deployed revision, without a new revision.
 
 use barbless_domain::identity::ApplicationId;
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::{Directives, ReleaseObject, ResourcePolicy};
 use serde_json::Value;
 
@@ -16,7 +17,12 @@ impl Cluster {
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    pub async fn recreate_object(&self, application: &ApplicationId, object: &ReleaseObject) -> Result<bool, Error> {
+    pub async fn recreate_object(
+        &self,
+        application: &ApplicationId,
+        object: &ReleaseObject,
+        protection: &PruneProtection,
+    ) -> Result<bool, Error> {
         let ReleaseObject { target, object, .. } = object;
         let directives = Directives::of(object);
         let resource = self.resolve(&target.gvk).await?;
@@ -24,7 +30,7 @@ impl Cluster {
         if directives.resource_policies.contains(&ResourcePolicy::SkipCreate) || self.get_in(&at).await?.is_some() {
             return Ok(false);
         }
-        let object = &*self.prune_protection.annotated(object, None);
+        let object = &*protection.annotated(object, None);
         let mut object = only_over(None, &with_creator(application, target, object, None));
         let replicas = directives.replicas_on_creation.filter(|_| object["spec"].is_object());
         if let Some(replicas) = replicas {

@@ -66,7 +66,7 @@ impl Run<'_> {
 
     /// Lets the record keep a password that somebody has put into a Secret which is pruned.
     async fn record_last_state(&self, target: &ObjectRef, live: Value) -> Result<(), ReleaseError> {
-        if self.cluster.generated_keys(target).is_some() && self.plan.prune.contains(target) {
+        if self.operation.generated_keys(target).is_some() && self.plan.prune.contains(target) {
             self.chronicle.write(|written| Moment::SecretGoes(target.clone(), Box::new(live), written)).await;
             // A record that cannot be written cancels the operation.
             if self.options.cancel.is_cancelled() {

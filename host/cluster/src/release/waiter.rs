@@ -191,7 +191,7 @@ impl<'a> Waiter<'a> {
             if may_have_pods(seen) {
                 self.watch_pods(&wanted.target.namespace);
             }
-            let fails_early = self.run.cluster.attempt.as_ref().is_none_or(|it| it.fails_early);
+            let fails_early = self.run.operation.attempt.is_none_or(|it| it.fails_early);
             self.failures
                 .entry(wanted.target.clone())
                 .or_insert_with(|| Failures::new(seen, wanted.is_created, fails_early));

@@ -52,7 +52,7 @@ async fn orphans_of_the_application_go_and_nothing_else() {
     let kinds =
         [("ConfigMap", "v1"), ("ConfigMap", "v1"), ("Job", "v1"), ("Namespace", "v1"), ("Widget", "example.org/v1")];
     let kinds = kinds.map(|(kind, version)| (kind.to_owned(), version.to_owned()));
-    let report = cluster.purge_orphans(&app(), &kinds).await;
+    let report = cluster.purge_orphans(&app(), &kinds, &|_| true).await.report;
     assert_eq!(report.failure(), None);
     let mut deleted: Vec<&str> = report.deleted.iter().map(|it| it.name.as_str()).collect();
     deleted.sort_unstable();
@@ -79,9 +79,9 @@ async fn orphans_that_already_go_are_left_alone() {
     going["metadata"]["finalizers"] = json!(["example.org/hold"]);
     cluster.put(going).await;
     let kinds = [("ConfigMap".to_owned(), "v1".to_owned())];
-    assert_eq!(cluster.purge_orphans(&app(), &kinds).await.deleted.len(), 1);
+    assert_eq!(cluster.purge_orphans(&app(), &kinds, &|_| true).await.report.deleted.len(), 1);
     let before = devcluster.requests().get("delete").copied();
-    let report = cluster.purge_orphans(&app(), &kinds).await;
+    let report = cluster.purge_orphans(&app(), &kinds, &|_| true).await.report;
     assert!(report.deleted.is_empty() && report.failure().is_none());
     assert_eq!(devcluster.requests().get("delete").copied(), before);
 }

@@ -98,7 +98,8 @@ async fn an_apply_whose_answer_is_lost_reports_the_object_as_it_was_before() {
     assert_eq!(perform(&cluster, apply("first"), "c").await, OperationResult::Done);
 
     devcluster.inject(lost_answer(0));
-    let performed = cluster.perform_seen(&app(), "hooks", &operation(apply("second"), "ConfigMap", "c"), &SetsK).await;
+    let performed =
+        cluster.hook_writer().perform(&app(), "hooks", &operation(apply("second"), "ConfigMap", "c"), &SetsK).await;
     assert_eq!(performed.result, OperationResult::Done);
     let data = [performed.before, performed.after].map(|it| it.expect("an object")["data"].take());
     assert_eq!(data, [json!({"first": "set"}), json!({"second": "set"})]);

@@ -43,7 +43,7 @@ async fn namesakes_take_over_neither_objects_nor_records_of_each_other() {
                 .expect_err("refused")
                 .contains("sh.helm.release.v1.web.v1")
         );
-        assert_eq!(cluster.helm_release(&second).await.expect("an answer"), None);
+        assert_eq!(cluster.records().helm_release(&second).await.expect("an answer"), None);
         cluster.delete_releases(&second).await.expect("nothing to delete");
         assert_eq!(cluster.release_history(&first).await.expect("an answer").len(), 1);
         assert_eq!(cluster.module_releases("demo").await.expect("an answer").len(), usize::from(first.is_module()));

@@ -16,7 +16,7 @@ async fn foresee(cluster: &Cluster, objects: Vec<Value>, previous: &[Value], rul
     let plan = plan_for(cluster, objects, &InventoryItem::of_objects(previous)).await;
     let rules = conflict::rules(rules).expect("rules");
     let dry = Cluster::new(harmless(cluster.client().clone()));
-    dry.foresee_release(&plan, &rules, false).await.expect("foreseen")
+    dry.foresee_release(&plan, &rules, false, &crate::ApplyPolicy::OWN_OBJECTS).await.expect("foreseen")
 }
 
 fn outlooks(foreseen: &[Foreseen]) -> Vec<(&str, &PlannedChange)> {
@@ -190,7 +190,7 @@ async fn operations_of_hooks_are_foreseen_with_what_they_change() {
             ignore_missing_object: false,
             on_failure: false,
         };
-        let seen = dry.foresee_operation(&app(), "hooks", &operation, &SetsK).await;
+        let seen = dry.hook_writer().foresee(&operation, &SetsK).await;
         let data = |object: Option<Value>| object.map(|object| object["data"].clone());
         (data(seen.before), data(seen.after), seen.result)
     };

@@ -102,7 +102,7 @@ async fn records_of_helm_are_read_with_all_that_we_need() {
     for (kind, packed) in [("Secret", true), ("Secret", false), ("ConfigMap", true), ("ConfigMap", false)] {
         let (_devcluster, cluster) = start(false).await;
         cluster.put(holder(kind, &of_helm(3, "deployed"), packed)).await;
-        let release = cluster.helm_release(&app()).await.expect("an answer").expect("a release");
+        let release = cluster.records().helm_release(&app()).await.expect("an answer").expect("a release");
         let record = &release.records[0];
         assert!(record.written_by_helm);
         assert_eq!((record.revision, record.status), (3, ReleaseStatus::Deployed));
@@ -147,7 +147,7 @@ async fn a_taken_over_record_loses_nothing_but_its_status() {
         let mut record = begin(&cluster, true).await.expect("begun");
         assert_eq!((record.revision, record.status), (4, ReleaseStatus::PendingUpgrade));
         assert_eq!(record.first_deployed.map(|it| it.to_string()).as_deref(), Some("2026-11-30T06:00:00.005016334Z"));
-        assert_eq!(cluster.helm_release(&app()).await.expect("an answer"), None, "all of it is ours");
+        assert_eq!(cluster.records().helm_release(&app()).await.expect("an answer"), None, "all of it is ours");
         cluster.finish_release(&mut record, ReleaseStatus::Deployed, "done", later(1)).await.expect("finished");
         let history = cluster.release_history(&app()).await.expect("an answer");
         let seen: Vec<(u32, &str, bool)> =
@@ -318,7 +318,7 @@ async fn what_hooks_of_helm_left_becomes_ours() {
         cluster.put(holder("Secret", &record, true)).await;
         let mut objects = hooks("new");
         objects.push(config_map("c", json!({})));
-        let previous = cluster.helm_release(&app()).await.expect("an answer").expect("a release").inventory();
+        let previous = cluster.records().helm_release(&app()).await.expect("an answer").expect("a release").inventory();
         let plan = plan_for(&cluster, objects, &previous).await;
         let settings = json!({});
         let (options, _events) = super::options(soon);

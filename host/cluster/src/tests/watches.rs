@@ -230,7 +230,7 @@ async fn a_list_or_a_watch_that_is_never_answered_is_told_and_tried_again() {
     for answered in [0, 1] {
         let (devcluster, known) = start(false).await;
         let patience = WatchTimeouts { list: Duration::from_millis(100), watch: Duration::from_millis(100) };
-        let cluster = Cluster::with_patience(crate::Transport::new(known.client().clone()), patience);
+        let cluster = Cluster::connect(known.client().clone().into(), patience);
         known.put(config_map("a", json!({}))).await;
         let mut spec = WatchSpec::all(gvk("v1", "ConfigMap"), Some("demo".to_owned()));
         spec.fields = vec![not_the_root()];
@@ -266,7 +266,7 @@ async fn a_list_or_a_watch_that_is_never_answered_is_told_and_tried_again() {
 async fn a_watch_with_nothing_to_tell_is_no_failure() {
     let (_devcluster, known) = start(false).await;
     let patience = WatchTimeouts { list: Duration::from_secs(10), watch: Duration::from_millis(50) };
-    let cluster = Cluster::with_patience(crate::Transport::new(known.client().clone()), patience);
+    let cluster = Cluster::connect(known.client().clone().into(), patience);
     let mut spec = WatchSpec::all(gvk("v1", "ConfigMap"), Some("demo".to_owned()));
     spec.fields = vec![not_the_root()];
     let mut events = Box::pin(cluster.watch(spec));

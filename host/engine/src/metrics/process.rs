@@ -118,7 +118,7 @@ impl Process {
     #[must_use]
     pub fn metered_transport(&self, client: kube::Client) -> Transport {
         let process = self.clone();
-        Transport::new(client).wrap(move |inner, request| {
+        Transport::from(client).wrap(move |inner, request| {
             let process = process.clone();
             async move {
                 let (method, span, begun) = (request.method().to_string(), span_of(&request), Instant::now());

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use barbless_cluster::{Cluster, EventType};
+use barbless_cluster::{Cluster, EventType, ReleaseStore};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::grant::Denial;
 use barbless_domain::identity::ApplicationId;
@@ -73,6 +73,11 @@ impl Environment {
             meter: Arc::clone(&self.meter),
             secrets: Arc::clone(&self.secrets),
         }
+    }
+
+    /// Reads the records of the release, in its own namespace.
+    pub(crate) fn records(&self) -> ReleaseStore<'_> {
+        ReleaseStore::new(&self.cluster, self.instance.known_records.as_deref(), None)
     }
 
     pub(crate) fn release_access(&self) -> ReleaseAccess {

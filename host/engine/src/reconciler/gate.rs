@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use barbless_cluster::{Cluster, RevisionFence};
+use barbless_cluster::{ClaimLists, Confirmation, ExpectedHistory, Fencing, Guards, RevisionFence};
 use barbless_domain::application::{AnnotationRequests, Intent};
 use barbless_domain::approval::{APPROVE_DELETION, PendingDecision};
 use barbless_domain::attachment::Resolved;
@@ -50,6 +50,21 @@ impl Gate {
     pub(crate) fn new(env: Arc<Environment>) -> Self {
         let fence = env.instance.confirmed.as_ref().map(|it| Arc::new(RevisionFence::new(it.base.as_ref())));
         Self { env, exemptions: Mutex::default(), reported: Mutex::default(), fence }
+    }
+
+    /// What a new revision of this kind is checked against.
+    pub(crate) fn guards<'a>(
+        &'a self,
+        intent: &'a Intent,
+        action: ReleaseAction,
+        history: ExpectedHistory,
+    ) -> Guards<'a> {
+        let confirmed = confirmed_plan(&self.env, intent, action);
+        Guards {
+            fence: self.fence.as_deref().map_or(Fencing::Unfenced, Fencing::Fenced),
+            confirmed: confirmed.map_or(Confirmation::Unconfirmed, |it| Confirmation::Plan(it)),
+            history,
+        }
     }
 
     pub(crate) fn exemptions(&self) -> Exemptions {
@@ -217,13 +232,13 @@ fn configured_rule(env: &Environment, intent: &Intent) -> DeletionRule {
 
 /// The data that a plan would delete, with its UIDs. The objects in `also` count whatever their kind.
 pub(crate) async fn endangered_by(
-    cluster: &Cluster,
+    claims: &ClaimLists,
     env: &Environment,
     intent: &Intent,
     plan: &Plan,
     also: &[&ObjectRef],
 ) -> Result<BTreeMap<ObjectRef, String>, barbless_cluster::Error> {
-    let mut found = Box::pin(cluster.endangered_by(plan, also)).await?;
+    let mut found = Box::pin(env.cluster.endangered_by(plan, also, claims)).await?;
     if plan.action == ReleaseAction::Uninstall && data_policy(env, intent) != DataPolicy::Delete {
         // Such a plan deletes a Namespace or a CRD only if it has found it without data.
         found.retain(|it, _| is_volume(&it.gvk) || !plan.prune.contains(it));
@@ -239,7 +254,7 @@ pub(crate) async fn data_at_risk(
     also: &[&ObjectRef],
     at_risk: DataAtRisk,
 ) -> Result<(DeletionRule, DataAtRisk), Failure> {
-    data_at_risk_on(&env.cluster, env, intent, plan, also, at_risk).await
+    data_at_risk_on(&ClaimLists::default(), env, intent, plan, also, at_risk).await
 }
 
 /// As [`data_at_risk`], for a plan that applies objects: it may also lead to empty volumes.
@@ -257,9 +272,9 @@ pub(crate) async fn data_at_risk_in_apply(
     data_at_risk(env, intent, plan, also, at_risk).await
 }
 
-/// As [`data_at_risk`], on a connection that may keep its lists of PVCs.
+/// As [`data_at_risk`], with lists of PVCs that other questions share.
 pub(crate) async fn data_at_risk_on(
-    cluster: &Cluster,
+    claims: &ClaimLists,
     env: &Environment,
     intent: &Intent,
     plan: &Plan,
@@ -268,11 +283,11 @@ pub(crate) async fn data_at_risk_on(
 ) -> Result<(DeletionRule, DataAtRisk), Failure> {
     let rule = deletion_rule(env, intent, plan.action);
     if rule != DeletionRule::Allowed || confirmed_plan(env, intent, plan.action).is_some() {
-        at_risk.deleted = endangered_by(cluster, env, intent, plan, also).await.map_err(cluster_failure)?;
+        at_risk.deleted = endangered_by(claims, env, intent, plan, also).await.map_err(cluster_failure)?;
     }
     // Read here and not taken from the watch, which may not have seen yet that the approval was withdrawn.
     if matches!(rule, DeletionRule::NeedsApproval(_)) && !at_risk.is_empty() {
-        let mut annotations = cluster.application_annotations(&env.id).await.map_err(cluster_failure)?;
+        let mut annotations = env.cluster.application_annotations(&env.id).await.map_err(cluster_failure)?;
         at_risk.annotation = annotations.remove(APPROVE_DELETION).unwrap_or_default();
     }
     Ok((rule, at_risk))
@@ -301,7 +316,7 @@ pub(crate) async fn propose(
 pub(crate) async fn clear_approval(env: &Environment, intent: &Intent, approval: &str) {
     let (cluster, id) = (&env.cluster, &env.id);
     let cleared = async {
-        let annotations = cluster.application_annotations(id).await?;
+        let annotations = env.cluster.application_annotations(id).await?;
         let used = annotations.iter().find(|(name, live)| AnnotationRequests::has_id(name, live, approval));
         match used {
             Some((name, live)) if name == ROLLBACK_TO => {

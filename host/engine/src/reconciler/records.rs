@@ -1,8 +1,8 @@
 //! Reads the history of a release, and the identity that follows from it.
 
-use std::sync::Arc;
-
-use barbless_cluster::{Cluster, Record, RecordError, SIGN_RECORDS, SuspendedRelease};
+use barbless_cluster::{
+    ApplyPolicy, ClaimLists, Record, RecordError, RecordSnapshot, ReleaseStore, SIGN_RECORDS, SuspendedRelease,
+};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::RECORD_KEY_SECRET;
@@ -10,6 +10,7 @@ use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
 use barbless_domain::release::kept_data::KeptData;
 use barbless_domain::release::password_sources::same_object;
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::rename::Obstacle;
 use barbless_domain::release::{ReleaseStatus, adoption};
 use barbless_domain::request::TAKE_OVER;
@@ -46,12 +47,12 @@ pub(crate) fn not_authentic(env: &Environment, suffix: &str) -> Failure {
 
 /// The revisions of the application, oldest first. They are not its own while a rename is unfinished.
 pub(crate) async fn history(env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
-    history_on(&env.cluster, env, intent).await
+    history_on(env.records(), env, intent).await
 }
 
-/// As [`history`], on a connection that may have a snapshot of the records.
-async fn history_on(cluster: &Cluster, env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
-    let history = labelled_history(cluster, env, intent).await?;
+/// As [`history`], from a store that may have a snapshot of the records.
+async fn history_on(store: ReleaseStore<'_>, env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
+    let history = labelled_history(store, env, intent).await?;
     match Record::former_applications(&env.id, &history).first() {
         Some(other) if !intent.is_uninstalling() => {
             Err(Obstacle::NotRequested.failure(env.id.release_name(), other.name()))
@@ -62,8 +63,8 @@ async fn history_on(cluster: &Cluster, env: &Environment, intent: &Intent) -> Re
 
 /// The revisions with the application's label. A forged one stops all but a deletion: going on without it would lose the
 /// generated values.
-async fn labelled_history(cluster: &Cluster, env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
-    let mut history = cluster.release_history(&env.id).await.map_err(cluster_failure)?;
+async fn labelled_history(store: ReleaseStore<'_>, env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
+    let mut history = store.history(&env.id).await.map_err(cluster_failure)?;
     if (intent.input.requests.take_over || env.instance.is_preview()) && intent.mode == ReconcileMode::Continuous {
         // A preview has no key, and must read these records as the operator does.
         history.iter_mut().for_each(Record::disown_if_standalone);
@@ -91,26 +92,37 @@ fn requested_source<'a>(env: &Environment, intent: &'a Intent) -> Option<&'a str
 }
 
 /// The same, if the grant allows it.
-pub(crate) fn source<'a>(env: &Environment, intent: &'a Intent) -> Option<&'a str> {
+fn source<'a>(env: &Environment, intent: &'a Intent) -> Option<&'a str> {
     requested_source(env, intent).filter(|it| env.instance.grants.allows_take_over_from(it))
+}
+
+/// Reads through a snapshot, and also finds the records that a take-over may get from another namespace.
+pub(crate) fn store<'a>(env: &'a Environment, intent: &'a Intent, snapshot: &'a RecordSnapshot) -> ReleaseStore<'a> {
+    ReleaseStore::new(&env.cluster, Some(snapshot), source(env, intent))
+}
+
+/// The policy of a revision, and of its preview.
+pub(crate) fn apply_policy(env: &Environment, intent: &Intent, protection: PruneProtection) -> ApplyPolicy {
+    let record_source = source(env, intent).map(str::to_owned);
+    ApplyPolicy { protection, unowned_objects: env.instance.unowned_objects, record_source }
 }
 
 /// All revisions, oldest first. With `take_over`, those of Helm's release of the same name are among them.
 pub(crate) async fn read(env: &Environment, intent: &Intent, take_over: bool) -> Result<Vec<Record>, Failure> {
-    read_on(&env.cluster.with_record_snapshot(&Arc::default()), env, intent, take_over).await
+    read_on(&RecordSnapshot::default(), env, intent, take_over).await
 }
 
-/// As [`read`], on a connection that has a snapshot of the records.
+/// As [`read`], through a snapshot that other questions share.
 pub(crate) async fn read_on(
-    cluster: &Cluster,
+    snapshot: &RecordSnapshot,
     env: &Environment,
     intent: &Intent,
     take_over: bool,
 ) -> Result<Vec<Record>, Failure> {
     intent.input.release().check_name(&env.id)?;
     let source = source(env, intent);
-    let cluster = cluster.with_record_source(source);
-    let mut history = continued_history(&cluster, env, intent).await?;
+    let store = store(env, intent, snapshot);
+    let mut history = continued_history(store, env, intent).await?;
     // The grant is needed only until the records are moved.
     if let Some(denied) = requested_source(env, intent).filter(|_| source.is_none())
         && history.iter().all(|it| it.written_by_helm)
@@ -119,7 +131,7 @@ pub(crate) async fn read_on(
         return Err(adoption::source_not_granted(denied));
     }
     if history.iter().all(|it| it.written_by_helm)
-        && let Some(other) = Box::pin(cluster.release_claimant(&env.id)).await.map_err(cluster_failure)?
+        && let Some(other) = Box::pin(store.release_claimant(&env.id)).await.map_err(cluster_failure)?
     {
         return Err(claim::refusal(env, &other).await);
     }
@@ -128,7 +140,7 @@ pub(crate) async fn read_on(
         return Ok(history);
     }
     if (take_over || history.is_empty())
-        && let Some(theirs) = cluster.helm_release(&env.id).await.map_err(cluster_failure)?
+        && let Some(theirs) = store.helm_release(&env.id).await.map_err(cluster_failure)?
     {
         if !take_over {
             let revision = theirs.records.last().map_or(0, |record| record.revision);
@@ -149,12 +161,12 @@ pub(crate) async fn suspended(
     intent: &Intent,
     history: &[Record],
 ) -> Result<Option<SuspendedRelease>, Failure> {
-    suspended_on(&env.cluster, env, intent, history).await
+    suspended_on(env.records(), env, intent, history).await
 }
 
-/// As [`suspended`], on a connection that may have a snapshot of the records.
+/// As [`suspended`], from a store that may have a snapshot of the records.
 pub(crate) async fn suspended_on(
-    cluster: &Cluster,
+    store: ReleaseStore<'_>,
     env: &Environment,
     intent: &Intent,
     history: &[Record],
@@ -162,7 +174,7 @@ pub(crate) async fn suspended_on(
     if history.iter().any(|record| record.status == ReleaseStatus::Deployed) {
         return Ok(None);
     }
-    match cluster.suspended_release(&env.id).await.map_err(cluster_failure)? {
+    match store.suspended_release(&env.id).await.map_err(cluster_failure)? {
         Some(saved) if saved.is_forged && intent.is_deletion_begun() => Ok(None),
         Some(saved) if saved.is_forged => Err(not_authentic(env, "suspended")),
         saved => Ok(saved),
@@ -209,7 +221,7 @@ fn saved_values(mut saved: SuspendedRelease) -> (Map<String, Value>, Patches) {
 
 /// Saves what the release needs to resume after its records are deleted, and returns whether there was a reason to.
 pub(crate) async fn save_for_resume(
-    cluster: &Cluster,
+    claims: &ClaimLists,
     env: &Environment,
     history: &[Record],
     hook_values: Option<Patches>,
@@ -219,7 +231,7 @@ pub(crate) async fn save_for_resume(
     let Some(mut release) = release else { return Ok(false) };
     release.hook_values = hook_values.unwrap_or(release.hook_values);
     release.kept_data = kept_data.clone();
-    let edits = Box::pin(edited_secrets::current(cluster, env, history)).await?;
+    let edits = Box::pin(edited_secrets::current(env, history)).await?;
     if !edits.is_empty() {
         edited_secrets::adopt(env, &edits, &mut release.identity);
         let manifests = Record::manifests_of(history).into_iter();
@@ -227,7 +239,7 @@ pub(crate) async fn save_for_resume(
     }
     // The volumes may never have seen the passwords of a failed reinstallation.
     if history.iter().all(|it| it.status != ReleaseStatus::Deployed)
-        && let Some(earlier) = cluster.suspended_release(&env.id).await.map_err(cluster_failure)?
+        && let Some(earlier) = env.records().suspended_release(&env.id).await.map_err(cluster_failure)?
         && !earlier.is_forged
         && earlier.version.is_some()
     {
@@ -236,5 +248,5 @@ pub(crate) async fn save_for_resume(
         release.manifests.extend(earlier.manifests);
         release.version = earlier.version;
     }
-    cluster.save_release_state(&env.id, &release).await.map_err(cluster_failure)
+    env.cluster.save_release_state(&env.id, &release, claims).await.map_err(cluster_failure)
 }

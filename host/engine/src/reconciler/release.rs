@@ -106,8 +106,9 @@ impl Release {
     }
 
     async fn check_inventory(&self, items: &[InventoryItem]) -> Result<InventoryCheck, Failure> {
-        let cluster = self.env.cluster.with_prune_protection(PruneProtection::On);
-        Box::pin(cluster.check_inventory(&self.env.id, items)).await.map_err(cluster_failure)
+        Box::pin(self.env.cluster.check_inventory(&self.env.id, items, &PruneProtection::On))
+            .await
+            .map_err(cluster_failure)
     }
 
     pub(crate) fn cache(&self) -> MutexGuard<'_, ReleaseCache> {

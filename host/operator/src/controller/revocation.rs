@@ -94,7 +94,7 @@ impl Revocation {
             deleted.filter(|_| is_first_sight && status.pending_approval.is_none() && status.deletion_step.is_none());
         let time = self.time.or(unseen).or_else(|| were_pruned.then(Timestamp::now)).filter(|_| !lost.is_empty());
         if time != self.time {
-            cluster.with_application_uid(&seen.uid).write_revocation(&seen.id, time.map(whole_seconds)).await?;
+            cluster.for_application(&seen.uid).write_revocation(&seen.id, time.map(whole_seconds)).await?;
             self.time = time;
         }
         self.checked = Some(state);

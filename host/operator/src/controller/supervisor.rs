@@ -127,7 +127,7 @@ impl Supervisor {
             return Ok(None);
         };
         if !seen.has_finalizer() {
-            cluster.with_application_uid(&seen.uid).ensure_finalizer(id).await?;
+            cluster.for_application(&seen.uid).ensure_finalizer(id).await?;
         }
         if !seen.is_deleting() {
             self.mark(&seen).await?;

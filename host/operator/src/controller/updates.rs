@@ -116,7 +116,7 @@ impl Updater {
         let Some(state) = self.state.as_mut().filter(|it| is_new && (had_finalizer || it.spec.has_policy())) else {
             return;
         };
-        let cluster = self.services.cluster.with_application_uid(&seen.uid);
+        let cluster = self.services.cluster.for_application(&seen.uid);
         loop {
             let resumed = async {
                 let history = cluster.release_history(&seen.id).await?;
@@ -124,7 +124,7 @@ impl Updater {
                 let version = match deployed {
                     Some(record) => Some(record.package.1.clone()),
                     // A deleted Application may have left a PVC with the data of a later version.
-                    None => cluster.suspended_release(&seen.id).await?.and_then(|it| it.version),
+                    None => cluster.records().suspended_release(&seen.id).await?.and_then(|it| it.version),
                 };
                 let version = version.unwrap_or_default();
                 let mut status = state.status.clone().resumed(&state.spec, &version);
@@ -194,7 +194,7 @@ impl Updater {
         };
         let Decision { mut status, event, recheck, .. } =
             update::decide_for_change(&state.status, &situation, change.as_ref());
-        let (cluster, id) = (self.services.cluster.with_application_uid(&seen.uid), &seen.id);
+        let (cluster, id) = (self.services.cluster.for_application(&seen.uid), &seen.id);
         let stored = async {
             if status.needs_revision() {
                 let history = cluster.release_history(id).await?;

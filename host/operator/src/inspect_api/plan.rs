@@ -138,7 +138,7 @@ fn draft<'a>(
         Arc::unwrap_or_clone(Services::temporary(shared.cluster.for_dry_runs(), sandbox, "plan", platform.clone()));
     services.library = shared.services.library.clone();
     let mut services = Arc::unwrap_or_clone(services.of(id.namespace(), &trust, platform));
-    services.cluster = services.cluster.with_local_application(application);
+    services.cluster = services.cluster.for_local_application(application);
     let absent_modules = watch::channel(shared.fleet.absent_modules_for(id)).1;
     OperatorDraft {
         services: Arc::new(services),

@@ -184,7 +184,7 @@ async fn report(shared: &Shared, name: &str, Judged { config, verdict }: &Judged
     }
     let notes: Vec<_> = config.ignored.iter().map(|field| format!("spec.{field} has no effect")).collect();
     let written =
-        shared.services.cluster.report_module_config_with(name, config.generation, verdict, &notes.join("; ")).await;
+        shared.services.cluster.report_module_config(name, config.generation, verdict, &notes.join("; ")).await;
     if let Err(error) = &written {
         tracing::warn!(name, error = error.chain(), "the status of a ModuleConfig is not written yet");
     }

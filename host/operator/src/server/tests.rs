@@ -15,7 +15,7 @@ const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookc
 async fn cluster() -> (DevCluster, Cluster, TrustStore) {
     let devcluster = DevCluster::start(Config::default()).await.unwrap();
     let cluster = Cluster::new(barbless_engine::setup::client_by(devcluster.router(), "default"));
-    (devcluster, cluster.clone(), TrustStore::new(cluster, "default", None))
+    (devcluster, cluster.clone(), TrustStore::new(cluster, "default", None, false))
 }
 
 fn router() -> axum::Router {

@@ -194,7 +194,7 @@ pub(super) async fn exchange(
 /// `insecure-skip-tls-verify`.
 async fn configuration(session: &Session) -> Result<kube::Config, Report> {
     let namespace = &session.args.operator_namespace;
-    let bundle = TrustStore::new(session.cluster.clone(), namespace, None).bundle().await.map_err(refusal)?;
+    let bundle = TrustStore::new(session.cluster.clone(), namespace, None, false).bundle().await.map_err(refusal)?;
     let bundle = bundle.ok_or_else(|| no_operator(namespace, "no operator has published its CA"))?;
     let mut config = kube::Config::new(session.config.cluster_url.clone());
     config.headers.clone_from(&session.config.headers);

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use barbless_cluster::{Cluster, Record};
+use barbless_cluster::{Cluster, Record, UnownedObjects};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Permission;
@@ -55,6 +55,7 @@ pub(super) fn role_of(cluster: &Cluster, release: &Release, revision: Option<&Re
     InstallRole {
         approvals: approvals(&release.id, package, &permissions_of(revision)),
         deletion: confirmed_deletion(),
+        unowned_objects: UnownedObjects::Refuse,
         repositories: AttachFlags::default().repositories(cluster),
         skips_helm_hooks: false,
         auto_grant: None,

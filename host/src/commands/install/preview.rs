@@ -156,10 +156,11 @@ pub(super) async fn predict(
 ) -> Result<Preview, Report> {
     let Request { args, chart, manifest, .. } = request;
     let seen = draft.seen()?;
-    let cluster = cluster.for_dry_runs().with_local_application(&seen);
+    let cluster = cluster.for_dry_runs().for_local_application(&seen);
     let role = InstallRole {
         approvals: approvals(&seen.id, &manifest.name, &manifest.permissions),
         deletion,
+        unowned_objects: setup.reconciler.unowned_objects(args.take_ownership),
         repositories: args.attachments.repositories(&cluster),
         skips_helm_hooks: args.no_hooks,
         auto_grant: setup.purpose.filter(|_| request.is_bare).map(AutoGrant::new),

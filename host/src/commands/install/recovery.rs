@@ -22,7 +22,7 @@ use barbless_inspect::query::Scope;
 use serde_json::Value;
 
 use super::preview::Preview;
-use super::release::Release;
+use super::release::{Reconciler, Release};
 use super::rollback::local::StandaloneRollback;
 use super::rollback::operator::wait_until_ready;
 use super::wait::{Submitted, after_rollback};
@@ -132,6 +132,7 @@ pub(super) async fn in_this_process(
             settings: args.release_settings(Default::default()),
             forces_conflicts: args.force_conflicts,
             skips_hooks: args.no_hooks,
+            unowned_objects: Reconciler::ThisProcess.unowned_objects(args.take_ownership),
             cause: Some(failure.code.clone()),
         };
         output::tell(&format!("\nrolling back to revision {revision}"));

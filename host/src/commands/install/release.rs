@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use barbless_cluster::{Record, RecordSnapshot, crd};
+use barbless_cluster::{Record, RecordSnapshot, ReleaseStore, UnownedObjects, crd};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::install::{ApplicationWrite, git_warning};
 use barbless_domain::reason::Code;
@@ -110,8 +110,8 @@ impl Release {
             }
         }
         release.settings_secret = secret_settings::find(session, &release).await?;
-        let cluster = cluster.with_record_snapshot(&release.records);
-        match ask(session, cluster.release_history(&release.id)).await {
+        let records = ReleaseStore::new(cluster, Some(&*release.records), None);
+        match ask(session, records.history(&release.id)).await {
             Err(report) if report.code == Code::Forbidden => release.unreadable = Some(report),
             history => release.history = history?,
         }
@@ -119,7 +119,7 @@ impl Release {
             return Err(report.hint("ask for access to Applications, or add --no-operator"));
         }
         if release.history.is_empty() {
-            release.is_of_helm = ask_if_allowed(session, cluster.helm_release(&release.id)).await?.flatten().is_some();
+            release.is_of_helm = ask_if_allowed(session, records.helm_release(&release.id)).await?.flatten().is_some();
         }
         Ok(release)
     }
@@ -248,4 +248,11 @@ pub(super) async fn create_namespace(
 /// The revisions, from the records or else from the operator.
 pub(super) async fn history(session: &Session, scope: &Scope) -> Result<Vec<Revision>, Report> {
     session.items(&Query { scope: scope.clone(), view: View::History, options: Options::default() }).await
+}
+
+impl Reconciler {
+    /// `--take-ownership` takes unmarked objects only with the user's own credentials.
+    pub(super) fn unowned_objects(self, take_ownership: bool) -> UnownedObjects {
+        if self == Self::ThisProcess && take_ownership { UnownedObjects::Take } else { UnownedObjects::Refuse }
+    }
 }

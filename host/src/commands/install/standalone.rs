@@ -150,6 +150,7 @@ impl Backend for LocalApply<'_> {
         let role = Role::Standalone(InstallRole {
             approvals: preview::approvals(&release.id, &manifest.name, &preview.permissions),
             deletion: preview::confirmed_deletion(),
+            unowned_objects: Reconciler::ThisProcess.unowned_objects(args.take_ownership),
             repositories: args.attachments.repositories(&session.cluster),
             skips_helm_hooks: args.no_hooks,
             auto_grant: None,
@@ -187,7 +188,7 @@ pub(super) async fn reconcile(
     known: Arc<Secrets>,
     shown_notes: &[String],
 ) -> Result<(), Report> {
-    let (id, cluster) = (instance.id.clone(), session.cluster.with_local_application(&parse(&application)?));
+    let (id, cluster) = (instance.id.clone(), session.cluster.for_local_application(&parse(&application)?));
     let (_platform, facts) = watch::channel(platform(session).await?.platform);
     let services =
         Services::temporary(cluster, plan::sandbox(&instance.grants, Default::default())?, "barbless", facts);

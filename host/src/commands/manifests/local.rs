@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use barbless_catalog::Catalogue;
-use barbless_cluster::{Cluster, SeenApplication};
+use barbless_cluster::{Cluster, SeenApplication, UnownedObjects};
 use barbless_devcluster::DevCluster;
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::catalogue::LOCAL;
@@ -189,12 +189,13 @@ impl LocalPlanner {
         let role = Role::OperatorPreview(InstallRole {
             approvals: ApprovalSource::only(&request),
             deletion: DeletionApproval::Warn,
+            unowned_objects: UnownedObjects::Refuse,
             repositories: Arc::new(self.catalogue.clone()),
             skips_helm_hooks: false,
             auto_grant: is_bare.then(|| AutoGrant::new(Purpose::Preview)),
         });
         let instance = Instance::launch(role, id.clone(), bundles, Grants::AsAsked).with_draft_sources(sources.objects);
-        let cluster = target.cluster.for_dry_runs().with_local_application(application);
+        let cluster = target.cluster.for_dry_runs().for_local_application(application);
         let mut platform = self.platform(&package, &target.version);
         platform.notes.extend(sources.notes);
         let settings = PlanSettings { show_secrets: self.shows_secrets, ..PlanSettings::new(target.description) };

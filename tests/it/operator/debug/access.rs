@@ -127,7 +127,7 @@ impl InspectApiFixture {
             (known == 2).then_some(()).ok_or_else(String::new)
         })
         .await;
-        let bundle = TrustStore::new(cluster.clone(), "default", None).bundle().await.unwrap().unwrap();
+        let bundle = TrustStore::new(cluster.clone(), "default", None, false).bundle().await.unwrap().unwrap();
         let trusted = bundle.clone();
         let proxy = axum::routing::get(move |request: Request| pod_proxy(leader, trusted.clone(), request));
         let lease: Value = cluster.client().request(Request::get(LEASE).body(Vec::new()).unwrap()).await.unwrap();

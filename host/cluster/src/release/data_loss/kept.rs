@@ -10,7 +10,7 @@ use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{InventoryItem, is_kept, is_permanent};
 use serde_json::{Value, json};
 
-use super::{ClaimOwners, Claims};
+use super::{ClaimLists, ClaimOwners, Claims};
 use crate::release::owner_before_deletion;
 use crate::release::resize::core_kind;
 use crate::request::{Target, metadata};
@@ -185,6 +185,7 @@ impl Cluster {
         application: &ApplicationId,
         inventory: &[InventoryItem],
         policy: DataPolicy,
+        lists: &ClaimLists,
     ) -> Result<KeptData, Error> {
         if policy == DataPolicy::Delete {
             return Ok(KeptData::default());
@@ -193,7 +194,7 @@ impl Cluster {
         let mut search = Search {
             cluster: self,
             application,
-            claims: Claims { cluster: self, by_namespace: BTreeMap::new() },
+            claims: Claims::new(self, Some(lists)),
             going: going.map(|it| &it.target).collect(),
             marked: InventoryItem::marked(inventory),
             kept: KeptData::default(),
@@ -219,7 +220,7 @@ impl Cluster {
             (others.len() < owners.len())
                 .then(|| json!({"metadata": {"resourceVersion": version, "ownerReferences": others}}))
         };
-        let claims = Claims { cluster: self, by_namespace: BTreeMap::new() }.list(&target.namespace).await?;
+        let claims = Claims::new(self, None).list(&target.namespace).await?;
         let owned = BTreeSet::from_iter(references(claims.iter().filter(|it| disown(it).is_some())));
         for claim in owned {
             self.protect_object(&claim, disown).await?;

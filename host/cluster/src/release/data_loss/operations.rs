@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{self, policy::hook_manager};
 use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_domain::operation::managers::HookManagers;
 use barbless_domain::operation::{Action, Operation, OperationResult, Propagation, Subresource};
 use barbless_domain::release::claims::{has_lasting_owner, has_release_marks, other_release};
 use barbless_domain::release::data_loss::{
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::{ClaimOwners, Claims, identify};
 use crate::request::metadata;
-use crate::{Cluster, Error, Jq, harmless};
+use crate::{Cluster, Error, HookWriter, Jq};
 
 /// Objects with their UIDs.
 type Endangered = BTreeMap<ObjectRef, String>;
@@ -23,13 +24,15 @@ type Endangered = BTreeMap<ObjectRef, String>;
 /// Examines operations against the cluster as it is. It lists the PVCs of each namespace once, and writes nothing.
 pub(crate) struct DataLossFinder<'a> {
     cluster: &'a Cluster,
+    managers: &'a HookManagers,
     application: &'a ApplicationId,
     claims: Claims<'a>,
 }
 
 impl<'a> DataLossFinder<'a> {
-    pub(crate) fn new(cluster: &'a Cluster, application: &'a ApplicationId) -> Self {
-        Self { cluster, application, claims: Claims { cluster, by_namespace: BTreeMap::new() } }
+    pub(crate) fn new(writer: &'a HookWriter, application: &'a ApplicationId) -> Self {
+        let cluster = &writer.cluster;
+        Self { cluster, managers: &writer.guards.managers, application, claims: Claims::new(cluster, None) }
     }
 
     /// What one operation would delete. Nothing if it is going to be denied.
@@ -41,11 +44,9 @@ impl<'a> DataLossFinder<'a> {
                 Ok(Endangered::new())
             }
             _ => {
-                let mut dry_run = Cluster::new(harmless(self.cluster.client().clone()));
-                dry_run.predicted.clone_from(&self.cluster.predicted);
-                dry_run.hook_managers.clone_from(&self.cluster.hook_managers);
+                let dry_run = HookWriter::unchecked(self.cluster.for_trial(), self.application, self.managers.clone());
                 let manager = hook_manager(self.application);
-                let tried = dry_run.perform_seen(self.application, &manager, operation, jq).await;
+                let tried = dry_run.perform(self.application, &manager, operation, jq).await;
                 match (tried.result, tried.after) {
                     (OperationResult::Failed { reason, message }, _) => Err(Failure::new(&reason, message)),
                     (_, Some(after)) => self.of_scaling(operation, &after).await.map_err(failure),

@@ -183,7 +183,7 @@ impl DryRun {
 /// The cluster of the services cannot be written to, see `barbless_cluster::harmless`.
 pub async fn dry_run(services: Arc<Services>, instance: Instance, input: ApplicationInput) -> DryRun {
     let writes = PredictedWrites::default();
-    let cluster = services.cluster.with_predicted_writes(&writes);
+    let cluster = services.cluster.for_prediction(&writes);
     let services = Arc::new(Services { cluster, ..Services::clone(&services) });
     let mut run = DryRunLoop::new(services, instance, input, Goal::Plan);
     let mut failure = run.reconcile().await.err();

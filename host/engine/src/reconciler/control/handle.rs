@@ -96,11 +96,9 @@ impl Handle {
 /// Starts the loop of an application.
 #[must_use]
 pub fn start(mut services: Arc<Services>, instance: Instance) -> Handle {
-    Arc::make_mut(&mut services).cluster = services.cluster.with_own_warnings();
     // The loop of a module outlives its Module object, which is recreated if somebody deletes it.
-    if let Some(uid) = instance.uid.as_deref().filter(|_| !instance.id.is_module()) {
-        Arc::make_mut(&mut services).cluster = services.cluster.with_application_uid(uid);
-    }
+    let uid = instance.uid.as_deref().filter(|_| !instance.id.is_module());
+    Arc::make_mut(&mut services).cluster = services.cluster.for_reconciler(uid);
     let (events, inbox) = inbox::channel(EVENTS);
     let (state, changes) = State::new(instance.initial_state().with_budget(services.sandbox.overrides()));
     let exported = services.metrics.begin(&instance.id.to_string(), state.clone());

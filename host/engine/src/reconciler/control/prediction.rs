@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Foreseen, UnrecordedValues};
+use barbless_cluster::{ApplyPolicy, Cluster, Foreseen, UnrecordedValues};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::identity::ApplicationId;
 use barbless_domain::reason::Code;
@@ -102,7 +102,12 @@ impl Prediction {
         input: ApplicationInput,
         mut subject: PlanSubject,
     ) -> Result<Self, Report> {
-        let cluster = services.cluster.with_record_source(input.requests.take_over_from.as_deref());
+        let cluster = services.cluster.clone();
+        let policy = ApplyPolicy {
+            protection: PruneProtection::Unchanged,
+            unowned_objects: instance.unowned_objects,
+            record_source: input.requests.take_over_from.clone(),
+        };
         let mut notices = services.notices.subscribe();
         let redactor = Arc::clone(&instance.redactor);
         let installer = instance.installer();
@@ -126,7 +131,7 @@ impl Prediction {
             }
         }
         let plan = run.planned.as_ref().map(|it| Arc::clone(&it.plan));
-        let described = Box::pin(Self::describe(&cluster, run, subject, &redactor)).await;
+        let described = Box::pin(Self::describe(&cluster, policy, run, subject, &redactor)).await;
         let is_forbidden = match &described {
             Ok(it) => it.review.document.problems.iter().any(|it| it.reason == Code::Forbidden),
             Err(report) => report.code == Code::Forbidden,
@@ -141,11 +146,9 @@ impl Prediction {
     }
 
     /// Describes a finished dry run. Its plan is tried on `cluster`, which must not be writable.
-    ///
-    /// # Errors
-    /// As [`Prediction::make`].
-    pub async fn describe(
+    async fn describe(
         cluster: &Cluster,
+        mut policy: ApplyPolicy,
         mut run: DryRun,
         subject: PlanSubject,
         redactor: &Redactor,
@@ -159,11 +162,11 @@ impl Prediction {
         let mut foreseen = match &run.planned {
             Some(planned) => {
                 let rules = [subject.rules.as_slice(), &run.rules].concat();
-                let mut cluster = cluster.with_predicted_writes(&run.writes);
+                let cluster = cluster.for_prediction(&run.writes);
                 if run.applies {
-                    cluster = cluster.with_prune_protection(PruneProtection::On);
+                    policy.protection = PruneProtection::On;
                 }
-                cluster.foresee_release(&planned.plan, &rules, subject.take_over).await?
+                cluster.foresee_release(&planned.plan, &rules, subject.take_over, &policy).await?
             }
             None => Vec::new(),
         };

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use barbless_cluster::Cluster;
+use barbless_cluster::{Cluster, RecordSnapshot, UnownedObjects};
 use barbless_domain::attachment::Resolved;
 use barbless_domain::attachment::grant::AttachmentGrant;
 use barbless_domain::attachment::policy::AttachmentPolicy;
@@ -116,6 +116,10 @@ pub struct Instance {
     pub(super) attachment_limits: Option<LimitOverrides>,
     /// The plan that the user of a command has confirmed.
     pub(crate) confirmed: Option<Arc<PlanScope>>,
+    /// What its release does with objects that belong to no release.
+    pub(crate) unowned_objects: UnownedObjects,
+    /// The records as a command has read them, if a dry run is to start from those.
+    pub(super) known_records: Option<Arc<RecordSnapshot>>,
     /// Whether deleting data needs approval.
     pub approval: DeletionApproval,
     /// Set if its grant has `asApproved` or allows attachments. Without it, such an application never loads.
@@ -186,6 +190,8 @@ impl Instance {
             repositories: None,
             attachment_limits: None,
             confirmed: None,
+            unowned_objects: UnownedObjects::Refuse,
+            known_records: None,
             runner: Runner::User,
             is_development: false,
             approval: DeletionApproval::default(),

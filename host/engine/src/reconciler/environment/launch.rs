@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use barbless_cluster::{RecordSnapshot, UnownedObjects};
 use barbless_domain::application::ReconcileMode;
 use barbless_domain::attachment::script::UnknownInput;
 use barbless_domain::configuration::{Configuration, Trust};
@@ -89,6 +90,7 @@ pub struct InstallRole {
     /// The permissions that the user has confirmed, or is about to see.
     pub approvals: ApprovalSource,
     pub deletion: DeletionApproval,
+    pub unowned_objects: UnownedObjects,
     pub repositories: Arc<dyn Repositories>,
     pub skips_helm_hooks: bool,
     pub auto_grant: Option<AutoGrant>,
@@ -199,6 +201,7 @@ impl Instance {
         Self {
             runner,
             approval: role.deletion,
+            unowned_objects: role.unowned_objects,
             approval_source: Some(role.approvals),
             repositories: Some(role.repositories),
             skip_helm_hooks: role.skips_helm_hooks,
@@ -240,6 +243,12 @@ impl Instance {
     #[must_use]
     pub fn with_draft_sources(self, draft_sources: Vec<serde_json::Value>) -> Self {
         Self { draft_sources, ..self }
+    }
+
+    /// For a dry run that starts from the records which a command has read.
+    #[must_use]
+    pub fn on_records(self, records: Arc<RecordSnapshot>) -> Self {
+        Self { known_records: Some(records), ..self }
     }
 
     /// With the release that a spec names. An invalid name is left for the render to report.

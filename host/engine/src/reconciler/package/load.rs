@@ -56,10 +56,10 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let grant = packages.env.instance.grant_for(&requested);
     let mut loaded = Box::pin(link(packages, (compiled, loan), (requested, grant), None)).await?;
     // The package is good; that the API server does not answer passes.
-    let snapshot = Arc::<RecordSnapshot>::default();
+    let snapshot = RecordSnapshot::default();
     let read_at = Instant::now();
-    let cluster = packages.env.cluster.with_record_snapshot(&snapshot);
-    let history = records::continued_history(&cluster, &packages.env, intent).await.map_err(transient)?;
+    let store = records::store(&packages.env, intent, &snapshot);
+    let history = records::continued_history(store, &packages.env, intent).await.map_err(transient)?;
     records::edited_secrets::watch(&packages.env, intent, Record::identity_of(&history).as_ref());
     if intent.looks_for_hold()
         && let Some(restored) = Box::pin(super::hold::restored(&packages.env, intent, &history)).await
@@ -90,7 +90,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let is_first = history.is_empty() && !packages.env.id.is_module() && !intent.is_uninstalling();
     if has_hooks && is_first && !intent.input.requests.take_over {
         // The render would refuse a release of somebody else too, but hooks run before it.
-        Box::pin(records::read_on(&cluster, &packages.env, intent, false)).await.map_err(transient)?;
+        Box::pin(records::read_on(&snapshot, &packages.env, intent, false)).await.map_err(transient)?;
     }
     let deployed = history.iter().rev().find(|record| record.status == ReleaseStatus::Deployed);
     // A dry run knows no status either, and has no UID. The folders of the operator are not pinned.

@@ -2,7 +2,7 @@
 //!
 //! With `take-over`, that can be the history of a deleted Application of another name. Nothing is written here.
 
-use barbless_cluster::{Cluster, Record};
+use barbless_cluster::{Record, ReleaseStore};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
@@ -14,22 +14,22 @@ use crate::reconciler::environment::{Environment, cluster_failure};
 
 /// The revisions that the next one follows, oldest first.
 pub(crate) async fn continued_history(
-    cluster: &Cluster,
+    store: ReleaseStore<'_>,
     env: &Environment,
     intent: &Intent,
 ) -> Result<Vec<Record>, Failure> {
     // A removal has its own check, and its last hooks run without records.
     if env.id.is_module() || intent.is_uninstalling() {
-        return super::history_on(cluster, env, intent).await;
+        return super::history_on(store, env, intent).await;
     }
     let take_over = intent.input.requests.take_over;
     let result = if take_over && intent.mode == ReconcileMode::Continuous {
-        Box::pin(with_kept_records(cluster, env, intent)).await
+        Box::pin(with_kept_records(store, env, intent)).await
     } else {
-        super::history_on(cluster, env, intent).await
+        super::history_on(store, env, intent).await
     };
     let access = match &result {
-        Ok(history) => Box::pin(access(cluster, env, intent, history)).await,
+        Ok(history) => Box::pin(access(store, env, intent, history)).await,
         Err(failure) => Err(failure.clone()),
     };
     let refusals = [Code::ReleaseNotAdopted, Code::ReleaseOfApplication, Code::TakeOverForbidden];
@@ -49,12 +49,12 @@ pub(crate) async fn continued_history(
 
 /// What the application may write of the release that has this history.
 async fn access(
-    cluster: &Cluster,
+    store: ReleaseStore<'_>,
     env: &Environment,
     intent: &Intent,
     history: &[Record],
 ) -> Result<ReleaseAccess, Failure> {
-    let take_over = super::consent::check_take_over(cluster, env, intent, history).await?;
+    let take_over = super::consent::check_take_over(store, env, intent, history).await?;
     let former = Record::former_applications(&env.id, history);
     Ok(if former.is_empty() {
         ReleaseAccess::of(!history.is_empty(), take_over)
@@ -64,25 +64,29 @@ async fn access(
 }
 
 /// The application's own records, and those that it takes over from a deleted Application.
-async fn with_kept_records(cluster: &Cluster, env: &Environment, intent: &Intent) -> Result<Vec<Record>, Failure> {
-    let mut history = super::labelled_history(cluster, env, intent).await?;
+async fn with_kept_records(
+    store: ReleaseStore<'_>,
+    env: &Environment,
+    intent: &Intent,
+) -> Result<Vec<Record>, Failure> {
+    let mut history = super::labelled_history(store, env, intent).await?;
     let mut claimant = None;
     if Record::former_applications(&env.id, &history).is_empty() {
         if history.iter().all(|it| it.written_by_helm) {
-            claimant = Box::pin(cluster.release_claimant(&env.id)).await.map_err(cluster_failure)?;
+            claimant = Box::pin(store.release_claimant(&env.id)).await.map_err(cluster_failure)?;
         }
         if claimant.is_none() {
             return Ok(history);
         }
     }
-    history.extend(cluster.records_of_others(&env.id).await.map_err(cluster_failure)?);
+    history.extend(store.records_of_others(&env.id).await.map_err(cluster_failure)?);
     history.sort_by_key(|it| it.revision);
     history.iter_mut().for_each(Record::disown_if_standalone);
 
     let release = env.id.release_name();
     let former = Record::former_applications(&env.id, &history);
     for other in &former {
-        if cluster.application_exists(other).await.map_err(cluster_failure)? {
+        if env.cluster.application_exists(other).await.map_err(cluster_failure)? {
             return Err(Obstacle::Exists.failure(release, other.name()));
         }
     }
@@ -103,7 +107,7 @@ async fn with_kept_records(cluster: &Cluster, env: &Environment, intent: &Intent
 
 /// The failure of an application that has not asked for the release name that `other` has.
 pub(super) async fn refusal(env: &Environment, other: &str) -> Failure {
-    let obstacle = match Box::pin(env.cluster.records_of_others(&env.id)).await {
+    let obstacle = match Box::pin(env.records().records_of_others(&env.id)).await {
         Ok(records) if records.is_empty() => Obstacle::Uninstalled,
         _ => Obstacle::NotRequested,
     };

@@ -1,6 +1,6 @@
 //! Keeps an operator without its admission webhook from adopting a release for a user who may not read it.
 
-use barbless_cluster::{Cluster, Record};
+use barbless_cluster::{Record, ReleaseStore};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::identity::Gvk;
@@ -22,7 +22,7 @@ pub(crate) async fn may_adopt(env: &Environment) -> Result<bool, Failure> {
 /// Whether the application has asked for a take-over, and may have it. One that it may not have fails only if it would get the
 /// values of somebody else: the annotation can stay in Git after an adoption.
 pub(super) async fn check_take_over(
-    cluster: &Cluster,
+    store: ReleaseStore<'_>,
     env: &Environment,
     intent: &Intent,
     history: &[Record],
@@ -39,10 +39,9 @@ pub(super) async fn check_take_over(
     };
     let has_foreign_history = !history.is_empty() && !history.iter().any(is_own);
     let reads_live_secrets = requests.adoption_allows_changes && requests.keeps_secrets;
-    let cluster = cluster.with_record_source(super::source(env, intent));
     if has_foreign_history
         || reads_live_secrets
-        || cluster.helm_release(&env.id).await.map_err(cluster_failure)?.is_some()
+        || store.helm_release(&env.id).await.map_err(cluster_failure)?.is_some()
     {
         return Err(adoption::not_consented(&env.id));
     }

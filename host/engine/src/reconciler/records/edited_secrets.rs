@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use barbless_cluster::{Cluster, Record};
+use barbless_cluster::Record;
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::reason::Code;
@@ -62,23 +62,18 @@ fn redact(env: &Environment, edits: &SecretEdits) {
 }
 
 /// The edits of the live Secrets, and the known ones of those that are gone.
-pub(crate) async fn current(cluster: &Cluster, env: &Environment, history: &[Record]) -> Result<SecretEdits, Failure> {
-    observe(cluster, env, history, EditFate::Kept).await
+pub(crate) async fn current(env: &Environment, history: &[Record]) -> Result<SecretEdits, Failure> {
+    observe(env, history, EditFate::Kept).await
 }
 
-async fn observe(
-    cluster: &Cluster,
-    env: &Environment,
-    history: &[Record],
-    fate: EditFate,
-) -> Result<SecretEdits, Failure> {
+async fn observe(env: &Environment, history: &[Record], fate: EditFate) -> Result<SecretEdits, Failure> {
     let mut edits = known(env, history);
     let has_values = Record::identity_of(history).is_some_and(|it| values_of(&it).is_some());
     if !has_values || (fate == EditFate::Corrected && edits.is_empty()) {
         return Ok(edits);
     }
     for (target, written) in Record::written_secrets(history) {
-        match (cluster.get(target).await.map_err(cluster_failure)?, fate) {
+        match (env.cluster.get(target).await.map_err(cluster_failure)?, fate) {
             (Some(live), EditFate::Kept) => edits.observe(target, &written, &live),
             (Some(_), EditFate::Corrected) => edits.forget(target),
             (None, _) => {}
@@ -102,7 +97,7 @@ pub(crate) async fn changed_keys(
     if changes.is_empty() {
         return Ok(changes);
     }
-    let edits = current(&env.cluster, env, history).await?;
+    let edits = current(env, history).await?;
     let edited = Vec::from_iter(edits.secrets());
     let edited = || edited.iter().map(|(target, secret)| (*target, secret));
     let kept = &scope::possible_secret_changes(edited()) - &scope::secret_changes(plan, edited());
@@ -123,7 +118,7 @@ pub(crate) async fn record(
     history: &mut [Record],
     fate: EditFate,
 ) -> Result<RecordedEdits, Failure> {
-    let edits = observe(&env.cluster, env, history, fate).await?;
+    let edits = observe(env, history, fate).await?;
     let has_news = edits.has_news_since(&recorded(history));
     if let Some(last) = history.last_mut()
         && let Err(error) = Box::pin(env.cluster.keep_secret_edits(last, &edits)).await

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use barbless_cluster::{Cluster, Record, helm_marks};
+use barbless_cluster::{Record, helm_marks};
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::ObjectRef;
 use barbless_domain::release::adoption::{self, Adoption, IntegerSearch};
 use barbless_domain::release::integers::{self, Integers};
+use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::{Plan, ReleaseStatus, conflict};
 use barbless_template::ReleaseState;
 
@@ -76,7 +77,7 @@ pub(super) async fn check_plan(
     }
     let checked = match adoption {
         Some(adoption) => Box::pin(check(env, intent, &adoption, plan)).await,
-        None if may_take_unrecorded => Box::pin(check_unrecorded(&env.cluster, intent, plan)).await,
+        None if may_take_unrecorded => Box::pin(check_unrecorded(env, intent, plan)).await,
         None => Ok(()),
     };
     if checked.is_err() {
@@ -88,13 +89,13 @@ pub(super) async fn check_plan(
 
 /// Stops a take-over without consent if it would get an object from Helm.
 async fn check_takes_nothing(env: &Environment, plan: &Plan) -> Result<(), Failure> {
-    let cluster = &env.cluster;
+    let unowned = env.instance.unowned_objects;
     for target in plan.objects().map(|it| &it.target) {
-        let live = match cluster.get(target).await {
+        let live = match env.cluster.get(target).await {
             Err(barbless_cluster::Error::KindNotServed { .. }) => None,
             live => live.map_err(cluster_failure)?,
         };
-        if live.is_some_and(|it| adoption::needs_consent(&env.id, &it) && !cluster.imports(&env.id, target, &it)) {
+        if live.is_some_and(|it| adoption::needs_consent(&env.id, &it) && !unowned.imports(&env.id, target, &it)) {
             return Err(adoption::not_consented(&env.id));
         }
     }
@@ -104,20 +105,22 @@ async fn check_takes_nothing(env: &Environment, plan: &Plan) -> Result<(), Failu
 /// Tries the plan with dry runs, and lets the adoption judge the result.
 async fn check(env: &Environment, intent: &Intent, adoption: &Adoption<'_>, plan: &Plan) -> Result<(), Failure> {
     let rules = conflict::read(&intent.input.requests.field_conflicts)?;
-    let dry_run = env.cluster.for_dry_runs().with_record_source(records::source(env, intent));
-    adoption.check(plan, &dry_run.foresee_release(plan, &rules, true).await.map_err(cluster_failure)?)
+    let dry_run = env.cluster.for_dry_runs();
+    let policy = records::apply_policy(env, intent, PruneProtection::Unchanged);
+    adoption.check(plan, &dry_run.foresee_release(plan, &rules, true, &policy).await.map_err(cluster_failure)?)
 }
 
 /// Stops a take-over of objects that Helm installed, when no record of Helm's was found.
-async fn check_unrecorded(cluster: &Cluster, intent: &Intent, plan: &Plan) -> Result<(), Failure> {
+async fn check_unrecorded(env: &Environment, intent: &Intent, plan: &Plan) -> Result<(), Failure> {
     let mut marked = Vec::new();
     for target in plan.objects().map(|it| &it.target) {
-        let live = match cluster.get(target).await {
+        let live = match env.cluster.get(target).await {
             Err(barbless_cluster::Error::KindNotServed { .. }) => None,
             live => live.map_err(cluster_failure)?,
         };
         let live = live.filter(|it| {
-            it["metadata"]["labels"][INSTANCE_LABEL].is_null() && !cluster.imports(&plan.application, target, it)
+            it["metadata"]["labels"][INSTANCE_LABEL].is_null()
+                && !env.instance.unowned_objects.imports(&plan.application, target, it)
         });
         if live.as_ref().and_then(helm_marks).is_some_and(|marks| marks.are_of(&plan.application)) {
             marked.push(target);

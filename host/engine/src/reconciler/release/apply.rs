@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_cluster::{Applied, Change, DeployError, NewRevision};
+use barbless_cluster::{Applied, Change, DeployError, ExpectedHistory, NewRevision, ReleaseWriter};
 use barbless_domain::application::Intent;
 use barbless_domain::effect::RenderedPlan;
 use barbless_domain::event::{Answer, Failure};
@@ -223,14 +223,12 @@ pub(super) async fn deploy(
     let deadline = intent.time_left.or(timeout).unwrap_or(limits::APPLY_DEADLINE);
     let (mut options, reported) = reporting_options(release, deadline, token);
     options.rules = content.rules;
-    let mut cluster = release.env.cluster.with_record_source(records::source(&release.env, intent));
     let found_no_records = std::mem::take(&mut release.cache().expects_first_revision);
-    if found_no_records && revision.action == history::Action::Install && !revision.take_over {
-        cluster = cluster.expecting_first_revision();
-    }
-    let cluster = cluster.with_prune_protection(PruneProtection::On);
-    let cluster = cluster.with_revision_fence(release.gate.fence.clone());
-    let cluster = cluster.with_confirmed_plan(gate::confirmed_plan(&release.env, intent, plan.action).cloned());
+    let is_first = found_no_records && revision.action == history::Action::Install && !revision.take_over;
+    let expected = if is_first { ExpectedHistory::Empty } else { ExpectedHistory::Any };
+    let guards = release.gate.guards(intent, plan.action, expected);
+    let policy = records::apply_policy(&release.env, intent, PruneProtection::On);
+    let writer = ReleaseWriter::new(&release.env.cluster, &policy);
     unrecorded::begin_release(&release.packages).await;
     Box::pin(executor::rename(&release.env.cluster, admitted, content.patches)).await?;
     Box::pin(origin::announce(&release.env, plan, content.cause)).await;
@@ -241,11 +239,10 @@ pub(super) async fn deploy(
     attempt.generated_keys = identity.map(edited_secrets::generated_keys).unwrap_or_default();
     edited_secrets::watch(&release.env, intent, identity);
     let progress = attempt.progress.subscribe();
-    let cluster = cluster.with_attempt(attempt);
-    let work = Box::pin(executor::deploy(&cluster, admitted, revision, identity, options));
+    let work = Box::pin(executor::deploy(writer, admitted, revision, identity, guards, &attempt, options));
     let result = Box::pin(repair::during_hooks(release, intent, plan, progress, work)).await;
-    // It has the sender of the attempt's progress.
-    drop(cluster);
+    // It has the sender of the progress.
+    drop(attempt);
     forwarded.await;
     reported.await;
     if release.gate.fence.as_ref().is_some_and(|it| it.is_overtaken()) {

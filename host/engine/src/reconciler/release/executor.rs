@@ -1,8 +1,8 @@
 //! The only place where the engine writes or deletes the objects of a release. Each function takes what the gate has admitted.
 
 use barbless_cluster::{
-    AfterRemoval, Applied, Cluster, DeployError, Error, NewRevision, Record, ReleaseError, ReleaseOptions,
-    SelectivePurge,
+    AfterRemoval, Applied, ApplyPolicy, ChangeAttempt, Cluster, DeployError, Error, Guards, NewRevision, Record,
+    ReleaseError, ReleaseOptions, ReleaseWriter, SelectivePurge,
 };
 use barbless_domain::drift::ObjectEdit;
 use barbless_domain::event::Failure;
@@ -12,6 +12,7 @@ use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::conflict::Rule;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::values::Patches;
+use serde_json::Value;
 
 /// Takes the release over from a deleted Application, if the plan has that step.
 pub(super) async fn rename(cluster: &Cluster, admitted: &AdmittedPlan, hook_values: &Patches) -> Result<(), Failure> {
@@ -23,14 +24,16 @@ pub(super) async fn rename(cluster: &Cluster, admitted: &AdmittedPlan, hook_valu
 
 /// Applies the plan as a new revision.
 pub(super) async fn deploy(
-    cluster: &Cluster,
+    writer: ReleaseWriter<'_>,
     admitted: &AdmittedPlan,
     revision: NewRevision<'_>,
     identity: Option<&ReleaseIdentity>,
+    guards: Guards<'_>,
+    attempt: &ChangeAttempt,
     options: ReleaseOptions,
 ) -> Result<Applied, DeployError> {
     let plan = admitted.plan();
-    cluster.deploy_with_identity(&plan.application, NewRevision { plan, ..revision }, identity, &options).await
+    writer.deploy(&plan.application, NewRevision { plan, ..revision }, identity, guards, Some(attempt), &options).await
 }
 
 /// Applies the plan without a release record.
@@ -39,7 +42,7 @@ pub(super) async fn apply(
     admitted: &AdmittedPlan,
     options: ReleaseOptions,
 ) -> Result<(), ReleaseError> {
-    cluster.apply_release(admitted.plan(), &options).await.map(drop)
+    ReleaseWriter::new(cluster, &ApplyPolicy::OWN_OBJECTS).apply_release(admitted.plan(), &options).await.map(drop)
 }
 
 /// Undoes one edit, and returns whether it did.
@@ -60,7 +63,7 @@ pub(super) async fn undo_edit(
 pub(super) async fn recreate(cluster: &Cluster, admitted: &AdmittedPlan, target: &ObjectRef) -> Result<bool, Error> {
     let plan = admitted.plan();
     match plan.objects.iter().find(|it| it.target == *target) {
-        Some(object) => cluster.recreate_object(&plan.application, object).await,
+        Some(object) => cluster.recreate_object(&plan.application, object, &PruneProtection::On).await,
         None => Ok(false),
     }
 }
@@ -71,17 +74,22 @@ pub(super) async fn protect(
     application: &ApplicationId,
     _admitted: &AdmittedProtection,
 ) -> Result<(), Error> {
-    cluster.with_prune_protection(PruneProtection::On).protect_objects(application).await
+    cluster.protect_objects(application, &PruneProtection::On).await
 }
 
 /// Removes the objects and then the records.
 pub(super) async fn remove(
-    cluster: &Cluster,
+    writer: ReleaseWriter<'_>,
     admitted: &AdmittedPlan,
-    (record, owner): (&mut Record, &str),
+    record: (&mut Record, &str),
+    verified_hooks: &[Value],
+    attempt: Option<&ChangeAttempt>,
     options: ReleaseOptions,
 ) -> Result<(), DeployError> {
-    cluster.remove_release(admitted.plan(), record, owner, AfterRemoval::Forget, &options).await.map(drop)
+    writer
+        .remove_release(admitted.plan(), record, AfterRemoval::Forget, verified_hooks, attempt, &options)
+        .await
+        .map(drop)
 }
 
 /// Removes the objects, and leaves the records alone.
@@ -90,7 +98,7 @@ pub(super) async fn remove_objects(
     admitted: &AdmittedPlan,
     options: ReleaseOptions,
 ) -> Result<(), ReleaseError> {
-    cluster.uninstall(admitted.plan(), &options).await.map(drop)
+    ReleaseWriter::new(cluster, &ApplyPolicy::OWN_OBJECTS).uninstall(admitted.plan(), &options).await.map(drop)
 }
 
 /// Deletes the application's objects of the admitted kinds that are selected.
@@ -100,5 +108,5 @@ pub(super) async fn purge(
     admitted: &AdmittedPurge,
     is_selected: &(dyn Fn(&ObjectRef) -> bool + Sync),
 ) -> SelectivePurge {
-    cluster.purge_selected_orphans(application, admitted.kinds(), is_selected).await
+    cluster.purge_orphans(application, admitted.kinds(), is_selected).await
 }

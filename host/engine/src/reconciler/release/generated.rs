@@ -363,7 +363,8 @@ async fn lost_values(
             continue;
         }
         let live = release.env.cluster.get(&target).await.map_err(cluster_failure)?;
-        let is_ours = |it: &Value| has_values_of(it, id, intent) || release.env.cluster.imports(id, &target, it);
+        let is_ours =
+            |it: &Value| has_values_of(it, id, intent) || release.env.instance.unowned_objects.imports(id, &target, it);
         let Some(live) = live.filter(is_ours) else { continue };
         let keys = rendering::overwritten_keys(manifest, &live).into_iter().filter(is_suspect);
         let keys = Vec::from_iter(keys.map(|key| format!("{}/{key}", target.name)));

@@ -61,8 +61,10 @@ impl Preflight<'_> {
 
     async fn forecast(&self) -> Result<Vec<Foreseen>, Failure> {
         let env = &self.release.env;
-        let dry_runs = env.cluster.for_dry_runs().with_record_source(records::source(env, self.intent));
-        let dry_runs = dry_runs.with_prune_protection(PruneProtection::On);
-        Box::pin(dry_runs.foresee_release(self.plan, self.rules, self.take_over)).await.map_err(cluster_failure)
+        let dry_runs = env.cluster.for_dry_runs();
+        let policy = records::apply_policy(env, self.intent, PruneProtection::On);
+        Box::pin(dry_runs.foresee_release(self.plan, self.rules, self.take_over, &policy))
+            .await
+            .map_err(cluster_failure)
     }
 }

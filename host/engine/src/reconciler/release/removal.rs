@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_cluster::{Cluster, Record, SelectivePurge};
+use barbless_cluster::{ApplyPolicy, ClaimLists, Record, ReleaseWriter, SelectivePurge};
 use barbless_domain::application::{Intent, ReconcileMode, Retention, Undertaking};
 use barbless_domain::approval::DELETION_CHECK_FAILED;
 use barbless_domain::event::{Answer, Failure};
@@ -37,7 +37,7 @@ fn unknown_loss(failure: &Failure) -> Failure {
 }
 
 async fn removal_plan(
-    cluster: &Cluster,
+    claims: &ClaimLists,
     env: &Environment,
     intent: &Intent,
     history: &[Record],
@@ -52,7 +52,9 @@ async fn removal_plan(
         hooks: &Record::installed(history).unwrap_or(last).hooks(),
         skip_hooks,
     };
-    data::plan_keeping(cluster, gate::data_policy(env, intent), &input, plan_removal).await.map_err(cluster_failure)
+    data::plan_keeping(&env.cluster, claims, gate::data_policy(env, intent), &input, plan_removal)
+        .await
+        .map_err(cluster_failure)
 }
 
 /// Whether the release has another owner, so that a removal must leave it alone. It warns if so.
@@ -61,8 +63,8 @@ pub(crate) async fn has_other_owner(env: &Environment, intent: &Intent) -> Resul
         return Ok(false);
     }
     let found = async {
-        let history = env.cluster.release_history(&env.id).await?;
-        env.cluster.other_release_owner(&env.id, &history).await
+        let history = env.records().history(&env.id).await?;
+        env.records().other_release_owner(&env.id, &history).await
     };
     let owner = Box::pin(found).await.map_err(|it| unknown_loss(&cluster_failure(it)))?;
     let Some(owner) = owner else { return Ok(false) };
@@ -81,9 +83,9 @@ pub(crate) async fn check_data_loss(env: &Environment, intent: &Intent, skip_hoo
         return Ok(());
     }
     let found = async {
-        let history = env.cluster.release_history(&env.id).await.map_err(cluster_failure)?;
+        let history = env.records().history(&env.id).await.map_err(cluster_failure)?;
         let Some(last) = history.last() else { return Ok(None) };
-        let plan = removal_plan(&env.cluster, env, intent, &history, last, skip_hooks).await?;
+        let plan = removal_plan(&ClaimLists::default(), env, intent, &history, last, skip_hooks).await?;
         let data = gate::data_at_risk(env, intent, &plan, &[], DataAtRisk::default()).await?;
         Ok::<_, Failure>(Some((plan, data)))
     };
@@ -131,7 +133,9 @@ pub(crate) async fn uninstall(
                 saved.kept_data.objects.clear();
             }
             report_kept(&release.env, &saved.kept_data).await;
-            let is_needed = Box::pin(cluster.save_release_state(id, &saved)).await.map_err(cluster_failure)?;
+            let is_needed = Box::pin(cluster.save_release_state(id, &saved, &ClaimLists::default()))
+                .await
+                .map_err(cluster_failure)?;
             if !is_needed {
                 cluster.delete_suspended_release(id).await.map_err(cluster_failure)?;
             }
@@ -156,8 +160,8 @@ pub(crate) async fn uninstall(
         hooks: &hooks,
         skip_hooks,
     };
-    let before_removal = cluster.listing_claims_once();
-    let plan = data::plan_keeping(&before_removal, gate::data_policy(&release.env, intent), &input, make_plan)
+    let before_removal = ClaimLists::default();
+    let plan = data::plan_keeping(cluster, &before_removal, gate::data_policy(&release.env, intent), &input, make_plan)
         .await
         .map_err(|it| unknown_loss(&cluster_failure(it)))?;
     let data =
@@ -178,20 +182,21 @@ pub(crate) async fn uninstall(
     release.cache().remaining = if is_deferred { admitted.plan().prune.clone() } else { Vec::new() };
     let (attempt, forwarded) =
         super::attempt::begin(release, intent, ReleaseRequest::to_uninstall(intent), RevisionCause::Request, deadline);
-    let mut remover = cluster.with_verified_hooks(verified).with_prune_protection(PruneProtection::On);
+    let policy = ApplyPolicy { protection: PruneProtection::On, ..ApplyPolicy::OWN_OBJECTS };
+    let writer = ReleaseWriter::new(cluster, &policy);
     // Skipping the hooks is the way out of a deletion that hangs, so it waits for none either.
-    if let Some(attempt) = (!skip_hooks).then_some(attempt) {
-        remover = remover.with_attempt(attempt);
-    }
-    let result =
-        Box::pin(executor::remove(&remover, &admitted, (&mut record, &release.env.services.owner), options)).await;
-    drop(remover);
+    let attempt = (!skip_hooks).then_some(attempt);
+    let record = (&mut record, release.env.services.owner.as_str());
+    let result = Box::pin(executor::remove(writer, &admitted, record, &verified, attempt.as_ref(), options)).await;
+    drop(attempt);
     forwarded.await;
     reported.await;
     result.map_err(deploy_failure)?;
     report_kept(&release.env, kept_data).await;
     // The garbage collector would do this too, but later.
-    if is_saved && intent.input.observed.is_deleting && cluster.suspended_release(id).await.is_ok_and(|it| it.is_none())
+    if is_saved
+        && intent.input.observed.is_deleting
+        && cluster.records().suspended_release(id).await.is_ok_and(|it| it.is_none())
     {
         cluster.delete_suspended_release(id).await.map_err(cluster_failure)?;
     }

@@ -83,7 +83,8 @@ impl DeployedRevision {
         if items.is_empty() {
             return Ok(None);
         }
-        let missing = env.cluster.missing_items(&env.id, &items).await.map_err(cluster_failure)?;
+        let checked = env.cluster.check_inventory(&env.id, &items, &PruneProtection::Unchanged).await;
+        let missing = checked.map_err(cluster_failure)?.missing;
         Ok(Some(Self { number: record.revision, history, missing, is_being_replaced }))
     }
 
@@ -316,10 +317,9 @@ pub(super) async fn recreate_without_revision(
 /// Creates the missing objects. False if another object has the name of one, which only an apply can judge.
 async fn recreate(release: &Release, admitted: &AdmittedPlan, missing: &[ObjectRef]) -> Result<bool, Answer> {
     let env = &release.env;
-    let cluster = env.cluster.with_prune_protection(PruneProtection::On);
     // In the order of the plan, which has a Namespace or a CRD before the objects that need it.
     for target in admitted.plan().objects.iter().map(|it| &it.target).filter(|it| missing.contains(it)) {
-        if Box::pin(executor::recreate(&cluster, admitted, target)).await.map_err(cluster_failure)? {
+        if Box::pin(executor::recreate(&env.cluster, admitted, target)).await.map_err(cluster_failure)? {
             env.warn(barbless_domain::drift::recreated(target)).await;
         }
     }

@@ -299,7 +299,7 @@ async fn prepare_rollback<'a>(
     if let Some(identity) = &mut identity {
         generated::withdraw_rotations(&release.env, intent, history, identity).await?;
     }
-    let edits = Box::pin(edited_secrets::current(&release.env.cluster, &release.env, history)).await?;
+    let edits = Box::pin(edited_secrets::current(&release.env, history)).await?;
     if let Some(identity) = &mut identity {
         edited_secrets::adopt(&release.env, &edits, identity);
     }

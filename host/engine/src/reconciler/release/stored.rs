@@ -44,13 +44,13 @@ pub(super) async fn read(
     take_over: bool,
 ) -> Result<StoredRelease, Failure> {
     let env = &release.env;
-    let snapshot = Arc::new(initial_snapshot(release, take_over));
-    let cluster = env.cluster.with_record_snapshot(&snapshot);
-    let history = records::read_on(&cluster, env, intent, take_over).await?;
+    let snapshot = initial_snapshot(release, take_over);
+    let history = records::read_on(&snapshot, env, intent, take_over).await?;
     if Box::pin(renamed::restore_state(&release.packages, &history)).await? {
         Box::pin(configure(&release.packages, intent, intent.input.settings().clone())).await?;
     }
-    let suspended = records::suspended_on(&cluster, env, intent, &history).await?;
+    let store = records::store(env, intent, &snapshot);
+    let suspended = records::suspended_on(store, env, intent, &history).await?;
     release.cache().expects_first_revision = snapshot.has_no_records() && !take_over;
     let resumes = suspended.is_some();
     let stored = Record::identity_of(&history).or_else(|| Some(suspended.as_ref()?.identity.clone()));
@@ -90,7 +90,7 @@ pub(super) async fn read(
 }
 
 /// Only the absence of records is taken over from the load. The plan is then an installation, which begins only if there are
-/// still none: see [`barbless_cluster::Cluster::expecting_first_revision`].
+/// still none: see [`barbless_cluster::ExpectedHistory::Empty`].
 fn initial_snapshot(release: &Release, take_over: bool) -> RecordSnapshot {
     let found_at = release.packages.data().found_no_records_at.take();
     if !take_over && found_at.is_some_and(|at| at.elapsed() < LOAD_REUSED_FOR) {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use barbless_cluster::ClaimLists;
 use barbless_domain::application::Intent;
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::reason::Code;
@@ -88,7 +89,9 @@ async fn delete_outside(release: &Release, intent: &Intent, token: &Cancellation
         skip_hooks: true,
     };
     let policy = gate::data_policy(&release.env, intent);
-    let removal = data::plan_keeping(cluster, policy, &input, plan_removal).await.map_err(cluster_failure)?;
+    let removal = data::plan_keeping(cluster, &ClaimLists::default(), policy, &input, plan_removal)
+        .await
+        .map_err(cluster_failure)?;
     Box::pin(remove_without_record(release, intent, removal, token)).await
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::crd::ReleaseSettings;
-use barbless_cluster::{Cluster, Record};
+use barbless_cluster::{Cluster, Record, UnownedObjects};
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::approval::APPROVE_DELETION;
 use barbless_domain::attachment::{self, AttachmentSpec};
@@ -51,6 +51,7 @@ pub(in crate::commands::install) struct StandaloneRollback<'a> {
     pub(crate) settings: ReleaseSettings,
     pub(crate) forces_conflicts: bool,
     pub(crate) skips_hooks: bool,
+    pub(crate) unowned_objects: UnownedObjects,
     /// Set if it follows a failure. Nobody is asked then, so it deletes no data and keeps rotated passwords.
     pub(crate) cause: Option<String>,
 }
@@ -98,6 +99,7 @@ pub(super) async fn run(
         },
         forces_conflicts: args.force_conflicts,
         skips_hooks: args.no_hooks,
+        unowned_objects: UnownedObjects::Refuse,
         cause: None,
     };
     flow::run(&LocalRollback { session, args, rollback }, consent).await
@@ -172,7 +174,7 @@ impl StandaloneRollback<'_> {
         let Release { id, history, .. } = self.release;
         let target = self.target()?;
         let cluster = session.cluster.for_dry_runs();
-        let cluster = cluster.with_local_application(&release::parse(&installed::application(self.release))?);
+        let cluster = cluster.for_local_application(&release::parse(&installed::application(self.release))?);
         let mut permissions = target.identity().and_then(|it| it.requested_permissions).unwrap_or_default();
         if self.runs_hooks() {
             permissions.extend(installed::permissions(self.release));
@@ -282,6 +284,7 @@ impl StandaloneRollback<'_> {
         let role = InstallRole {
             approvals: preview::approvals(&self.release.id, &target.package.0, permissions),
             skips_helm_hooks: self.skips_hooks,
+            unowned_objects: self.unowned_objects,
             auto_grant,
             ..installed::role(cluster, self.release)
         };

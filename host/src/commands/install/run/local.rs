@@ -51,7 +51,7 @@ pub(super) async fn command(
         let role = Role::Standalone(installed::role(cluster, &release));
         let instance = Instance::launch(role, release.id.clone(), Arc::new(Folder::new(&package.path)), grants.clone());
         (
-            Services::temporary(cluster.with_local_application(&seen), sandbox.clone(), "barbless", facts.clone()),
+            Services::temporary(cluster.for_local_application(&seen), sandbox.clone(), "barbless", facts.clone()),
             instance,
         )
     };

@@ -151,9 +151,8 @@ impl LocalUninstall<'_> {
         args: &Uninstall,
         release: &Release,
     ) -> Result<UninstallPlan, Report> {
-        let cluster = session.cluster.for_dry_runs().with_local_application(&release::parse(&application(release))?);
-        let cluster = cluster.with_record_snapshot(&release.records);
-        let instance = self.instance(&cluster, release);
+        let cluster = session.cluster.for_dry_runs().for_local_application(&release::parse(&application(release))?);
+        let instance = self.instance(&cluster, release).on_records(Arc::clone(&release.records));
         let sandbox = plan::sandbox(&self.grants, LimitOverrides::default())?;
         let (_platform, facts) = watch::channel(standalone::platform(session).await?.platform);
         let services = Services::temporary(cluster, sandbox, "plan", facts);

@@ -29,11 +29,12 @@ pub(super) async fn install(cluster: &ModelCluster, sandbox: Sandbox) {
     let configuration = configuration(GrantRule::Wide, false).to_string();
     let trust = Configuration::parse("config.yaml", &configuration).unwrap().trust("local", "shop", "default");
     let (_platform, facts) = tokio::sync::watch::channel(Platform::default());
-    let client = Cluster::new(cluster.client()).with_local_application(&seen);
+    let client = Cluster::new(cluster.client()).for_local_application(&seen);
     let request = ApprovalRequest { application: &seen.id, repository: "local", package: "shop", permissions: &[] };
     let role = Role::Standalone(InstallRole {
         approvals: ApprovalSource::only(&request),
         deletion: DeletionApproval::Unattended,
+        unowned_objects: barbless_cluster::UnownedObjects::Refuse,
         repositories: Arc::new(barbless_catalog::Catalogue::new(client.clone(), Vec::new(), None)),
         skips_helm_hooks: false,
         auto_grant: None,

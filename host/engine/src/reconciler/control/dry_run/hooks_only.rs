@@ -21,7 +21,7 @@ use crate::state::Changes;
 impl DryRunLoop {
     /// The cluster of `services` must not be writable.
     pub(crate) fn for_hooks(services: &Services, instance: Instance, input: ApplicationInput) -> Self {
-        let cluster = services.cluster.with_predicted_writes(&PredictedWrites::default());
+        let cluster = services.cluster.for_prediction(&PredictedWrites::default());
         Self::new(Arc::new(Services { cluster, ..Services::clone(services) }), instance, input, Goal::Hooks)
     }
 

@@ -30,9 +30,9 @@ impl PredictedApply {
         let Some(writes) = env.cluster.predicted_writes() else { return Ok(()) };
         let Some(planned) = run.planned.as_ref().filter(|_| run.applies && self.0.is_none()) else { return Ok(()) };
         let rules = planned.conflict_rules(intent)?;
-        let cluster = env.cluster.with_record_source(records::source(env, intent));
-        let cluster = cluster.with_prune_protection(PruneProtection::On);
-        let foreseen = cluster.foresee_release(&planned.plan, &rules, intent.input.requests.take_over).await;
+        let policy = records::apply_policy(env, intent, PruneProtection::On);
+        let foreseen =
+            env.cluster.foresee_release(&planned.plan, &rules, intent.input.requests.take_over, &policy).await;
         self.0 = Some(writes.add_release(&foreseen.map_err(cluster_failure)?));
         Ok(())
     }

@@ -36,7 +36,7 @@ pub(crate) async fn dry_run_uninstall(
     instance: Instance,
     input: ApplicationInput,
 ) -> Result<(DryRun, RemovalPreview), Failure> {
-    let cluster = services.cluster.with_predicted_writes(&PredictedWrites::default());
+    let cluster = services.cluster.for_prediction(&PredictedWrites::default());
     let services = Arc::new(Services { cluster, ..Services::clone(services) });
     let mut run = DryRunLoop::new(services, instance, input, Goal::Uninstall);
     let failure = run.reconcile().await.err();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_cluster::{Cluster, Error, SuspendedRelease};
+use barbless_cluster::{ClaimLists, Cluster, Error, SuspendedRelease};
 use barbless_domain::application::Intent;
 use barbless_domain::gate::AdmittedPurge;
 use barbless_domain::identity::ObjectRef;
@@ -15,11 +15,12 @@ use crate::reconciler::gate;
 /// Makes a plan with `make_plan`, without the objects that the policy keeps.
 pub(in crate::reconciler::release) async fn plan_keeping(
     cluster: &Cluster,
+    claims: &ClaimLists,
     policy: DataPolicy,
     input: &RemovalInput<'_>,
     make_plan: fn(&RemovalInput<'_>) -> Plan,
 ) -> Result<Plan, Error> {
-    let kept_data = Box::pin(cluster.data_to_keep(input.application, input.inventory, policy)).await?;
+    let kept_data = Box::pin(cluster.data_to_keep(input.application, input.inventory, policy, claims)).await?;
     let mut inventory = input.inventory.to_vec();
     // A volume that is absent now may be restored before its step.
     inventory.retain(|it| it.keep || !policy.keeps(&it.target.gvk) || kept_data.objects.contains(&it.target));
@@ -77,7 +78,7 @@ impl SparedOrphans {
         }
         let found = Box::pin(env.cluster.find_orphans(&env.id, admitted.kinds())).await;
         let inventory = Vec::from_iter(found.unselected.iter().map(item_of));
-        let mut data = Box::pin(env.cluster.data_to_keep(&env.id, &inventory, policy)).await?;
+        let mut data = Box::pin(env.cluster.data_to_keep(&env.id, &inventory, policy, &ClaimLists::default())).await?;
         // A purge only deletes, so it cannot make a StatefulSet retain its PVCs.
         data.objects.append(&mut data.retaining_sets);
         let has_volumes = |kept: &KeptData| kept.volumes().next().is_some();
@@ -86,7 +87,7 @@ impl SparedOrphans {
                 Some(kept) => has_volumes(kept),
                 // The state of an application is saved only if a volume stays, and that of a module always.
                 None => {
-                    let saved = env.cluster.suspended_release(&env.id).await?;
+                    let saved = env.records().suspended_release(&env.id).await?;
                     saved.is_some_and(|it| !env.id.is_module() || has_volumes(&it.kept_data))
                 }
             };

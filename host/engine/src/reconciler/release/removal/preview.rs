@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_cluster::{Error, Foreseen, PlannedChange, Record, Role};
+use barbless_cluster::{ApplyPolicy, ClaimLists, Error, Foreseen, PlannedChange, Record, Role};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::event::Failure;
 use barbless_domain::gate::{DataAtRisk, PlanFindings, guarded_writes};
@@ -48,9 +48,9 @@ impl RemovalPreview {
         skip_hooks: bool,
     ) -> Result<(), Failure> {
         self.history = records::history(env, intent).await?;
-        let cluster = env.cluster.listing_claims_once();
+        let claims = ClaimLists::default();
         let plan = match self.history.last() {
-            Some(last) => Some(Box::pin(removal_plan(&cluster, env, intent, &self.history, last, skip_hooks)).await?),
+            Some(last) => Some(Box::pin(removal_plan(&claims, env, intent, &self.history, last, skip_hooks)).await?),
             None => {
                 let saved = records::suspended(env, intent, &self.history).await?;
                 saved.and_then(|it| plan_after_suspension(env, intent, &it))
@@ -63,8 +63,11 @@ impl RemovalPreview {
             retaining.map(|it| format!("{it} gets whenDeleted: Retain before it is deleted, so its PVCs stay")),
         );
         let found = async {
-            let deleted = gate::endangered_by(&cluster, env, intent, &plan, &[]).await?;
-            Ok::<_, Error>((deleted, Box::pin(env.cluster.foresee_release(&plan, &[], false)).await?))
+            let deleted = gate::endangered_by(&claims, env, intent, &plan, &[]).await?;
+            Ok::<_, Error>((
+                deleted,
+                Box::pin(env.cluster.foresee_release(&plan, &[], false, &ApplyPolicy::OWN_OBJECTS)).await?,
+            ))
         };
         let (deleted, foreseen) = match found.await {
             // The operator reads with its own permissions.
@@ -96,7 +99,8 @@ impl RemovalPreview {
         self.notes.extend(spared.data.warning().map(|it| it.message));
         self.orphans = found.unselected.into_iter().filter(|it| !spared.contains(it)).collect();
         let plan = plan_deletion(env, intent, &self.orphans);
-        let mut data = Box::pin(env.cluster.endangered_by(&plan, &[])).await.map_err(cluster_failure)?;
+        let mut data =
+            Box::pin(env.cluster.endangered_by(&plan, &[], &ClaimLists::default())).await.map_err(cluster_failure)?;
         // Fewer annotations keep an orphan than an object of a release.
         data.extend(data_among(&self.orphans));
         self.writes.extend(self.orphans.iter().map(|it| GuardedWrite::Delete { object: it.clone() }));

@@ -30,7 +30,7 @@ impl RepairPreview {
             let objects = record.objects.iter().filter(|it| lasting.contains(&it.target) && !obstructs(plan, it));
             repairable.extend(objects.map(|it| it.target.clone()));
         }
-        let edits = Box::pin(edited_secrets::current(&env.cluster, env, history)).await?;
+        let edits = Box::pin(edited_secrets::current(env, history)).await?;
         Ok(Self {
             repairable,
             edited: edits.secrets().map(|(target, _)| target.clone()).collect(),

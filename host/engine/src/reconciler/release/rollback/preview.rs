@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_cluster::{Foreseen, Record};
+use barbless_cluster::{ApplyPolicy, ClaimLists, Foreseen, Record};
 use barbless_domain::application::{Intent, ReconcileMode};
 use barbless_domain::approval::{PendingDeletion, PendingSubject};
 use barbless_domain::event::Answer;
@@ -48,7 +48,8 @@ pub(crate) async fn foresee(
     notes.extend(at_risk.describe_volumes());
     // A deletion that needs no approval is shown too.
     if rule == DeletionRule::Allowed {
-        at_risk.deleted = Box::pin(env.cluster.endangered_by(&plan, &[])).await.map_err(cluster_failure)?;
+        at_risk.deleted =
+            Box::pin(env.cluster.endangered_by(&plan, &[], &ClaimLists::default())).await.map_err(cluster_failure)?;
     }
     let mut writes = guarded_writes(&plan, &proposal.findings, &at_risk);
     let pending_deletion = match Box::pin(proposal.foresee(&release.gate, intent, (rule, at_risk))).await {
@@ -62,8 +63,10 @@ pub(crate) async fn foresee(
     check_rbac(release, &plan, &CancellationToken::new()).await?;
 
     let rules = intent.conflict_rules(&plan, &maintenance_rules, apply_purpose(last, &plan))?;
-    let dry_runs = env.cluster.for_dry_runs().with_prune_protection(PruneProtection::On);
-    let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false)).await.map_err(cluster_failure)?;
+    let dry_runs = env.cluster.for_dry_runs();
+    let unowned_objects = env.instance.unowned_objects;
+    let policy = ApplyPolicy { protection: PruneProtection::On, unowned_objects, record_source: None };
+    let foreseen = Box::pin(dry_runs.foresee_release(&plan, &rules, false, &policy)).await.map_err(cluster_failure)?;
     writes.extend(live_secret_changes(&foreseen));
     let repairs = Box::pin(RepairPreview::of(env, history, &plan)).await?;
     if intent.mode == ReconcileMode::Continuous {
